@@ -12,13 +12,14 @@ from ..desired.inventory.durations import parse_duration
 from ..engine.session.cache import work_folder
 from ..engine.session.duties import looking
 from ..errors import Problem, UsageError
-from .recovery import fetch_backup
+from .recovery import choose_backup
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..observed.data.wal_size import WalSize
+    from ..operations.backups.fetch import FetchedBackup
 
 MAX_DEPTH = 20
 
@@ -46,7 +47,7 @@ def diagnose(context: Context, inventory: str = "", output: str = "text", since:
 
 @command
 @helps(
-    from_="read this backup: latest, a name, a file or a URL (default: a fresh snapshot)",
+    from_="read this backup: latest, a name, a file, a URL or NODE:NAME (default: a fresh snapshot)",
     node="take the snapshot from this node (default: a follower)",
     prefix="show only the keys with this prefix",
     depth="how many levels of prefixes to show (default: 2)",
@@ -81,7 +82,7 @@ def usage(
     out = screen(output)
     with work_folder() as folder:
         if from_:
-            backup = fetch_backup(inventory, out, from_, folder, foreign=True)
+            backup = _fetch_backup(inventory, out, from_, folder)
             title = backup.name
             path = backup.path
             wal = None
@@ -90,6 +91,23 @@ def usage(
         report = replace(operation(path, typed_key(prefix), min(depth, MAX_DEPTH)), wal=wal)
     wording = OURS if from_ else wording_of(load(choose_inventory(inventory)))
     out.result(UsageView(title, report, not from_, wording), {"source": title, **document(report)})
+
+
+def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> FetchedBackup:
+    """Fetch a backup of any cluster. Only a host's copy needs a connection."""
+    from ..console.run.progress import progress
+    from ..operations.backups.fetch_from_host import HostCopy, at_hand
+    from .runner.open_session import open_session
+
+    chosen = choose_backup(inventory, out, source, folder, foreign=True)
+    if not isinstance(chosen, HostCopy):
+        return chosen
+    path = choose_inventory(inventory)
+    with (
+        progress(out) as listen,
+        open_session(path, looking("usage", "command"), ui=user_interface(out, listen)) as session,
+    ):
+        return at_hand(session, chosen)
 
 
 def _take_snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:

@@ -17,13 +17,15 @@ from .runner.running import ChangeFlags, change, changing, consent_on, screen, u
 
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
-    from ..operations.backups.fetch import FetchedBackup
+    from ..engine.session.consent import Consent
+    from ..engine.session.session import Session
+    from ..operations.backups.fetch_from_host import ChosenBackup
     from ..plan.step import Plan
 
 
 @changing
 @helps(
-    from_="the backup: latest, a name from `backup.list`, a file, or a URL such as sftp://…",
+    from_="the backup: latest, a name from `backup.list`, a file, a URL such as sftp://…, or NODE:NAME for a copy on a host",
     undo="undo the last restore: put the previous data back; writes since the restore are lost",
     foreign="allow a backup of another cluster",
     prefix="restore only the keys with this prefix; can be repeated",
@@ -86,16 +88,20 @@ def restore(
 
 
 def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
+    from ..operations.backups.fetch_from_host import at_hand
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
 
     with work_folder() as folder:
-        backup = _fetch_and_accept(flags, source, folder, foreign=foreign)
-        run = functools.partial(operation, backup=backup, folder=folder)
-        duties = replace(rebuilding("restore", outdated=outdated, backup=backup.record), unshared=unshared)
+        chosen = _choose_and_accept(flags, source, folder, foreign=foreign)
+
+        def run(session: Session, consent: Consent) -> Plan:
+            return operation(session, consent, at_hand(session, chosen, dry_run=consent.dry_run), folder)
+
+        duties = replace(rebuilding("restore", outdated=outdated, backup=chosen.record), unshared=unshared)
         on_success = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
         with hint_on_lost_host("restore", choose_inventory(flags.inventory)):
-            change(duties, run, flags, on_success, journal_flags={"from": backup.name, "foreign": foreign})
+            change(duties, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign})
 
 
 def _restore_keys(
@@ -109,40 +115,48 @@ def _restore_keys(
 ) -> None:
     """Restore some keys. `source` names a backup, or is a revision in the cluster's own history."""
     from ..observed.data.keys import Selection
+    from ..operations.backups.fetch_from_host import at_hand
     from ..operations.recovery.restore_keys import KeyRequest, restore_keys
     from ..values.untrusted import typed_key
 
     selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
     with work_folder() as folder:
-        out = screen(flags.output)
+        chosen: ChosenBackup | int
         if isinstance(source, int):
-            request = KeyRequest(selection, source, overwrite)
+            chosen = source
         else:
-            backup = fetch_backup(flags.inventory, out, source, folder, foreign=foreign)
-            request = KeyRequest(selection, backup, overwrite)
-        run = functools.partial(restore_keys, request=request)
-        journal_flags = {"from": request.origin, "overwrite": overwrite}
+            chosen = choose_backup(flags.inventory, screen(flags.output), source, folder, foreign=foreign)
+
+        def run(session: Session, consent: Consent) -> Plan:
+            origin = chosen if isinstance(chosen, int) else at_hand(session, chosen, dry_run=consent.dry_run)
+            return restore_keys(session, consent, KeyRequest(selection, origin, overwrite))
+
+        name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
+        journal_flags = {"from": name, "overwrite": overwrite}
         change(
             upkeep("restore keys"), run, flags, "the keys in the plan are back", journal_flags=journal_flags
         )
 
 
-def fetch_backup(
+def choose_backup(
     inventory: str, out: Output, source: str, folder: Path, *, foreign: bool, with_pki: bool = False
-) -> FetchedBackup:
-    """Fetch a backup into `folder` and check it. Contacts no node."""
+) -> ChosenBackup:
+    """Find what `--from` names. Contacts no node: any backup but a host's copy is fetched into `folder` and checked."""
     from ..console.run.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
     from ..operations.backups.fetch import Fetcher, locate_backup
+    from ..operations.backups.fetch_from_host import parse_host_copy
 
     cluster = load(choose_inventory(inventory))
+    if on_host := parse_host_copy(cluster, source, folder, foreign=foreign):
+        return on_host
     stores, name = locate_backup(cluster, source, user_interface(out).password)
     with transfer_progress(out, "fetch the backup") as count_bytes:
         return Fetcher(cluster, stores, folder, count_bytes, foreign=foreign).take(name, with_pki=with_pki)
 
 
-def _fetch_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
-    """Fetch the backup into `folder` and check it, before any host is locked."""
+def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> ChosenBackup:
+    """Check as much of the backup as is possible before any host is locked."""
     from ..desired.inventory.abilities import has_store
     from ..desired.inventory.reader import load
     from ..operations.recovery.restore import accept
@@ -152,10 +166,10 @@ def _fetch_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign:
     cluster = load(choose_inventory(flags.inventory))
     out = screen(flags.output)
     if not has_store(cluster):
-        return fetch_backup(flags.inventory, out, source, folder, foreign=foreign)
+        return choose_backup(flags.inventory, out, source, folder, foreign=foreign)
     catch_up(cluster.source, user_interface(out))
     with_pki = Store.beside(cluster).load() is None
-    backup = fetch_backup(flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
+    backup = choose_backup(flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
     def show(plan: Plan) -> None:
         out.warn(plan.title)

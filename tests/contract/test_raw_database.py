@@ -59,7 +59,7 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
 
     with pytest.raises(UsageError, match="is a folder") as caught:
         fetched(data)
-    assert f"to restore the database in it, use `--from {data}/member/snap/db`" in caught.value.hint
+    assert f"`salvage --from {data} --out saved.db`" in caught.value.hint
     found = fetched(data / "member/snap/db")
     assert found.raw
     held = drill_locally(release, found.path, tmp_path / "drills").content

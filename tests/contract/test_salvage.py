@@ -10,8 +10,10 @@ from random import Random
 import pytest
 
 from etcdctl_remote import scripts
+from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.etcd_files.wal_records import read_records
+from etcdctl_remote.lab import releases
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.remote.host import Command
@@ -19,11 +21,13 @@ from etcdctl_remote.salvage import replay
 from etcdctl_remote.salvage.files import unpack_member_files
 from etcdctl_remote.salvage.findings import examine
 from etcdctl_remote.salvage.method import Outcome
+from etcdctl_remote.salvage.salvage import NothingTrue
 from tests.contract import pasts
 from tests.contract.pasts import DATABASE, assert_everything, assert_true_state, overwrite, salvaged
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.reporting import SUMMARY_LINE
 from tests.shells import runs
+from tests.simulation import host_copies
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.failed_starts import entry
 from tests.unit.program import run
@@ -244,3 +248,70 @@ def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
     replay.replay_on_host(host, str(past.programs), tmp_path)
     assert pasts.keys_in(tmp_path / replay.RESULT) == past.states[past.revision]
     assert list((tmp_path / "own").iterdir()) == []
+
+
+def fetch_moved(root, name):
+    release = ReleaseSpec(archive=releases.pattern())
+    return host_copies.fetch(root, name, version=Version.parse(CURRENT), release=release)
+
+
+@pytest.mark.parametrize(
+    ("member", "log"),
+    [
+        ("etcd.20270101T000000/member", "log.20270101T000000"),
+        ("etcd/moved-aside.20270101T000000/member", ""),
+        ("etcd/moved-aside.first-start", ""),
+    ],
+)
+def test_a_moved_folder_gives_the_writes_that_only_its_log_has(past_of, tmp_path, member, log):
+    past = past_of("auth", CURRENT)
+    moved = pasts.copy(past.data / "member", tmp_path / "member")
+    if log:
+        (tmp_path / log).mkdir()
+        (moved / "wal").rename(tmp_path / log / "wal")
+    (tmp_path / member).parent.mkdir(parents=True)
+    moved.rename(tmp_path / member)
+    name = member.removesuffix("/member").rpartition("/")[2]
+    found = fetch_moved(tmp_path, name)
+    assert (
+        pasts.keys_in(found.path)
+        == past.states[past.revision]
+        != pasts.keys_in(tmp_path / member / "snap/db")
+    )
+    assert (found.doubt, list(found.members)) == ("it is not signed", ["n1"])
+    assert "No acknowledged write is lost" not in " ".join(found.notes)
+
+
+def test_a_second_run_knows_a_moved_folder_again_and_tells_it_from_another(past_of, tmp_path):
+    past = past_of("auth", CURRENT)
+    pasts.copy(past.data, tmp_path / "etcd.20270202T000000")
+    pasts.copy(past.earlier, tmp_path / "etcd.20270101T000000")
+    first, again, other = (
+        fetch_moved(tmp_path, f"etcd.2027{day}T000000") for day in ("0202", "0202", "0101")
+    )
+    assert first.checksum == again.checksum != other.checksum
+
+
+def test_a_moved_folder_without_a_true_state_is_refused(past_of, tmp_path):
+    past = past_of("restored", CURRENT)
+    empty_database(past, pasts.copy(past.data, tmp_path / "etcd.20270101T000000"))
+    with pytest.raises(NothingTrue):
+        fetch_moved(tmp_path, "etcd.20270101T000000")
+
+
+@pytest.mark.parametrize("snapshot_count", [2, 1000], ids=["in a snap file", "in the log"])
+@pytest.mark.parametrize("version", [pytest.param("3.4.23", marks=pytest.mark.long), "3.5.37"])
+def test_a_result_is_not_lossless_once_the_files_have_a_v2_key(programs, tmp_path, version, snapshot_count):
+    past = pasts.Past(programs(version), tmp_path, Random(0))  # noqa: S311
+    flags = ("--enable-v2=true", f"--snapshot-count={snapshot_count}")
+    with past.running(*flags):
+        past.write(5)
+    assert salvaged(past, past.data, tmp_path / "before").loss == "No acknowledged write is lost"
+    with past.running(*flags):
+        past.connection.request("PUT", "/v2/keys/service/pg/leader?value=pg1")
+        assert json.load(past.connection.getresponse())["action"] == "set"
+        past.write(10)
+    result = salvaged(past, past.data, tmp_path / "after")
+    assert (result.outcome, result.is_lossless) == (Outcome.EVERYTHING, False)
+    assert "holds none of the keys of the v2 API" in result.loss
+    assert "write is lost" not in result.loss

@@ -27,7 +27,7 @@ from etcdctl_remote.plan.steps.restore import PREPARED, PrepareData, PutBack, Sw
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.runners import API_SERVER, Unit
 from tests.simulation.deployment import SimulatedSession
-from tests.simulation.fake_hosts import SimulatedObserver, command_result
+from tests.simulation.fake_hosts import SimulatedObserver, command_result, list_aside
 from tests.simulation.machine import DATA
 from tests.simulation.snapshots import SnapshotWorld
 
@@ -110,7 +110,7 @@ class AttachedHost:
             files = map(self.world.machines[self.name].paths.get, command.args[2:])
             return command_result("\n".join(_encoded(file.text if file else "") for file in files))
         if command.script == scripts.load("data/list_aside"):
-            return command_result("")
+            return list_aside(command, self.name, self.world.kept)
         assert command.script == scripts.load("attach/before_restore")
         stopped = self.name in self.world.stopped_api_servers
         manifest = API_SERVER.stopped_manifest if stopped else API_SERVER.manifest

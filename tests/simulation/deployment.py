@@ -37,7 +37,7 @@ from tests.simulation.builders import blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.execution import NamedHost
-from tests.simulation.fake_hosts import SimulatedObserver, command_result
+from tests.simulation.fake_hosts import SimulatedObserver, command_result, list_aside
 from tests.simulation.machine import PKI
 
 INVENTORY = """
@@ -64,6 +64,8 @@ class HashingHost(NamedHost):
 
     diverged: Mapping[str, str]
     rootless: Collection[str] = ()
+    kept: Collection[tuple[str, str]] = ()
+    """The host and the stamp of each folder that was moved aside."""
 
     def stream(self, command, stdin, out, err) -> int:
         """It has no database file to send."""
@@ -75,8 +77,10 @@ class HashingHost(NamedHost):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
             return command_result("")
-        if command.script in map(scripts.load, ("releases/read_v2", "data/list_aside")):
+        if command.script == scripts.load("releases/read_v2"):
             return command_result("")
+        if command.script == scripts.load("data/list_aside"):
+            return list_aside(command, self.name, self.kept)
         assert command.script == scripts.load("etcdctl/hash")
         reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.diverged.get(self.name, "").encode())}
         return command_result(json.dumps([{"HashKV": reply}]))
@@ -135,7 +139,7 @@ class Deployment:
 
     def session(self) -> SimulatedSession:
         hosts: dict[str, Any] = {
-            name: HashingHost(name, self.diverged, self.rootless)
+            name: HashingHost(name, self.diverged, self.rootless, getattr(self.world, "kept", ()))
             for name in self.world.machines
             if name not in self.lost
         }

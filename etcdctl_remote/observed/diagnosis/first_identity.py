@@ -15,6 +15,7 @@ from ...values.codes import Coded, code_of
 from ...values.quantities import counted
 from ..state import ClusterState, HostState
 
+_ASIDE = "moved-aside.first-start"
 CAUSE = (
     "etcd ignores initial-cluster, because its data is that of a cluster of one. Debian's package creates such data when "
     "it is installed, and so does a plain snapshot restore"
@@ -74,7 +75,7 @@ class FirstIdentity:
 
     @property
     def _aside(self) -> str:
-        return f"{self.data}/moved-aside.first-start"
+        return f"{self.data}/{_ASIDE}"
 
     def _advise_moving(self) -> str:
         if self.wal or not isinstance(self.runner, Unit):
@@ -88,6 +89,6 @@ class FirstIdentity:
         if not self.keys:
             return ""
         return (
-            f". Its clients then no longer see those keys. To bring them into the cluster, copy {self._aside}/snap/db "
-            "to this computer, and run `restore --from ./db --foreign --prefix /`, or with the prefix that they have"
+            ". Its clients then no longer see those keys. To bring them into the cluster, run "
+            f"`restore --from {self.node}:{_ASIDE} --foreign --prefix /`, or with the prefix that they have"
         )

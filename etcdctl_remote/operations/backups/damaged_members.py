@@ -124,7 +124,7 @@ def examine_files(
     session: Session, node: str, places: tuple[str, str], folder: Path, backup: Manifest | None = None
 ) -> Examination:
     """Download a member's files into a new folder, and find what is sound. A `backup` may bridge a gap in its log."""
-    files = download_files(session, node, folder, places)
+    files = _download_files(session, node, folder, places)
     with _stage(session, f"check the files of {node}", files.size) as sent:
         findings = examine(files, sent)
     if backup and backup.cluster_id == findings.log.cluster_id and findings.has_unused_entries:
@@ -138,7 +138,7 @@ def examine_files(
     return findings
 
 
-def download_files(session: Session, node: str, folder: Path, places: tuple[str, str]) -> MemberFiles:
+def _download_files(session: Session, node: str, folder: Path, places: tuple[str, str]) -> MemberFiles:
     """Copy a member's files into a new folder. `places` are the directories of its data, and of its log or nothing."""
     folder.mkdir()
     data, _ = places

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -63,6 +63,8 @@ class FetchedBackup:
     """Whether the operator accepts that the backup may be another cluster's."""
     minor: int = 0
     """The minor version of etcd that its members had agreed on; 0 if unknown."""
+    replayed: str = ""
+    """For a snapshot made from a member's files, a SHA-256 of its content: the file's bytes may differ in each run."""
 
     @property
     def content(self) -> Content | None:
@@ -72,8 +74,8 @@ class FetchedBackup:
     @cached_property
     def checksum(self) -> str:
         """The start of the backup's SHA-256. A name would not identify the backup: many files are called snapshot.db."""
-        if self.manifest:
-            return self.manifest.sha256[:12]
+        if known := self.manifest.sha256 if self.manifest else self.replayed:
+            return known[:12]
         with self.path.open("rb") as file:
             return hashlib.file_digest(file, "sha256").hexdigest()[:12]
 
@@ -98,14 +100,12 @@ def locate_backup(
         return (store,), name
     path = Path(text).expanduser()
     if "/" in text and path.is_dir():
-        database = next(
-            (file for file in (path / "member/snap/db", path / "snap/db") if file.is_file()), None
-        )
-        fix = (
-            f"to restore the database in it, use `--from {shlex.quote(str(database))}`"
-            if database
-            else "name a file in it"
-        )
+        fix = "name a file in it"
+        if (path / "member/snap").is_dir() or (path / "snap").is_dir():
+            fix = (
+                f"make a snapshot of its database and log with `salvage --from {shlex.quote(text)} --out saved.db`, "
+                "and use that file"
+            )
         raise UsageError(
             f"{text} is a folder; {NOTHING_WAS_CHANGED}",
             f"{fix}; `latest` searches the locations in `backup.to`",
@@ -182,7 +182,7 @@ class Fetcher:
         backup = FetchedBackup(
             path, copy.name, manifest, pki, doubt=copy.doubt, raw=raw, minor=stored_cluster(path).minor
         )
-        return backup if manifest else replace(backup, members=_read_members(path))
+        return backup if manifest else replace(backup, members=read_members(path))
 
     def _download(self, copy: Copy, into: Path, check: Check | None = None) -> None:
         """Fetch a copy, and decrypt it if needed. `check` gets the unencrypted bytes."""
@@ -210,14 +210,9 @@ class Fetcher:
         return path
 
     def _all_stores(self) -> Iterator[BackupStore]:
-        """Return the searched stores and the inventory's, except those that lack credentials or a library."""
+        """Return the searched stores and the inventory's."""
         yield from self.stores
-        searched = {store.url for store in self.stores}
-        for text in self.cluster.backup.to:
-            if text in searched:
-                continue
-            with suppress(UsageError):
-                yield open_backup_store(text, self.cluster.source)
+        yield from usable_stores(self.cluster, without={store.url for store in self.stores})
 
     def _remove_fetched(self, copy: Copy) -> None:
         """Remove the fetched files of a copy: the next copy has the same names."""
@@ -234,7 +229,15 @@ class Fetcher:
             )
 
 
-def _read_members(path: Path) -> Mapping[str, str]:
+def usable_stores(cluster: ClusterSpec, without: Collection[str] = ()) -> Iterator[BackupStore]:
+    """Open the inventory's stores, except those that lack credentials or a library."""
+    for text in cluster.backup.to:
+        if text not in without:
+            with suppress(UsageError):
+                yield open_backup_store(text, cluster.source)
+
+
+def read_members(path: Path) -> Mapping[str, str]:
     """Read the members that a snapshot lists. The file is untrusted, so keep only plausible ones."""
     members = {
         name: list(filter(URL.fullmatch, urls.split(","))) for name, urls in snapshot.members(path).items()

@@ -8,8 +8,10 @@ from datetime import datetime
 
 from ... import scripts
 from ...backups.on_nodes import parse_time
+from ...desired.layout import Layout
 from ...engine.session.session import Session
 from ...errors import split_answers
+from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState
 from ...plan.steps.data import ASIDE
 from ...remote.host import Command, Host
@@ -42,14 +44,21 @@ class MovedFolder:
 def read_moved_folders(session: Session, state: ClusterState) -> dict[str, list[MovedFolder]]:
     """List the folders of each observed host, in one round trip. A host that does not answer is left out."""
     hosts = {name: host for name, host in session.fleet.hosts.items() if name in state.hosts}
-    answers = session.fleet.spread(hosts, lambda host: read_folders_of(session, state, host))
-    folders, _ = split_answers(answers, "look for data that was moved aside")
+
+    def read(host: Host) -> list[MovedFolder]:
+        return read_folders_of(host, member_paths(session, state, host.name))
+
+    folders, _ = split_answers(session.fleet.spread(hosts, read), "look for data that was moved aside")
     return folders
 
 
-def read_folders_of(session: Session, state: ClusterState, host: Host) -> list[MovedFolder]:
-    """List one host's folders, the last written first. After a `destroy`, only the inventory says where they lie."""
-    paths = state.installed.get(host.name) or session.cluster.paths
+def member_paths(session: Session, state: ClusterState, node: str) -> UnitConfig | Layout:
+    """Say where a node's data and log lie. After a `destroy`, only the inventory knows that."""
+    return state.installed.get(node) or session.cluster.paths
+
+
+def read_folders_of(host: Host, paths: UnitConfig | Layout) -> list[MovedFolder]:
+    """List one host's folders, the last written first."""
     words = (paths.data, paths.wal or "")
     about = "look for data that was moved aside"
     answer = host.run(Command(scripts.load("data/list_aside"), words, about, writes=False))
@@ -64,8 +73,9 @@ def parse_folders(node: str, text: str, data: str, wal: str) -> list[MovedFolder
         for match in map(row.fullmatch, text.split("\n"))
         if match
     ]
-    return sorted(folders, key=_recency, reverse=True)
+    return sorted(folders, key=recency, reverse=True)
 
 
-def _recency(folder: MovedFolder) -> tuple[float, str]:
+def recency(folder: MovedFolder) -> tuple[float, str]:
+    """Order folders by their last write."""
     return folder.written.timestamp() if folder.written else 0, folder.name

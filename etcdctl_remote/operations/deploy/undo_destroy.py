@@ -34,6 +34,7 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
 from ...values.codes import Coded
+from ..backups.host_copies import read_folders_of, recency
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import changed_leaders, stale_leaders
 from .past_destroys import PastDestroy, destroys, read_moved_data
@@ -126,9 +127,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> P
 
 def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: PastDestroy) -> Plan:
     """Say which locks and leaders come back. Refuse if Patroni has chosen another primary in a later cluster."""
-    node = min(chosen.aside)
     data = session.cluster.paths.data
-    places = _directories(data, chosen)[node]
     old = old_keys.newest(session, _directories(data, chosen))
     warnings = Plan("").with_notes(old.notes(with_patroni=True))
     later_clusters = [
@@ -140,10 +139,21 @@ def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: Pas
     if harm := "; ".join(line for keys in later_keys for line in changed_leaders(old, keys)):
         raise Refused(
             f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
-            f"a restore keeps the primary. Copy member/snap/db from {' or '.join(places)} on {node} to this computer, "
-            "then run `restore --from FILE`",
+            f"a restore keeps the primary: run `restore --from {_name_copy(session, chosen)}`",
         )
     return warnings.with_dangers(Coded("loses-writes", line) for line in stale_leaders(old))
+
+
+def _name_copy(session: Session, destroyed: PastDestroy) -> str:
+    """Name the last written folder of a destroy, as `--from` takes it."""
+    paths = session.cluster.paths
+    folders = (
+        folder
+        for node, places in _directories(paths.data, destroyed).items()
+        for folder in read_folders_of(session.fleet.hosts[node], paths)
+        if folder.path in places
+    )
+    return str(max(folders, key=recency, default="NODE:NAME"))
 
 
 def _directories(data: str, destroyed: PastDestroy) -> dict[str, tuple[str, ...]]:

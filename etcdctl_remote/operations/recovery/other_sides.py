@@ -20,7 +20,6 @@ from ...etcd_files.bbolt import Malformed
 from ...etcd_files.stored_cluster import stored_cluster
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
-from ...plan.steps.data import ASIDE
 from ...plan.steps.snapshot import fetch_file
 from ...values import untrusted
 from ...values.quantities import counted
@@ -79,8 +78,8 @@ def find_sides(
     ]
 
 
-def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> list[Side]:
-    """Back up each side, and return the saved ones. A failure only warns, because the data stays on its host."""
+def save_sides(session: Session, state: ClusterState, sides: Sequence[Side], aside: str) -> list[Side]:
+    """Back up each side, and return the saved ones. A failure only warns: the data stays on its host, in `aside`."""
     saved = []
     for side in sides:
         try:
@@ -88,7 +87,7 @@ def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> 
         except Problem as problem:
             session.ui.warn(
                 f"the data of {side.node} could not be saved as a backup: {problem.message}. To fetch its keys, run "
-                f"`restore --from FILE --prefix PREFIX` with a copy of that host's newest {ASIDE}.*/member/snap/db"
+                f"`restore --from {side.node}:{aside} --prefix PREFIX` after the recovery"
             )
         else:
             saved.append(side)

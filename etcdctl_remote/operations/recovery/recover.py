@@ -246,7 +246,7 @@ def execute(session: Session, recovery: Plan, job: Rebuild, choice: Choice) -> N
         with hint_next_best(sound_logs, choice.best), hint_on_failure(UNDO_HINT):
             session.execute(replace(recovery, stages=tuple(rebuild.stop(job.installation, job.state))))
             best = _recheck_choice(session, job.state, choice)
-            saved_sides = save_sides(job.installation.session, job.state, choice.sides)
+            saved_sides = save_sides(job.installation.session, job.state, choice.sides, job.note.aside)
             rebuild.switch_and_verify(session, job, replace(recovery, stages=_after_stop(job, best)))
     for side in saved_sides:
         session.ui.warn(

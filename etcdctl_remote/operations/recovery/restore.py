@@ -1,6 +1,7 @@
 """Restore a whole cluster from one snapshot, onto the same hosts or blank ones.
 
 The task fetches the backup (`backups/fetch`), calls `accept` before it connects to any host, and then `restore`.
+A host's copy is only fetched once the hosts are locked (`backups/fetch_from_host`).
 `accept` writes nothing on the hosts; on a laptop without certificates it installs those of the backup.
 
 Dangers, and what is done about them:
@@ -40,19 +41,23 @@ from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import Coded
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
+from ..backups.fetch_from_host import ChosenBackup, HostCopy
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import backup_checks, other_members, rebuild, resume, revisions
 from .better_copies import better_copy_notes
 from .hints import UNDO_HINT, hint_on_failure
 from .rebuild import Rebuild
-from .restore_certificates import restore_certificates
+from .restore_certificates import refuse_new_ca_for, restore_certificates
 from .trial_restore import trial_notes, trial_restore
 from .verify_members import edited_content
 
 
-def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
+def accept(cluster: ClusterSpec, backup: ChosenBackup, consent: Consent) -> str:
     """Refuse a backup that this cluster cannot run. If there are no certificates here, import the backup's and say so."""
+    if isinstance(backup, HostCopy):
+        refuse_new_ca_for(cluster, backup)
+        return ""
     _refuse_unfit(cluster, backup)
     no_time_limit = replace(consent, clock=lambda: 0.0)  # no host was observed yet, so no answer is stale
     return restore_certificates(cluster, backup, no_time_limit)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from ...backups.certificates import Certificates, find_certificates
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
 from ...engine.session.consent import Consent
 from ...errors import Refused
@@ -15,7 +16,8 @@ from ...pki.keyring import Keyring
 from ...pki.store import Store
 from ...plan.step import Plan
 from ...values.codes import Coded
-from ..backups.fetch import FetchedBackup
+from ..backups.fetch import FetchedBackup, usable_stores
+from ..backups.fetch_from_host import HostCopy
 from ..certificates import restore as certs_restore
 
 
@@ -27,15 +29,8 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
     store = Store.beside(cluster)
     if store.load() is not None:
         return ""
-    elsewhere = backup.other_certificates
-    if backup.pki is None and elsewhere:
-        raise Refused(
-            f"there are no certificates of {cluster.name} on this computer or next to {backup.name}. The newest ones are "
-            f"{elsewhere.name} in {elsewhere.url}, but their origin is not verified; nothing was changed",
-            f"if only people you trust can write to that location, run {elsewhere.command}, then run the task again. "
-            "Or create a new CA with `certs.init`: every client will then need a new certificate",
-        )
     if backup.pki is None:
+        _refuse_new_ca(cluster, backup.name, backup.other_certificates)
         return ""
     if consent.dry_run:
         raise Refused(
@@ -51,3 +46,20 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
         consent.obtain(Plan(cost, dangers=(Coded("unsigned-backup", cost),)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_restore.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)
+
+
+def refuse_new_ca_for(cluster: ClusterSpec, copy: HostCopy) -> None:
+    """Apply the same refusal to a host's copy, which never has certificates."""
+    if Store.beside(cluster).load() is None:
+        _refuse_new_ca(cluster, copy.name, find_certificates(usable_stores(cluster), cluster.name))
+
+
+def _refuse_new_ca(cluster: ClusterSpec, backup: str, elsewhere: Certificates | None) -> None:
+    """Refuse to restore a backup without certificates on a computer that has none, if another backup has them."""
+    if elsewhere:
+        raise Refused(
+            f"there are no certificates of {cluster.name} on this computer or next to {backup}. The newest ones are "
+            f"{elsewhere.name} in {elsewhere.url}, but their origin is not verified; nothing was changed",
+            f"if only people you trust can write to that location, run {elsewhere.command}, then run the task again. "
+            "Or create a new CA with `certs.init`: every client will then need a new certificate",
+        )

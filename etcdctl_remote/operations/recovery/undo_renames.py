@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from itertools import chain
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.carry_out import allow_announced, carry_out
@@ -24,9 +25,11 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.node import Remove, StartEtcd
 from ...plan.steps.restore import Places, PutBack
 from ...values.codes import Coded
+from ..backups.host_copies import read_moved_folders, recency
 from ..deploy.start_stop import plan_whole_start
 from . import rebuild, revisions
 
+_UNDONE = "-undone"
 WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 
 
@@ -82,8 +85,8 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     if note is None:
         raise Refused(
             f"no host of {cluster.name} has a record of a restore to undo; nothing was changed",
-            "if the last restore is undone already, the previous data is in use again: see `status`. If that undo was a "
-            f"mistake, run `restore --from FILE` with a copy of `{data_dir}/{ASIDE}.*-undone/member/snap/db`",
+            "if the last restore is undone already, the previous data is in use again: see `status`"
+            f"{_advise_redo(installation.session, state)}",
         )
     nothing_to_move = "that run had not changed any data yet"
     if note.renaming_back:
@@ -127,8 +130,18 @@ def _rename_stages(
     yield Stage("Move the previous data back", tuple(steps), gate=conditions.none_runs(tuple(state.hosts)))
 
 
+def _advise_redo(session: Session, state: ClusterState) -> str:
+    """Name the restore that brings back what the last undo has replaced; empty if no host has that data."""
+    folders = chain.from_iterable(read_moved_folders(session, state).values())
+    undone = [folder for folder in folders if folder.name.endswith(_UNDONE)]
+    if not undone:
+        return ""
+    newest = max(undone, key=lambda folder: (folder.name, recency(folder)))
+    return f". If that undo was a mistake, run `restore --from {newest}`"
+
+
 def _undone_stamp(at: datetime) -> str:
-    return f"{restore_state.stamp_of(at)}-undone"
+    return f"{restore_state.stamp_of(at)}{_UNDONE}"
 
 
 def _refuse_without_old_data(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import re
 from contextlib import contextmanager
 
@@ -43,9 +42,7 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
         move, restore = re.findall("`(.+?)`", status["advice"][0])
         execute(first, move)
         attached.await_healthy(lab)
-        (database,) = re.findall(r"copy (\S+)", status["advice"][0])
-        (tmp_path / "db").write_bytes(base64.b64decode(execute(first, 'base64 "$1"', database)))
-        attached.obey(lab, restore.replace("./db", str(tmp_path / "db")))
+        attached.obey(lab, restore)
         assert execute(third, "etcdctl get /n1").split() == ["/n1", "own"]
 
 

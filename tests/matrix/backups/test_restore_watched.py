@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import gzip
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -62,11 +60,8 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
 
     again = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert again.code == 4, again
-    (place,) = re.findall(r"`(/var/lib/etcd/\S+/member/snap/db)`", again.err)
-    packed = execute(first, f"gzip -1 <$(ls {place}) | base64 -w0")
-    (tmp_path / "db").write_bytes(gzip.decompress(base64.b64decode(packed)))
-    done = drive.must(lab3, "restore", "--from", str(tmp_path / "db"), "--confirm", lab3.name)
-    drive.assert_line(done, "db is a member's database file, not a snapshot")
+    (copy,) = re.findall(r"`restore --from (\S+-undone)`", again.err)
+    drive.must(lab3, "restore", "--from", copy, "--confirm", lab3.name)
     assert drive.get(third, "since") == "the restore"
     invariants.assert_consistent(lab3.nodes)
 

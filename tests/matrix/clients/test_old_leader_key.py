@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import re
 
 import pytest
@@ -22,7 +21,7 @@ def lead(lab, name):
         drive.put(lab.nodes[0], SCOPE + key, value)
 
 
-def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(lab3, tmp_path):
+def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(lab3):
     saved_cluster.restore(lab3)
     first = lab3.nodes[0]
     confirm = ("--confirm", lab3.name)
@@ -37,10 +36,8 @@ def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(
     done = drive.run(lab3, "destroy", "--undo", "--date", date, *confirm)
     assert (done.code, HARM in done.err) == (4, True), done
 
-    places = re.search(r"from (\S+) or (\S+) on n1", done.err).groups()
-    copied = execute(first, 'cat "$1/member/snap/db" "$2/member/snap/db" 2>/dev/null | base64', *places)
-    (tmp_path / "db").write_bytes(base64.b64decode(copied))
-    drive.must(lab3, "restore", "--from", str(tmp_path / "db"), *confirm)
+    (copy,) = re.findall(r"`restore --from (n\d:\S+)`", done.err)
+    drive.must(lab3, "restore", "--from", copy, *confirm)
     assert (drive.get(first, "/app"), drive.get(first, f"{SCOPE}leader")) == ("old", "")
 
 

@@ -6,9 +6,10 @@ from ....pki.keyring import Passphrase
 from ....values.secret import Login
 
 LOST_PASSWORD = (
-    "If it is lost, move the data to a new cluster: stop the applications and etcd, copy member/snap/db from the data "  # noqa: S105
-    "directory of the last leader to this computer, and run `restore --from FILE --foreign` with an inventory of other "
-    "hosts. On one of those, `sudo /usr/local/bin/etcdctl.sh user passwd root` then sets a new password"
+    "If it is lost, move the data to a new cluster: stop the applications and etcd, copy the data directory of the "  # noqa: S105
+    "last leader to this computer, and run `salvage --from DIR --out saved.db`. Then run `restore --from FILE --foreign` "
+    "with that file and an inventory of other hosts. On one of those, `sudo /usr/local/bin/etcdctl.sh user passwd root` "
+    "then sets a new password"
 )
 
 

@@ -110,7 +110,8 @@ def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch:
     close_run(OurInstallation(found.session()), world)
     with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
         module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
-    assert "moved-aside.*-undone/member/snap/db" in caught.value.hint
+    (stamp,) = {stamp for _, stamp in world.kept if stamp.endswith("-undone")}
+    assert caught.value.hint.endswith(f"run `restore --from n1:moved-aside.{stamp}`")
     assert world.holds() == [["first"]] * 3
 
 

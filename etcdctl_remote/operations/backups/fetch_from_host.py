@@ -1,0 +1,176 @@
+"""Fetch the copy that `--from NODE:NAME` names: a backup of that host's timer, or a folder that was moved aside.
+
+Dangers, and what is done about them:
+
+- The name could lead to another file. It only chooses among the copies that the host lists.
+- The host may have forged the copy. Nothing signs it, so the operator confirms it as an unsigned backup.
+- A folder's database may lack the last writes. Its log is replayed, as in a salvage. The folder is only read.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+from ...backups import listing
+from ...backups.folder import folder_of
+from ...backups.local_files import explain_errors
+from ...backups.manifest import SUFFIX, NoManifest
+from ...backups.store import Sent
+from ...backups.timer_folder import TimerFolder, read_timer_folder
+from ...desired.host import schedule
+from ...desired.inventory.backup_locations import is_address
+from ...desired.inventory.model import ClusterSpec
+from ...engine.session.progress import LAPTOP, StageReporter
+from ...engine.session.session import Session
+from ...errors import Unreachable, UsageError, unchanged
+from ...observed.state import ClusterState
+from ...salvage.findings import Examination
+from ...salvage.method import Outcome
+from ...salvage.salvage import Salvaged, describe, nothing_true, salvage
+from ...values.untrusted import line
+from .damaged_members import choose_temporary_etcd, examine_files, replay_version
+from .drill import DrillSite
+from .fetch import FetchedBackup, Fetcher, read_members
+from .host_copies import MovedFolder, member_paths, read_folders_of
+
+_NAME = re.compile("[A-Za-z0-9._-]{1,200}")
+SHOWN = 20
+"""How many copies of each kind an error lists: the newest."""
+
+
+@dataclass(frozen=True)
+class HostCopy:
+    """A copy on a host that the operator has named. It is fetched in the task's own session, under its lock."""
+
+    node: str
+    own_name: str
+    folder: Path
+    """The private folder that it is fetched into."""
+    foreign: bool = False
+    record: None = None
+    """A host's copy has no record of the last change."""
+
+    @property
+    def name(self) -> str:
+        return f"{self.node}:{self.own_name}"
+
+
+ChosenBackup = FetchedBackup | HostCopy
+"""What `--from` names, before the hosts are connected."""
+
+
+def parse_host_copy(cluster: ClusterSpec, text: str, folder: Path, *, foreign: bool) -> HostCopy | None:
+    """Parse `NODE:NAME`. None if the text names no node in that way, or if it is a URL or an existing file."""
+    node, colon, name = text.partition(":")
+    if not colon or node not in {each.name for each in cluster.nodes}:
+        return None
+    if is_address(text) or _is_local_file(cluster, text):
+        return None
+    if not _NAME.fullmatch(name):
+        raise UsageError(
+            f"--from {line(text, 200)}: expected only the name of a backup or a folder after the node, without a path",
+            f"for example {node}:{cluster.name}-20270101T000000Z.db, or {node}:moved-aside.20270101T000000",
+        )
+    return HostCopy(node, name, folder, foreign)
+
+
+def _is_local_file(cluster: ClusterSpec, text: str) -> bool:
+    stores = [folder_of(place, cluster.source).path for place in cluster.backup.to if not is_address(place)]
+    return any(os.path.isfile(folder / text) for folder in (Path(), *stores))  # noqa: PTH113 (it never raises)
+
+
+def at_hand(session: Session, chosen: ChosenBackup, *, dry_run: bool = False) -> FetchedBackup:
+    """Return the backup as a snapshot on this computer."""
+    return _fetch(session, chosen, dry_run=dry_run) if isinstance(chosen, HostCopy) else chosen
+
+
+def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
+    """Make a checked snapshot of a host's copy. An unknown name is answered with the names that the host has."""
+    if copy.node not in session.fleet.hosts:
+        raise unchanged(session.unreachable[copy.node])
+    host = session.fleet.hosts[copy.node]
+    timer = read_timer_folder(host, schedule.folder(session.cluster))
+    backups = sorted(
+        filter(listing.backup_pattern(session.cluster.name).fullmatch, timer.files), reverse=True
+    )
+    if copy.own_name in backups:
+        return _fetch_timers_backup(session, timer, copy)
+    state = session.observe()
+    if copy.node not in state.hosts:
+        raise unchanged(Unreachable(f"{copy.node}: {state.unreachable[copy.node]}", "see `status`"))
+    moved_folders = read_folders_of(host, member_paths(session, state, copy.node))
+    for moved in moved_folders:
+        if moved.name == copy.own_name:
+            with explain_errors(f"{copy.folder}: the copy cannot be made"):
+                backup = _replay_folder(session, state, moved, copy.folder, dry_run=dry_run)
+            return replace(backup, foreign=copy.foreign)
+    raise _unknown(copy, backups, [moved.name for moved in moved_folders])
+
+
+def _unknown(copy: HostCopy, backups: Sequence[str], folders: Sequence[str]) -> UsageError:
+    names_by_kind = {"backups of its timer": backups, "moved-aside folders": folders}
+    lists = {kind: _list_newest(copy.node, names) for kind, names in names_by_kind.items()}
+    hint = "give one of these to `--from`" if backups or folders else "`backup.list` shows the other backups"
+    return UsageError(f"{copy.node} has no copy named {copy.own_name}; nothing was changed", hint, lists)
+
+
+def _list_newest(node: str, names: Sequence[str]) -> str:
+    shown = ", ".join(f"{node}:{name}" for name in names[:SHOWN]) or "none"
+    return f"{shown}, and {len(names) - SHOWN} older" if len(names) > SHOWN else shown
+
+
+def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> AbstractContextManager[Sent]:
+    return StageReporter(session, 1).stage(title, where, size)
+
+
+def _fetch_timers_backup(session: Session, timer: TimerFolder, copy: HostCopy) -> FetchedBackup:
+    manifest = copy.own_name + SUFFIX
+    files = {name: size for name, size in timer.files.items() if name in (copy.own_name, manifest)}
+    if manifest in files:
+        try:
+            listing.read(timer, manifest)
+        except NoManifest as problem:  # the snapshot has a checksum of its own, and may be the last copy
+            session.ui.warn(f"{copy.node}: {problem.message}")
+            del files[manifest]
+    with _stage(session, f"fetch and check {copy.own_name}", files[copy.own_name], copy.node) as sent:
+        fetcher = Fetcher(session.cluster, [replace(timer, files=files)], copy.folder, sent, copy.foreign)
+        return replace(fetcher.take(copy.own_name), name=copy.name)
+
+
+def _replay_folder(
+    session: Session, state: ClusterState, moved: MovedFolder, folder: Path, *, dry_run: bool
+) -> FetchedBackup:
+    work = folder / "moved"
+    findings = examine_files(session, moved.node, (moved.path, moved.wal), work)
+    for sentence in describe(findings):
+        session.ui.tell(f"{moved}: {sentence}.")
+    method = findings.method()
+    if method.outcome is Outcome.NOTHING:
+        raise nothing_true(
+            f"keep {moved.path} on {moved.node}. Try another host's folder, or see `backup.list`"
+        )
+    version = replay_version(session, state, moved.node, findings.minor)
+    etcd = choose_temporary_etcd(DrillSite(session, state, version), moved.node, dry_run=dry_run)
+    return _as_backup(moved, findings, salvage(findings, method, etcd, work, partial(_stage, session)))
+
+
+def _as_backup(moved: MovedFolder, findings: Examination, result: Salvaged) -> FetchedBackup:
+    result = replace(result, had_all_writes=False)  # the cluster has lived on since the move
+    database = findings.files.database
+    history = f"{findings.log.cluster_id} {result.proof.content}"
+    return FetchedBackup(
+        result.path,
+        str(moved),
+        members=read_members(database) if database else {},
+        notes=(f"{moved} has {result.amount}. {result.loss}",),
+        doubt="it is not signed",
+        minor=findings.minor,
+        replayed=hashlib.sha256(history.encode()).hexdigest(),
+    )

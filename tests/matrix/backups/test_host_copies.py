@@ -1,0 +1,43 @@
+"""`--from NODE:NAME` takes what only a host has."""
+
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    confirm = ("--confirm", lab.name)
+    drive.deploy(lab)
+    drive.must(lab, "backup.schedule", "--every", "24h", "-y")
+    drive.put(node, "/early", "1")
+    timers = (
+        "n1:"
+        + execute(node, "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*; ls *.db").split()[-1]
+    )
+    drive.put(node, "/late", "2")
+
+    done = drive.must(lab, "restore", "--from", timers, *confirm)
+    drive.assert_line(done, f"{timers} passed a test restore")
+    drive.assert_line(done, f"the origin of {timers} is not verified")
+    assert (drive.get(node, "/early"), drive.get(node, "/late")) == ("1", "")
+
+    unknown = drive.run(lab, "usage", "--from", "n1:other")
+    assert (unknown.code, timers in unknown.err) == (2, True), unknown
+    (inside,) = re.findall(r"n1:moved-aside\.\w+", unknown.err)
+    only_yes = drive.run(lab, "restore", "--from", inside, "--key", "/late", "-y")
+    assert (only_yes.code, "--yes is not enough" in only_yes.err) == (2, True), only_yes
+    drive.must(lab, "restore", "--from", inside, "--key", "/late", *confirm)
+    assert drive.get(node, "/late") == "2"
+
+    drive.put(node, "/last", "3")
+    drive.must(lab, "destroy", *confirm)
+    beside = "n1:" + execute(node, "cd /var/lib; ls -d etcd.2*").strip()
+    drive.must(lab, "restore", "--from", beside, *confirm)
+    assert drive.get(node, "/last") == "3"
