@@ -35,8 +35,8 @@ from ..recovery.release import refuse_newer_data
 MOVE = "readdress"
 """The task's name in the note that a rebuild writes on the hosts."""
 NOTHING_LOST = (
-    "a majority of the members still have their data, so no acknowledged write is lost and revisions continue; the members "
-    "get new ids"
+    "a majority of the members still have their data, so no acknowledged write of the v3 API is lost and revisions "
+    "continue; the members get new ids"
 )
 
 
