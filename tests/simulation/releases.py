@@ -86,6 +86,9 @@ class ReleaseWorld(ClusterWorld):
             return
         old = self.runs.get(name, new)
         assert not (new.line == "3.6" and old.line == "3.5" and old < Version(3, 5, 32)), "members get lost"
+        assert not (self.downgrade and machine.log in (None, [])), (
+            "etcd: incompatible with current running cluster"
+        )
         self.runs[name] = new
         self.agreed = self.agreed or new.line
         if new.line in ("3.4", "3.5"):

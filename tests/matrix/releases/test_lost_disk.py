@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 
 
-def test_the_advised_replacement_works_during_an_upgrade_and_a_downgrade(lab_factory, release):
+def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_factory, release):
     release("3.6.18")
     lab = lab_factory(3, version="3.5.37")
     drive.deploy(lab)
@@ -29,8 +29,11 @@ def test_the_advised_replacement_works_during_an_upgrade_and_a_downgrade(lab_fac
     killed = drive.run(lab, "all", "enable the downgrade to 3.5", "after", *down, program=CUT)
     assert killed.code == KILLED, killed
     execute(lab.node("n2"), WIPE)
-    drive.must(lab, "replace-node", "--name", "n2", "-y")
-    assert invariants.running_releases(lab)["n2"] == "3.5.37"
-    drive.must(lab, *down)
+    refused = drive.run(lab, "replace-node", "--name", "n2", "-y")
+    drive.assert_line(refused, "cannot join while a downgrade", "Run `remove-node --name n2`")
+    drive.must(lab, "remove-node", "--name", "n2", "--confirm", lab.name)
+    drive.must(lab, *down, "--confirm", lab.name)
+    drive.name_only(lab, "n1", "n2", "n3")
+    drive.must(lab, "add-node", "--name", "n2", "-y")
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)

@@ -59,10 +59,8 @@ def other_minor(names: Collection[str], desired: DesiredState, state: ClusterSta
     That holds even during an upgrade: it is the cluster's version, and etcd rejects members below it.
     """
     versions_in_use = _versions_of_others(desired.cluster, state, names)
-    oldest_minor = [version for version in versions_in_use if version.line == versions_in_use[0].line]
-    downgrade_line = version_conditions.line_of(version_conditions.downgrade_target(state))
-    wanted = desired.cluster.version
-    if not oldest_minor or wanted in oldest_minor or wanted.line == downgrade_line != oldest_minor[0].line:
+    oldest_minor = _accepted_versions(desired.cluster, state, names)
+    if not oldest_minor or desired.cluster.version in oldest_minor:
         return {}
     reason = (
         f"members run etcd {' and '.join(map(str, versions_in_use))}, but the inventory asks for {desired.cluster.version}. "
@@ -72,25 +70,23 @@ def other_minor(names: Collection[str], desired: DesiredState, state: ClusterSta
 
 
 def version_to_join(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> Version:
-    """Return the version for new members: the inventory's, unless an unfinished change has left that behind.
-
-    During a downgrade, a member that has its data is not replaced with the older version, which may be what fails there.
-    """
-    in_use = _versions_of_others(cluster, state, names)
-    if not (in_use and is_installed(cluster.version, state)):
+    """Return the version for new members: the inventory's, unless an unfinished change has left that behind."""
+    accepted = _accepted_versions(cluster, state, names)
+    if not accepted or cluster.version in accepted or not is_installed(cluster.version, state):
         return cluster.version
-    target = version_conditions.line_of(version_conditions.downgrade_target(state))
-    if target and member_versions(cluster, state).keys() & names:
-        return cluster.version
-    line = target or in_use[0].line
-    installed = {Version.parse(release) for host in state.hosts.values() for release in host.releases}
-    fitting = [version for version in in_use if version.line == line]
-    fitting = fitting or [version for version in installed if version.line == line]
-    return cluster.version if cluster.version in fitting else max(fitting, default=cluster.version)
+    return accepted[-1]
 
 
 def is_installed(version: Version, state: ClusterState) -> bool:
     return any(str(version) in host.releases for host in state.hosts.values())
+
+
+def _accepted_versions(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
+    """List the others' versions of their oldest minor version; none during a downgrade, when no member can join."""
+    if version_conditions.downgrade_target(state):
+        return []
+    in_use = _versions_of_others(cluster, state, names)
+    return [version for version in in_use if version.line == in_use[0].line]
 
 
 def _versions_of_others(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
@@ -100,19 +96,27 @@ def _versions_of_others(cluster: ClusterSpec, state: ClusterState, names: Collec
 
 @reports("downgrade-unfinished")
 def during_downgrade(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Check that no member of the newer version joins during a downgrade.
+    """Check that no member joins during a downgrade.
 
-    etcd would reject it, but only after a replacement has removed the old member.
+    etcd would reject it, also with the older version, but only after a replacement has removed the old member.
     """
     line = version_conditions.line_of(version_conditions.downgrade_target(state))
-    if line in ("", desired.cluster.version.line):
+    if not line:
         return {}
-    reason = (
-        f"etcd {desired.cluster.version} cannot join while a downgrade to {line} is in progress. Finish it with "
-        f"`downgrade --to {line}`, or cancel it with `upgrade --to {desired.cluster.version}`. If a member is lost, "
-        "remove it with `remove-node --name NODE` before that"
-    )
-    return dict.fromkeys(names, reason)
+    version = desired.cluster.version
+    newest = max(_versions_of_others(desired.cluster, state, ()), default=version)
+    cause = f"etcd {version} cannot join while a downgrade to {line} is in progress"
+    ending = f"the downgrade with `downgrade --to {line}`, or cancel it with `upgrade --to {newest}`"
+
+    def advise(name: str) -> str:
+        if name in state.hosts and state.hosts[name].data is Data.MEMBER:
+            return f"Finish {ending}. If {name} is lost, run `remove-node --name {name}` before that"
+        return (
+            f"Run `remove-node --name {name}`. Then finish {ending}. "
+            f"Then put {name} back into the inventory, and run `add-node --name {name}`"
+        )
+
+    return {name: f"{cause}. {advise(name)}" for name in names}
 
 
 def unreleased(desired: DesiredState, state: ClusterState) -> dict[str, str]:

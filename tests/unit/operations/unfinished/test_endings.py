@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, node_line
+from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, node_line, outcome
 from tests.simulation.membership import MembershipWorld, lose_data
 from tests.simulation.releases import ReleaseWorld
 from tests.simulation.site import SiteWorld
@@ -72,7 +72,23 @@ def test_every_advised_command_ends_a_killed_change(name, tmp_path, monkeypatch)
 @pytest.mark.parametrize("name", CASES)
 def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_path, monkeypatch):
     change = begin(name, tmp_path, monkeypatch)
-    change.assert_ends_well(change.kill_points, lose_n1)
+    change.assert_ends_well([moment for moment in change.kill_points if not moment.world.downgrade], lose_n1)
+
+
+@pytest.mark.slow
+def test_a_member_that_is_lost_during_a_downgrade_is_removed_and_added_afterwards(tmp_path, monkeypatch):
+    """etcd takes no new member meanwhile, of either version."""
+    change = begin("downgrade", tmp_path, monkeypatch)
+    terminal = change.terminal
+    terminal.return_to(first(change.kill_points, "restart etcd"))
+    lose_n1(terminal)
+    refused = terminal.run("replace-node --name n1")
+    removal, downgrade, _, addition = commands_in(line for line in refused.err.splitlines() if "n1: " in line)
+    terminal.must(removal)
+    terminal.must(downgrade)
+    terminal.edit("nodes:\n", f"nodes:\n{node_line('n1')}")
+    terminal.must(addition)
+    assert outcome(terminal, change.first_ca) == change.outcomes[-1]
 
 
 @pytest.mark.slow
