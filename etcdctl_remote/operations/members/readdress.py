@@ -57,6 +57,8 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     refuse_unreachable(state)
     refuse_wiped(desired, state)
     moving = frozenset(node for node in misplaced_members(session.cluster, state) if name in ("", node))
+    if not moving and readdressed_nodes(cluster, state):
+        return deploy(session, consent)  # an interrupted rebuild has moved the member, but not its unit
     if not moving:
         _refuse_outdated(session, state, name)
         who = name or "every member"

@@ -14,13 +14,16 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.carry_out import carry_out
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.checks.quota import refuse_beyond_quota
+from ...engine.rollout.restore_state import mixed
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused
+from ...observed.diagnosis.data_loss import readdressed_nodes
 from ...observed.state import ClusterState, Data, quorum
-from ...plan.step import Plan
+from ...plan.step import Plan, Stage
 from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, choose, furthest, keep_agreeing_logs, read_logs
+from ..deploy.deploy import deploy
 from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
 from ..recovery.recover import (
@@ -45,6 +48,8 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
     if in_place.has_quorum and (note := installation.unfinished(in_place)):
+        if readdressed_nodes(cluster, in_place) and not mixed(cluster, in_place):
+            return _finish_with_units(session, consent, installation.mark_serving(note), in_place)
         return resume.finish(session, consent, note)
     earlier, state = resume.find_data_to_recover(installation, in_place)
 
@@ -76,6 +81,17 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
         session, consent, task_plan, state, lambda ready: execute(ready, task_plan, job, choice), canary=False
     )
     return task_plan
+
+
+def _finish_with_units(session: Session, consent: Consent, end_of_switch: Stage, state: ClusterState) -> Plan:
+    """Finish a move that serves, although a member still has the unit for its old address. A start would not help it."""
+    task_plan = Plan(f"finish the move of {session.cluster.name}", (end_of_switch,))
+    task_plan = task_plan.with_notes(
+        ["a second plan follows, which gives the remaining members their new units"]
+    )
+    if not carry_out(session, consent, task_plan, state, canary=False):
+        return task_plan
+    return task_plan.then(deploy(session, consent))
 
 
 def _refuse_minority(cluster: ClusterSpec, state: ClusterState, best: Survivor) -> None:
