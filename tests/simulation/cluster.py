@@ -285,7 +285,9 @@ class ClusterWorld:
 
     def dial(self, address: str, port: int, certificate: str) -> Served:
         """Make a new connection to a port, showing this certificate."""
-        machine = next(m for m in self.machines.values() if m.peer.startswith(f"https://{address}:"))
+        machine = next((m for m in self.machines.values() if m.peer.startswith(f"https://{address}:")), None)
+        if machine is None:
+            return Served(error="no route to host")
         which, stem = ("peer", "peer") if machine.peer.endswith(f":{port}") else ("client", "server")
         shown = machine.file(f"{stem}.crt").encode()
         if not machine.running:

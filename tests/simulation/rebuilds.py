@@ -16,11 +16,12 @@ from etcdctl_remote.engine.rollout import apply, stability
 from etcdctl_remote.engine.session.duties import rebuilding, upkeep
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.observed.host.change_record import HostRecord
-from etcdctl_remote.operations.backups import drill
+from etcdctl_remote.operations.backups import drill, newer_data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.connect.perform import perform
 from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
+from etcdctl_remote.operations.members import readdress_rebuild
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery import ending, rebuild, recover, restore, resume, undo, undo_renames
 from etcdctl_remote.releases.acquire import Archive
@@ -121,15 +122,21 @@ class Operator:
 
 
 def new_operator(installation, folder, monkeypatch, size=3):
-    """Simulated data is no file, so whatever reads etcd's files is replaced."""
     deployment = new_deployment(folder, size)
     snapshots = {folder / "old": ["first"], folder / "other": ["other"]}
     for path in snapshots:
         path.write_text(path.name)
     deployment.world = WORLDS[installation](**vars(deployment.world), snapshots=snapshots)
     deployment.world.write("second")
-    for module in (recover, resume, undo):
-        monkeypatch.setattr(module, "read_logs", lambda session, state: session.world.logs(state))
+    operator = Operator(deployment, folder)
+    read_simulated_data(monkeypatch, lambda session: session.world, operator.waits)
+    return operator
+
+
+def read_simulated_data(monkeypatch, world_of, waits=()):
+    """Simulated data is no file, so whatever reads etcd's files is replaced."""
+    for module in (recover, resume, undo, readdress_rebuild, newer_data):
+        monkeypatch.setattr(module, "read_logs", lambda session, state, **_: world_of(session).logs(state))
     for reader in ("in_file", "on_host"):
         monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))
     for module in (ending, rebuild):
@@ -138,9 +145,7 @@ def new_operator(installation, folder, monkeypatch, size=3):
     monkeypatch.setattr(apply, "acquire_for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
-    operator = Operator(deployment, folder)
-    _advance_clocks(monkeypatch, operator.waits)
-    return operator
+    _advance_clocks(monkeypatch, waits)
 
 
 def _advance_clocks(monkeypatch, waits):

@@ -1,0 +1,128 @@
+"""A killed rebuild ends as after an undisturbed run, or as before it, whichever advised command the operator runs.
+
+The backups are older than `auth: true`, or than the clients' passwords. So a rebuild that skips its ending shows.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import pytest
+
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.recovery import restore
+from etcdctl_remote.tasks import recovery
+from tests.simulation.addresses import AddressWorld
+from tests.simulation.endings import Change, advice_of_status, deployed_site
+from tests.simulation.rebuilds import read_simulated_data
+from tests.simulation.site import SiteWorld
+from tests.simulation.terminal import TYPED
+
+UNDO = "restore --undo"
+
+
+@dataclass
+class RebuildWorld(SiteWorld, AddressWorld):
+    pass
+
+
+class Rebuild(Change):
+    def write_meanwhile(self):
+        self.was_unfinished = any("has not finished" in line for line in advice_of_status(self.terminal))
+        super().write_meanwhile()
+
+    def may_lose_write(self, done):
+        """A write to the new data of an unfinished run is lost only by an undo. Any loss must be confirmed."""
+        is_in_new_data = self.written_to in self.outcomes[-1]["data"].values()
+        asked_for_undo = UNDO in done and self.command != UNDO
+        confirmed = any(line.startswith(TYPED) for line in self.terminal.transcript)
+        return confirmed and (asked_for_undo or not (is_in_new_data and self.was_unfinished))
+
+
+@pytest.fixture
+def terminal(tmp_path, monkeypatch):
+    terminal = deployed_site(RebuildWorld, tmp_path, monkeypatch, with_auth=False)
+    read_simulated_data(monkeypatch, lambda session: terminal.world)
+
+    def back_up(name):
+        (tmp_path / name).write_text(name)
+        terminal.world.snapshots[tmp_path / name] = list(terminal.world.acknowledged)
+
+    def fetch(inventory, out, source, folder, **options):
+        return FetchedBackup(tmp_path / source, source)
+
+    monkeypatch.setattr(recovery, "fetch_backup", fetch)
+    monkeypatch.setattr(restore, "accept", lambda *given: "")
+    back_up("before-auth")
+    terminal.edit("auth: false", "auth: true")
+    terminal.must("deploy")
+    back_up("old-passwords")
+    terminal.must("rotate-certs --passwords")
+    terminal.world.write("second")
+    return terminal
+
+
+def restore_before_auth(terminal):
+    return "restore --from before-auth"
+
+
+def restore_old_passwords(terminal):
+    return "restore --from old-passwords"
+
+
+def undo(terminal):
+    terminal.must("restore --from before-auth")
+    terminal.must("rotate-certs --passwords")
+    return UNDO
+
+
+def undo_by_renames(terminal):
+    moments = terminal.kill_points("restore --from before-auth")
+    terminal.return_to(next(moment for moment in moments if moment.world.kept))
+    return UNDO
+
+
+def recover(terminal):
+    for name in ("n1", "n3"):
+        terminal.world.stop(name)
+        terminal.world.machines[name].log = None
+    return "recover"
+
+
+def readdress(terminal):
+    terminal.edit("10.0.0.", "10.1.0.")
+    world = terminal.world
+    world.stop_all()
+    for machine in world.machines.values():
+        machine.peer = machine.peer.replace("10.0.0.", "10.1.0.")
+        world.start(machine.name)
+    return "readdress"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "prepare", [restore_before_auth, restore_old_passwords, undo, undo_by_renames, recover, readdress]
+)
+def test_every_advised_command_ends_a_killed_rebuild(terminal, prepare):
+    rebuild = Rebuild(terminal, prepare(terminal))
+    rebuild.assert_ends_well(rebuild.kill_points)
+
+
+def test_start_turns_auth_on_after_a_restore_that_was_killed_once_its_members_ran(terminal):
+    rebuild = Rebuild(terminal, restore_before_auth(terminal))
+    starts = [moment for moment in rebuild.kill_points if moment.title.endswith("start etcd")]
+    rebuild.assert_ends_well(starts[-1:])
+
+
+def boot(terminal):
+    for name in terminal.world.machines:
+        terminal.world.start(name)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mishap", [lambda terminal: None, boot], ids=["stopped", "booted"])
+def test_advice_moves_the_last_member_which_has_its_new_data_but_its_old_unit(terminal, mishap):
+    rebuild = Rebuild(terminal, readdress(terminal))
+    rebuild.assert_ends_well(
+        [moment for moment in rebuild.kill_points if "after n3: move" in moment.title], mishap
+    )
