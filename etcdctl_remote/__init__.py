@@ -1,3 +1,3 @@
 """Deploy an etcd cluster over SSH and keep it for life."""
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
