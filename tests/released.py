@@ -37,6 +37,12 @@ def sources(version: str, folder: Path) -> Path:
     return folder
 
 
+def since(version: str) -> list[str]:
+    """Name a released version, and all later ones."""
+    versions = list(COMMITS)
+    return versions[versions.index(version) :]
+
+
 def install(version: str, folder: Path) -> Installed:
     """Install a released version below a folder, unless it is there. Versions with one lock share the dependencies."""
     source = folder / version / "source"

@@ -10,8 +10,10 @@ from typing import Any
 
 from etcdctl_remote.lab.model import Lab
 from tests.released import Installed
+from tests.waiting import until
 
-from . import drive, folders
+from . import drive, folders, invariants
+from .killing import KILLED
 
 MAIN = drive.PROGRAM[1:]
 ETCD = "3.5.16"
@@ -25,11 +27,54 @@ ENDS = (
     (2, {}, ("destroy", "--confirm", "another")),
 )
 """The exit code, after what change to the inventory, of which task."""
+STOPPED = "stop etcd"
+MOVED_ASIDE = "move * aside*"
+SWITCHED = "write /etc/etcd/identity"
+STARTED = "start etcd"
+"""Titles of steps in the released versions, to kill them at."""
 
 
 def program(former: Installed) -> tuple[str, ...]:
     """Return the command line of a released version."""
     return *former.python, *MAIN
+
+
+def kill_after(lab: Lab, former: Installed, step: str, *words: str) -> None:
+    """Kill a released version once all hosts of a stage have done a step. Its own script does that: it fits its code."""
+    script = former.source / "tests/cluster/kill_at_step.py"
+    done = drive.run(lab, "all", step, "held", *words, program=(*former.python, str(script)))
+    assert done.code == KILLED, done
+
+
+def advice_codes(lab: Lab) -> list[str]:
+    """Return the codes of what `status` advises."""
+    codes: list[str] = drive.document(lab, "status")["advice_codes"]
+    return codes
+
+
+def listed_backups(lab: Lab) -> dict[str, Any]:
+    """Return what `backup.list` says about each backup of the only location, by name."""
+    (location,) = drive.document(lab, "backup.list")["stores"]
+    return {backup["name"]: backup for backup in location["backups"]}
+
+
+def member_ids(lab: Lab) -> dict[str, str]:
+    """Return the ID of each member, by its node."""
+    return {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
+
+
+def await_learner(lab: Lab, name: str) -> None:
+    """Wait until a learner has told its name: a killed run has not waited for that."""
+    until(lambda: f"{name}*" in invariants.member_list(lab.nodes[0]), f"the learner {name}", pause=0.2)
+
+
+def assert_finished(lab: Lab, precious: str) -> None:
+    """Assert that exactly the lab's nodes vote, that each has this value, and that nothing is left to do."""
+    assert set(invariants.member_list(lab.nodes[0])) == {node.name for node in lab.nodes}
+    assert {drive.get(node, "precious") for node in lab.nodes} == {precious}
+    status = drive.document(lab, "status")
+    assert (status["state"], status["advice_codes"]) == ("healthy", []), status["advice"]
+    drive.assert_converged(lab)
 
 
 def share_store(lab: Lab, folder: Path) -> None:

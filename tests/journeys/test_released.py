@@ -1,6 +1,7 @@
 """An operator deployed with a released version, and goes on with this one.
 
 On nodes, only the latest. `tests/matrix/deploy/test_released.py` has every version, with exit codes and backups.
+`test_released_unfinished.py` beside it has the other changes that can be left unfinished.
 """
 
 from __future__ import annotations
@@ -68,6 +69,34 @@ def test_cluster_deployed_by_the_released_commit_needs_no_restart(
 
     compatibility.deploy_without_restart(lab3, former, tmp_path)
     compatibility.assert_fields_remain(lab3, documents)
+
+
+@pytest.mark.preinstalled
+@pytest.mark.parametrize("former", [LATEST], indirect=True)
+def test_restore_and_replacement_that_the_released_commit_left_unfinished_are_finished(lab3, former):
+    program = compatibility.program(former)
+    confirm = ("--confirm", lab3.name)
+    drive.must(lab3, "deploy", "-y", program=program)
+    drive.put(lab3.nodes[0], "precious", "kept")
+    backup = drive.must(lab3, "backup", "--no-drill", "-o", "json", program=program).json()
+    assert backup["format"] == 4
+    listed = compatibility.listed_backups(lab3)[backup["name"]]
+    assert (listed["keys"], listed["doubt"]) == (1, None)
+    drive.put(lab3.nodes[0], "precious", "later")
+
+    restore = ("restore", "--from", backup["name"], *confirm)
+    compatibility.kill_after(lab3, former, compatibility.MOVED_ASIDE, *restore)
+    assert "restore-unfinished" in compatibility.advice_codes(lab3)
+    drive.must(lab3, *restore)
+
+    replacement = ("replace-node", "--name", "n3", *confirm)
+    compatibility.kill_after(lab3, former, compatibility.STARTED, *replacement)
+    compatibility.await_learner(lab3, "n3")
+    members = compatibility.member_ids(lab3)
+    assert "member-change-unfinished" in compatibility.advice_codes(lab3)
+    drive.must(lab3, *replacement)
+    assert compatibility.member_ids(lab3) == members
+    compatibility.assert_finished(lab3, "kept")
 
 
 def said(python: Sequence[str], *words: str) -> Any:

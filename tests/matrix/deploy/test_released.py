@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import base64
+import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+import yaml
 
 from etcdctl_remote.lab.hosts import execute
 from tests import released
@@ -15,8 +19,9 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-SINCE_0_3 = pytest.mark.parametrize("former", list(released.COMMITS)[2:], indirect=True)
-SINCE_0_4 = pytest.mark.parametrize("former", list(released.COMMITS)[3:], indirect=True)
+SINCE_0_3 = pytest.mark.parametrize("former", released.since("0.3.0"), indirect=True)
+SINCE_0_4 = pytest.mark.parametrize("former", released.since("0.4.0"), indirect=True)
+SINCE_0_5 = pytest.mark.parametrize("former", released.since("0.5.0"), indirect=True)
 
 
 @pytest.mark.parametrize("former", released.COMMITS, indirect=True)
@@ -143,6 +148,84 @@ def test_store_shared_by_a_released_version_is_fetched_and_changed_from_a_new_la
     assert drive.get(lab.nodes[0], "before") == "kept"
 
 
+@SINCE_0_5
+def test_member_remembered_by_a_released_version_is_saved_after_its_unit_is_gone(
+    lab_factory, former, tmp_path
+):
+    """Only `attach.members` then says where the data is."""
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    installer = replace(INSTALLERS["how-to"], data="/srv/store")
+    unit = f"{installers.UNITS}/{installer.unit}"
+    with installed(lab, installer, tmp_path):
+        adopting.attach(lab, program=compatibility.program(former))
+        remembered = yaml.safe_load(lab.inventory.read_text())["attach"]["members"]
+        assert remembered == {"n1": {"run_by": installer.unit, "data_dir": installer.data}}
+        installers.etcdctl(node, installer, "put", "precious", "later")
+
+        execute(
+            node,
+            'systemctl disable --now "$1"; mv "$2" /srv/unit; systemctl daemon-reload',
+            installer.unit,
+            unit,
+        )
+        backup = attached.run(lab, "backup -o json", 1).json()["name"]
+        execute(
+            node, 'mv /srv/unit "$2"; systemctl daemon-reload; systemctl enable "$1"', installer.unit, unit
+        )
+        execute(node, 'rm -r "$1/member"', installer.data)
+        folders.confirmed(lab, "restore", "--from", backup)
+        assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "later"]
+        attached.await_healthy(lab)
+
+
+@SINCE_0_5
+def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_factory, former, tmp_path):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    installer = INSTALLERS["how-to"]
+    program = compatibility.program(former)
+    with installed(lab, installer, tmp_path):
+        adopting.attach(lab, program=program)
+        good = drive.must(lab, "backup", "-o", "json", program=program).json()
+        execute(
+            node,
+            'systemctl stop "$1"; rm -r "$2/member"; systemctl start "$1"',
+            installer.unit,
+            installer.data,
+        )
+        empty = drive.run(lab, "backup", "-o", "json", program=program).json()
+        assert (empty["format"], empty["drilled"]) == (4, True)
+
+        listed = compatibility.listed_backups(lab)[empty["name"]]
+        assert (listed["fell_from"], listed["doubt"]) == (good["content"]["revision"], None)
+        assert compatibility.advice_codes(lab) == ["revision-fell"]
+        folders.confirmed(lab, "restore", "--from", "latest")
+        assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
+        attached.await_healthy(lab)
+
+
+@pytest.mark.preinstalled
+@SINCE_0_5
+def test_backup_by_the_timer_of_a_released_version_is_restored(lab_factory, former, tmp_path):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    program = compatibility.program(former)
+    folders.confirmed(lab, "deploy", program=program)
+    drive.put(node, "precious", "kept")
+    drive.must(lab, "backup.schedule", "--every", "1d", "-y", program=program)
+    drive.must(lab, "backup.schedule", "--show")
+
+    for path in execute(node, "ls /var/backups/etcd-*/*").split():
+        (tmp_path / Path(path).name).write_bytes(base64.b64decode(execute(node, 'base64 "$1"', path)))
+    (backup,) = tmp_path.glob("*.db")
+    assert json.loads(Path(f"{backup}.json").read_text())["format"] == 4
+    drive.put(node, "precious", "later")
+    folders.confirmed(lab, "deploy")
+    folders.confirmed(lab, "restore", "--from", str(backup))
+    compatibility.assert_finished(lab, "kept")
+
+
 @SINCE_0_4
 def test_attached_runs_that_a_released_version_left_unfinished_are_finished(lab_factory, former, tmp_path):
     lab = lab_factory(1)
@@ -150,11 +233,11 @@ def test_attached_runs_that_a_released_version_left_unfinished_are_finished(lab_
     undo = f"restore --undo --confirm {lab.name}"
     with attached.changed_after_backup(lab, "kubespray", tmp_path) as etcdctl:
         kill_at_start(lab, former, restore)
-        assert attached.says_unfinished(lab)
+        assert "restore-unfinished" in compatibility.advice_codes(lab)
         attached.run(lab, restore)
         assert etcdctl("get", "precious") == "kept"
         kill_at_start(lab, former, undo)
-        assert attached.says_unfinished(lab)
+        assert "restore-unfinished" in compatibility.advice_codes(lab)
         attached.run(lab, undo)
         assert etcdctl("get", "precious") == "later"
 
