@@ -248,7 +248,10 @@ def kill_at_start(lab, former, command):
     drop_in = "/etc/systemd/system/etcd.service.d/held.conf"
     execute(node, f"printf '[Service]\\nExecStartPre=/bin/sleep 600\\n' >{drop_in}; systemctl daemon-reload")
     process = drive.start(lab, *command.split(), program=compatibility.program(former))
-    until(lambda: "start-pre" in execute(node, "systemctl show -P SubState etcd"), "the start of etcd")
+    until(
+        lambda: "start-pre" in execute(node, "systemctl show -P SubState etcd"),
+        lambda: f"etcd was not started: {drive.interrupt(process)}",
+    )
     process.kill()
     drive.finish(process)
     execute(node, f"systemctl stop etcd; rm {drop_in}; systemctl daemon-reload")
