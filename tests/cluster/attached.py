@@ -124,7 +124,7 @@ def processes(lab):
 
 
 @contextmanager
-def changed_after_backup(lab, name, folder):
+def changed_after_backup(lab, name, folder, attached_by=drive.PROGRAM):
     """Yield the owner's etcdctl. `precious` was `kept` in the backup, and is `later` now."""
     installer = replace(INSTALLERS[name], nodes=3)
 
@@ -132,7 +132,7 @@ def changed_after_backup(lab, name, folder):
         return installers.etcdctl(lab.nodes[0], installer, *words).split()[-1]
 
     with installed(lab, installer, folder):
-        adopting.attach(lab)
+        adopting.attach(lab, program=attached_by)
         run(lab, "backup")
         etcdctl("put", "precious", "later")
         before = owners_files(lab)

@@ -231,7 +231,7 @@ def test_attached_runs_that_a_released_version_left_unfinished_are_finished(lab_
     lab = lab_factory(1)
     restore = f"restore --from latest --confirm {lab.name}"
     undo = f"restore --undo --confirm {lab.name}"
-    with attached.changed_after_backup(lab, "kubespray", tmp_path) as etcdctl:
+    with attached.changed_after_backup(lab, "kubespray", tmp_path, compatibility.program(former)) as etcdctl:
         kill_at_start(lab, former, restore)
         assert "restore-unfinished" in compatibility.advice_codes(lab)
         attached.run(lab, restore)
