@@ -48,16 +48,21 @@ BLOCK = 1 << 16
 
 @dataclass(frozen=True)
 class Baseline:
-    """A revision that `attach` or a backup has seen. Under this cluster ID, a lower one means that data was lost."""
+    """A revision that a task has seen. Under this cluster ID, a lower one means that data was lost."""
 
     cluster_id: int
     revision: int
     name: str = ""
-    """The backup; empty for `attach`."""
+    """The backup; empty if the task only asked the members."""
     accepted: bool = False
     """Whether it replaces the earlier baselines, as a sound backup does. If not, it can only raise them."""
     fell_from: int = 0
     """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
+
+    @property
+    def is_sighting(self) -> bool:
+        """Whether it records a fall, and no backup."""
+        return bool(self.fell_from) and not self.name
 
 
 def beside(inventory: Path) -> Path:

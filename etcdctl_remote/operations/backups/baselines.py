@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from heapq import merge
 from operator import itemgetter
@@ -31,6 +31,7 @@ from ...values.codes import Coded
 from ...values.untrusted import HEX
 
 if TYPE_CHECKING:
+    from ...engine.session.session import Session
     from ...observed.state import ClusterState
 
 FOLDER_SECONDS = 10.0
@@ -45,6 +46,8 @@ class Fall:
     present: int
     backup: str
     """The last backup from before the fall; empty if none is known."""
+    sighting: Baseline | None = field(default=None, compare=False)
+    """The journal's entry that keeps this fall reported; None if the fall is recorded already."""
 
     def advice(self, cluster: str, rebuild: str = "") -> Coded:
         """Describe the fall. `rebuild` is the advice from a ranking of all copies, if one was made."""
@@ -69,12 +72,12 @@ class Fall:
 def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> Fall | None:
     """Return the fall if a revision is below what the cluster had reached. The baselines come oldest first.
 
-    Once a backup has recorded a fall, only an accepted backup ends it: new writes bring no lost key back.
+    Once a fall is recorded, only an accepted backup ends it: new writes bring no lost key back.
     """
     reached = 0
     fall_is_recorded = False
     backup = ""
-    for baseline in baselines:
+    for baseline in _without_settled_sightings(baselines, cluster_id):
         if baseline.accepted:
             backup = baseline.name
         if baseline.cluster_id != cluster_id:
@@ -85,7 +88,47 @@ def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> 
         elif not fall_is_recorded and baseline.revision >= reached:
             reached = baseline.revision
             backup = baseline.name or backup
-    return Fall(reached, revision, backup) if fall_is_recorded or revision < reached else None
+    if fall_is_recorded:
+        return Fall(reached, revision, backup)
+    sighting = Baseline(cluster_id, revision, fell_from=reached)
+    return Fall(reached, revision, backup, sighting) if revision < reached else None
+
+
+def _without_settled_sightings(baselines: Iterable[Baseline], cluster_id: int) -> Iterator[Baseline]:
+    """Leave out the sightings of a fall from a revision that an accepted backup had replaced already.
+
+    The task that saw the fall did not know of that backup: it holds no lock, and reads no remote location.
+    """
+    since_accepted: set[int] = set()
+    for baseline in baselines:
+        if baseline.cluster_id == cluster_id:
+            if baseline.is_sighting and since_accepted and baseline.fell_from not in since_accepted:
+                continue
+            if baseline.accepted:
+                since_accepted.clear()
+            if baseline.accepted or since_accepted:
+                since_accepted.add(baseline.revision)
+        yield baseline
+
+
+def remember_fall(session: Session, task: str, baselines: Sequence[Baseline], fall: Fall) -> None:
+    """Record a new fall for a task that only reads, and so has no journal open.
+
+    The members are asked again first. Their first answers may be older than a baseline, or from before they caught up.
+    """
+    from ...plan.journal import Journal  # noqa: PLC0415 (a healthy cluster needs no journal)
+
+    confirmed = observed_fall(baselines, session.observe()) if fall.sighting else None
+    if not (confirmed and confirmed.sighting):
+        return
+    journal = Journal(beside(session.cluster.source), warn=session.ui.tell)
+    try:
+        journal.start(task, session.cluster.name, {})
+    except Problem as problem:
+        session.ui.warn(f"{problem.message}. So the fallen revision is reported only until new writes raise it")
+        return
+    journal(confirmed.sighting)
+    journal.end(0, confirmed.advice(session.cluster.name))
 
 
 def observed_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:

@@ -93,6 +93,8 @@ def backup(
     if not (manifest.content or manifest.failed):
         manifest = replace(manifest, counted=_count_keys(session, path))
     if not request.accept and (fall := observed_fall(baselines, state)):
+        if fall.sighting:  # the backup may fail, or prove no revision
+            session.announce(fall.sighting)
         manifest = replace(manifest, fell_from=fall.reached)
         problems = (fall.advice(cluster.name), *problems)
     saved = publish(reporter, stores, manifest, snapshot, request.pki)

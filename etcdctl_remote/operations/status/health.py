@@ -20,7 +20,7 @@ from ...observed.member.etcdctl import argv
 from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
-from ..backups.baselines import local_baselines, reported_fall
+from ..backups.baselines import local_baselines, remember_fall, reported_fall
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
@@ -67,6 +67,7 @@ def health(session: Session) -> HealthReport:
         if endpoint.healthy and endpoint.node in statuses
     }
     if fall := reported_fall(baselines, serving.values()):
+        remember_fall(session.without(silent), "health", baselines, fall)
         faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
     return HealthReport(session.cluster.name, tuple(_with_fault(endpoint, faults) for endpoint in endpoints))
 

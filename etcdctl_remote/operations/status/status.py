@@ -40,7 +40,7 @@ from ...pki.rotation import unfinished_ca_notes
 from ...plan import fault_tolerance
 from ...preflight import client_port
 from ...values.codes import Coded, coded
-from ..backups.baselines import local_baselines, observed_fall
+from ..backups.baselines import local_baselines, observed_fall, remember_fall
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
@@ -139,6 +139,7 @@ def status(session: Session) -> Status:
         result, state, find_told_to_stop(session, state, reading_logs.result()), trying_writes.result()
     )
     if fall:
+        remember_fall(session, "status", reading_baselines.result(), fall)
         result = _put_first(
             result, [fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
         )

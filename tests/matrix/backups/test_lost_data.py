@@ -35,6 +35,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         adopting.attach(lab)
         adopting.edit(lab, backup=ONLY_ONE)
         only_attached = folders.copy(lab, tmp_path / "only-attached")
+        only_health = folders.copy(lab, tmp_path / "only-health")
         good = drive.document(lab, "backup")["name"]
         execute(node, START_EMPTY)
 
@@ -42,9 +43,12 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
         assert attached.status(only_attached)["advice_codes"] == ["revision-fell"]
         assert status["advice"][0] in attached.run(lab, "health", 1).out
+        attached.run(only_health, "health", 1)
         for number in range(3):  # the last one is past the old revision
             assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
             installers.etcdctl(node, installer, "put", "new", str(number))
+        for folder in (only_attached, only_health):
+            assert "has since risen" in attached.status(folder)["advice"][0]
         attached.run(lab, "backup.prune --yes")
         assert f"{lab.name} from {good}" in attached.run(lab, "restore --from latest -n").out
 

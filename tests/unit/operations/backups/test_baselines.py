@@ -18,6 +18,7 @@ from tests.unit.backups.manifests import NOW, holding, store, with_signing_key
 
 GOOD = Baseline(1, 288, "good", accepted=True)
 EMPTY = Baseline(1, 7, "empty", fell_from=288)
+SEEN = Baseline(1, 7, fell_from=288)
 CASES = {
     "nothing is known": ([], 1, None),
     "an idle cluster": ([GOOD], 288, None),
@@ -25,6 +26,16 @@ CASES = {
     "below the attach": ([Baseline(1, 288)], 7, Fall(288, 7, "")),
     "another cluster ID": ([replace(GOOD, cluster_id=2)], 7, None),
     "risen again": ([GOOD, EMPTY], 500, Fall(288, 500, "good")),
+    "seen, and risen again": ([GOOD, SEEN], 500, Fall(288, 500, "good")),
+    "seen, and its backup is gone": ([SEEN], 500, Fall(288, 500, "")),
+    "seen below a later file": (
+        [GOOD, Baseline(1, 300, "file"), replace(SEEN, fell_from=300)],
+        500,
+        Fall(300, 500, "file"),
+    ),
+    "seen, and restored": ([replace(GOOD, cluster_id=2), replace(SEEN, cluster_id=2)], 500, None),
+    "seen, and accepted": ([GOOD, SEEN, Baseline(1, 8, "new", accepted=True)], 8, None),
+    "seen while it was accepted": ([GOOD, Baseline(1, 8, "new", accepted=True), SEEN], 8, None),
     "attached again": ([GOOD, Baseline(1, 7)], 7, Fall(288, 7, "good")),
     "accepted": ([GOOD, EMPTY, Baseline(1, 8, "new", accepted=True)], 8, None),
     "saved while it was down": ([GOOD, Baseline(1, 300, "file")], 7, Fall(300, 7, "file")),
