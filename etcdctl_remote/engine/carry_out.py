@@ -12,7 +12,7 @@ from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
 from ..plan.step import Plan, Step
-from ..plan.unsafe_starts import unsafe_start
+from ..plan.unsafe_starts import planned_copies, unsafe_start
 from .rollout.canary import with_canary
 from .rollout.checks.left_behind import refuse_unlinked_log
 from .rollout.trials.peer_links import refuse_unreachable_peers
@@ -42,6 +42,7 @@ def carry_out(
         raise unchanged(refusal)
     refuse_unlinked_log(plan, state)
     refuse_closed_gates(plan)
+    _refuse_without_room(session, plan)
     if consent.dry_run:
         return False
     if plan or plan.dangers:
@@ -56,6 +57,12 @@ def carry_out(
         else:
             confirmed.execute(plan)
     return True
+
+
+def _refuse_without_room(session: Session, plan: Plan) -> None:
+    """Refuse before any member stops if its copy would not fit. A restore first adds its new data, so twice must fit."""
+    for name, copy in planned_copies(plan.steps).items():
+        copy.require_room(session.fleet.hosts[name], times=2)
 
 
 def confirmed_session(session: Session, plan: Plan, begin: Callable[[], object] = lambda: None) -> Session:

@@ -125,6 +125,8 @@ class HostState:
     marker: Marker | None = None
     written_by: tuple[int, int] | None = None
     """The ids of cluster and member that its log names; only looked for where no marker has them, or no etcd is ready."""
+    log_id: str = ""
+    """Tells its log from one that begins anew in the same place; empty without a log, or if unknown."""
     copy_of: str = ""
     """The other node, if this host runs a copy of another node's data. This host's answers are then left out."""
     endpoint: Endpoint | None = None

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import itertools
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import partial
 
@@ -25,7 +25,7 @@ from .permit import Permit, disturbance, refuse_unpermitted, stops
 from .quorum_gate import Risk
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
-from .unsafe_starts import starting, unsafe_start
+from .unsafe_starts import lost_logs, starting, unsafe_start, with_logs
 
 HOSTS_FRESH = 5.0
 """Seconds for which a permit reuses what was read from the hosts, and asks only the members again."""
@@ -91,6 +91,7 @@ class Executor:
         refuse_recorded(self.fleet, plan)
         undisturbed_state = planned_from
         state_after_stage = None
+        started: dict[str, HostState] = {}
         for number, stage in enumerate(plan.stages, 1):
             permit_follows = number < len(plan.stages) and isinstance(plan.stages[number].gate, Permit)
             self.still_ours()
@@ -102,20 +103,25 @@ class Executor:
                 state_at_gate = reusable_state
             else:
                 state_at_gate = self._check(stage, state_after_stage)
-            self._refuse_unsafe_start(stage, state_at_gate)
+            disturbed = {step.host for step in stage.steps if self.disturbs(step)}
+            started = {name: host for name, host in started.items() if name not in disturbed}
+            started |= self._check_starts(stage, state_at_gate)
             self._run_stage(stage, state_at_gate)
-            disturbed = any(self.disturbs(step) for step in stage.steps)
             state_after_stage = (
-                self._wait(stage.until, stage, all_links=permit_follows) if stage.until else None
+                self._wait(stage.until, stage, started, all_links=permit_follows) if stage.until else None
             )
-            still_valid = None if disturbed else state_at_gate
+            still_valid = None if disturbed or _may_move_data(stage, state_at_gate) else state_at_gate
             undisturbed_state = state_after_stage or still_valid
         return state_after_stage
 
-    def _refuse_unsafe_start(self, stage: Stage, state: ClusterState | None) -> None:
-        """Refuse a stage that would start a member with an override. Without a `state`, observe first."""
-        if starting(stage.steps) and (refusal := unsafe_start(stage.steps, state or self.observe(()))):
+    def _check_starts(self, stage: Stage, state: ClusterState | None) -> dict[str, HostState]:
+        """Refuse an unsafe start, and return the hosts that start with a log. Without a `state`, observe first."""
+        if not starting(stage.steps):
+            return {}
+        state = state or self.observe(())
+        if refusal := unsafe_start(stage.steps, state):
             raise refusal
+        return with_logs(stage.steps, state)
 
     def _check(self, stage: Stage, last: ClusterState | None = None) -> ClusterState | None:
         """Ask the gate until it is open. Return the observation that opened it; None if there is no gate.
@@ -244,13 +250,15 @@ class Executor:
         if remark:
             self.tell(Said(host, remark))
 
-    def _wait(self, gate: Gate, stage: Stage, *, all_links: bool) -> ClusterState:
+    def _wait(
+        self, gate: Gate, stage: Stage, started: Mapping[str, HostState], *, all_links: bool
+    ) -> ClusterState:
         """Observe until the gate holds; at the deadline, explain why it does not.
 
         With `all_links`, every node is asked for its links, because the next stage has a permit that needs them.
 
         The wait ends early if a process stays gone or keeps crashing, if a learner is silent on a full disk, or if a
-        host is unreachable: a run never reconnects.
+        host is unreachable: a run never reconnects. It fails if one of the `started` members has lost its log.
         """
         began = self.clock()
         deadline = began + stage.deadline
@@ -259,6 +267,8 @@ class Executor:
         while True:
             last_try = self.clock() > deadline
             state = self.observe(AllLinks(self.fleet.hosts, stage.dials) if all_links else stage.dials)
+            if failure := lost_logs(started, state):
+                raise failure
             reason = gate(state)
             if reason is None:
                 return state
@@ -284,6 +294,12 @@ class Executor:
             if stays_gone or last_try:
                 raise self.explain(state, f"{stage.title}: {reason}")
             self._pause(reason, began, state)
+
+
+def _may_move_data(stage: Stage, state: ClusterState | None) -> bool:
+    """Whether a stage works on the host of a stopped member, which may then have another log."""
+    hosts = state.hosts if state else {}
+    return any(name in hosts and not hosts[name].unit.running for name in stage.hosts)
 
 
 def _has_links(state: ClusterState) -> bool:

@@ -1,19 +1,22 @@
 """Refuse to start a member whose next start would change its identity, membership or data. Pure.
 
 `carry_out` checks this before a plan is confirmed. The executor checks it again right before each stage that starts
-a member.
+a member, and afterwards that the member still has its log.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
-from ..errors import Refused
-from ..observed.state import ClusterState
+from ..errors import Failed, Refused
+from ..observed.diagnosis.next_start import Obstacle
+from ..observed.diagnosis.remedies import ERASES
+from ..observed.state import ClusterState, HostState
 from ..values.codes import Coded
 from .step import Step
 from .steps.adoption import TakeOver
-from .steps.node import InstallUnit, LoadUnit, RestartEtcd, StartEtcd
+from .steps.data_copy import DataCopy, copy_for
+from .steps.node import InstallUnit, LoadUnit, RestartByRunner, RestartEtcd, StartEtcd
 from .steps.reboot import Reboot
 
 
@@ -22,14 +25,55 @@ def starting(steps: Iterable[Step]) -> set[str]:
     return {step.host for step in steps if isinstance(step, StartEtcd | RestartEtcd | Reboot | TakeOver)}
 
 
+def planned_copies(steps: Iterable[Step]) -> dict[str, DataCopy]:
+    """Return the copies that these steps make before they start a member, by host."""
+    return {
+        step.host: step.copy for step in steps if isinstance(step, StartEtcd | RestartByRunner) and step.copy
+    }
+
+
 def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
-    """Return a refusal if the steps start a member with an override that they do not remove."""
+    """Return a refusal if the steps start a member with an override that they do not remove, or without its copy."""
     rewritten = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
     reasons = {}
     for name in sorted(starting(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides
         remaining = [override for override in overrides if not (override.by_deploy and name in rewritten)]
+        if copy_for(state.hosts[name]) and name not in planned_copies(steps):
+            remaining.append(Obstacle(f"{ERASES}, and this plan makes no copy of it", "run `start`"))
         if remaining:
             reasons[name] = "; ".join(map(str, remaining))
     message = Coded("needs-repair", f"{', '.join(reasons)} must not be started")
     return Refused(message, "follow the advice for each host above", reasons) if reasons else None
+
+
+def with_logs(steps: Iterable[Step], state: ClusterState) -> dict[str, HostState]:
+    """Select the hosts whose member these steps start with a log."""
+    started = (state.hosts.get(step.host) for step in steps if isinstance(step, StartEtcd | RestartEtcd))
+    return {host.node: host for host in started if host and host.log_id}
+
+
+def lost_logs(before: Mapping[str, HostState], state: ClusterState) -> Failed | None:
+    """Return a failure if a member no longer has the log that it was started with. It may well look healthy.
+
+    The wait ends at the first such member. The copies of the others are named too, because they may be next.
+    """
+    lost = sorted(name for name, host in before.items() if _has_lost_log(host, state))
+    if not lost:
+        return None
+    reasons = dict.fromkeys(lost, "its log was deleted during the start, or began anew")
+    for name, host in before.items():
+        if copy := copy_for(host):
+            seen = reasons.get(name, "its start may erase its data too")
+            reasons[name] = f"{seen}. {copy.advise_putting_back(name, host.log_id)}"
+    message = Coded("log-began-anew", f"{', '.join(lost)} lost the data that etcd was started with")
+    hint = "`logs` shows the cause, and `status` shows what is left"
+    return Failed(message, hint, dict(sorted(reasons.items())))
+
+
+def _has_lost_log(before: HostState, state: ClusterState) -> bool:
+    """Whether the log is gone or another one. A new log may have another cluster ID, which makes its host foreign."""
+    host = state.hosts.get(before.node)
+    if host is None:
+        return before.node in state.foreign_hosts
+    return host.data.blank or host.log_id not in ("", before.log_id)

@@ -18,6 +18,7 @@ from ...plan.permit import permit, permit_to_stop_all, planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Stage, Step
+from ...plan.steps.data_copy import copy_for
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
@@ -60,6 +61,7 @@ def start_steps(
             after=tuple(peers[:index]),
             credential=wire.credential_to_present(generation, (name, Kind.PEER)),
             runner=require_runner(state.hosts[name]),
+            copy=copy_for(state.hosts[name]),
         )
         for index, name in enumerate(nodes)
     )

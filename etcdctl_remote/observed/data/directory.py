@@ -7,6 +7,7 @@ that lost its log. The marker on the host distinguishes the two.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from ...etcd_files import wal
@@ -40,6 +41,12 @@ def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:
     """Read the cluster id and member id from a log. None if the host did not send the start of its log."""
     facts = dict(line.split(" ", 1) for line in lines if " " in line)
     return wal.read_ids(untrusted.decoded(facts.get("begins")) or b"")
+
+
+def read_log_id(lines: Sequence[str]) -> str:
+    """Read what `scripts/lib/log_id.sh` says of a log with records; empty if there is none."""
+    matches = (re.fullmatch(r"log ([0-9]{1,20}-[0-9]{1,20})", line) for line in lines)
+    return next((match[1] for match in matches if match), "")
 
 
 def _word(word: str) -> Data:

@@ -13,6 +13,7 @@ from ...remote.runners import OUR_UNIT, Runner, StaticPod, Stoppable, Unit
 from ..state import ClusterState, Data, HostState
 
 OWNER = "the tool that installed the cluster"
+ERASES = "Bitnami's start script can erase the data"
 RESTORE = "`restore --from latest`"
 
 
@@ -102,6 +103,9 @@ class AttachedWording(Wording):
             tasks["replace"] = f"`remove-node --name {node}` once it is stopped, and add it with {OWNER}"
         if down and all(by_hand(host) or kubelet_retries(host) for host in down):
             tasks["start"] = "; ".join(runner_on(host).advise_start(host.node) for host in down)
+        if any(host.installed and host.installed.start_erases for host in hosts):
+            for task in ("start", "restart"):
+                tasks[task] = f"run `backup` first, because {ERASES}; then {tasks[task]}"
         tasks["stop"] = " and ".join(map(_advise_stop, hosts)) or "stop etcd"
         runner = runner_on(hosts[0]) if hosts else "its settings"
         return remedy.attached.format(node=node, owner=OWNER, runner=runner, **tasks, **values)

@@ -18,7 +18,7 @@ from ...desired.inventory import value_checks
 from ...desired.layout import Layout
 from ...scripts import sections
 from ...values import untrusted
-from ..data.directory import log_ids, read_contents
+from ..data.directory import log_ids, read_contents, read_log_id
 from ..data.location import DataLocation, find_real_data, former_directories, places
 from ..diagnosis.next_start import read_next_start
 from ..member import etcdctl
@@ -54,7 +54,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
     real_location, wrong_dir = find_real_data(locations, marked, drop_in)
     if real_location:
         data, wal = real_location.holds
-        state = replace(state, data=data, wal=wal, written_by=real_location.ids)
+        state = replace(state, data=data, wal=wal, written_by=real_location.ids, log_id="")
     missing = [untrusted.clean(path) for path in answer.get("missing", [])]
     if wrong_dir:
         missing.append(str(wrong_dir))
@@ -109,6 +109,7 @@ def basics(node: str, answer: Mapping[str, list[str]]) -> HostState:
         data=data,
         wal=wal,
         written_by=log_ids(answer.get("data", [])),
+        log_id=read_log_id(answer.get("data", [])),
         marker=_marker("\n".join(answer.get("marker", []))),
     )
 

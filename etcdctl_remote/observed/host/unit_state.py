@@ -116,6 +116,8 @@ class UnitConfig:
     """For a member that we do not manage: the first peer URL that its settings advertise."""
     by_hand: bool = False
     """Whether only its owner stops and starts an attached member."""
+    start_erases: bool = False
+    """Whether the script that starts an attached member may delete its data directory."""
     has_api_server: bool = False
     """Whether an API server of Kubernetes on its host uses only this member."""
     fellow_members: tuple[str, ...] = ()

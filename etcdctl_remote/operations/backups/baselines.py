@@ -125,7 +125,9 @@ def remember_fall(session: Session, task: str, baselines: Sequence[Baseline], fa
     try:
         journal.start(task, session.cluster.name, {})
     except Problem as problem:
-        session.ui.warn(f"{problem.message}. So the fallen revision is reported only until new writes raise it")
+        session.ui.warn(
+            f"{problem.message}. So the fallen revision is reported only until new writes raise it"
+        )
         return
     journal(confirmed.sighting)
     journal.end(0, confirmed.advice(session.cluster.name))

@@ -19,6 +19,7 @@ from ..step import Progress
 
 if TYPE_CHECKING:
     from ...pki.authority import Credential
+    from .data_copy import DataCopy
 
 HEAD_START = 3.0
 """Seconds to wait for a member before the next one starts anyway: a large database takes longer to load.
@@ -119,11 +120,14 @@ class StartEtcd:
     wait: bool = False
     """Whether the host then waits briefly for etcd to be ready. Waiting costs the host less than being observed."""
     runner: Stoppable = OUR_UNIT
+    copy: DataCopy | None = None
 
     def __str__(self) -> str:
-        return "start etcd"
+        return f"{self.copy}, and start etcd" if self.copy else "start etcd"
 
     def run(self, host: Host, progress: Progress) -> None:
+        if self.copy:
+            self.copy.make(host)
         end = time.monotonic() + HEAD_START * len(self.after)
         for url in self.after:
             while not _responds(host, url, self.credential, HEAD_START) and time.monotonic() < end:
@@ -153,9 +157,19 @@ class RestartByRunner(RestartEtcd):
 
     runner: Stoppable = OUR_UNIT
     pid: int = 0
+    copy: DataCopy | None = None
+    """Made while the member is stopped. If that fails or is interrupted, the member stays stopped."""
+
+    def __str__(self) -> str:
+        return f"stop etcd, {self.copy}, and start etcd" if self.copy else super().__str__()
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(self.runner.restart_command(self.pid))
+        if not self.copy:
+            host.run(self.runner.restart_command(self.pid))
+            return
+        host.run(self.runner.stop_command())
+        self.copy.make(host)
+        host.run(self.runner.start_command())
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@
 # files that etcd needs.
 # Writes: nothing.
 
+. lib/group_user.sh
 . lib/say.sh
 
 # kubelet reads every file whose name has no leading dot.
@@ -26,6 +27,15 @@ print_other_database() {
   [ -z "$descriptor" ] || [ "$descriptor" -ef "$data/member/snap/db" ] || readlink "$descriptor"
 }
 
+print_owner() {
+  data_user=$user
+  if find_group_user "$data"; then
+    echo "$group_user"
+  else
+    stat -L -c %u -- "$data"
+  fi
+}
+
 exec 2>/dev/null
 data=$1
 user=${2:-$(stat -c %u -- "$data/member" || echo 0)}
@@ -38,7 +48,7 @@ api_server_stopped=$8
 pid=$9
 print_other_database | say other_database
 [ ! -d "$data/etcdctl-remote.restored/member" ] || echo yes | say prepared
-stat -L -c %u -- "$data" | say owner
+print_owner | say owner
 { id -u -- "$user" || echo "$user"; } | say user
 [ -z "$service" ] || systemctl show -p BoundBy --value -- "$service" | say bound
 grep -lE -e "--etcd-servers=.*:$port([^0-9]|\$)" -- "$api_server" "$api_server_stopped" | say api_server

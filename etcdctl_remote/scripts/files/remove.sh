@@ -27,7 +27,7 @@ shift
 while [ "$1" != -- ]; do
   if [ -e "$1" ] || [ -L "$1" ]; then
     find_user_directory "${1%/*}"
-    if [ -z "$user_directory" ]; then
+    if [ -z "$user_directory" ] && ! find_group_user "${1%/*}"; then
       take_away "$1"
     else
       hand_over "$1" '* .[!.]*' && as_data_owner "$1" "$(cat files/remove.owner.sh)" "${1%/*}" "${1##*/}"

@@ -5,6 +5,7 @@
 # then opens the directory, and its owner works through that descriptor, which no rename can redirect.
 
 . lib/as_owner.sh
+. lib/group_user.sh
 
 opened=/proc/self/fd/6
 
@@ -13,15 +14,32 @@ list_foreign_entries() {
   find "$opened/" '(' ! -user 0 -o -type d -perm /022 -o -type l ! -lname /proc/self/fd/3 ')' -print -quit || echo unknown
 }
 
-# $1 the directory that is open, $2 the script's next argument. Whether no other user has chosen the directory by a link,
-# or could mislead root in it. Root does not follow a second path, which is that of a separate log.
+# $1 the directory that is open. Whether no other user has chosen it by a link.
+is_opened_as_named() {
+  [ "$(readlink "$opened")" != "$1" ] || return 0
+  find_user_directory "${1%/*}"
+  [ -z "$user_directory" ] && [ ! -L "$1" ]
+}
+
+# $1 the directory that is open, $2 the script's next argument. Whether no other user has chosen the directory, or could
+# mislead root in it. Root does not follow a second path, which is that of a separate log.
 is_safe_when_opened() {
-  if [ "$(readlink "$opened")" != "$1" ]; then
-    find_user_directory "${1%/*}"
-    [ -z "$user_directory" ] && [ ! -L "$1" ] || return 1
-  fi
+  is_opened_as_named "$1" || return 1
   [ -O "$opened" ] || return 0
   [ "$2" = "${2#/}" ] && [ -z "$(list_foreign_entries)" ]
+}
+
+# $1 a directory of `lib/group_user.sh`, $2 a script; then more arguments. Runs it as etcd's user with the directory's group.
+as_group_user() {
+  exec 6<"$1/"
+  if ! is_opened_as_named "$1" || ! find_group_user "$opened"; then
+    echo "$1 is writable by its group, and must not be reached through a link" >&2
+    return 1
+  fi
+  owner_script=$2
+  shift 2
+  group=$(stat -L -c %g "$opened") || return
+  as_owner / setpriv --reuid="$group_user" --regid="$group" --clear-groups -- sh -c "$owner_script" sh "$opened" "$@"
 }
 
 # $1 the data directory, $2 a script, $3 that directory or one inside it; then more arguments. The script gets $3 first.
@@ -31,6 +49,10 @@ as_data_owner() {
   owner_script=$2
   work_directory=$3
   shift 3
+  if find_group_user "$work_directory"; then
+    as_group_user "$work_directory" "$owner_script" "$@"
+    return
+  fi
   find_user_directory "$data_directory"
   if [ -z "$user_directory" ] && [ -d "$work_directory" ]; then
     data_directory=$work_directory

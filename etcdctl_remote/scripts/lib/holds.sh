@@ -6,6 +6,7 @@
 # follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
 
 . lib/etcd_files.sh
+. lib/log_id.sh
 
 # $1 a file, $2 the offset, $3 the number of bytes. For `$(…)` only: it ends its shell.
 read_bytes() {
@@ -59,7 +60,8 @@ data_holds() {
     echo "log bare"
     return 0
   fi
-  echo "log -"
+  printf 'log '
+  log_id "$log" 2>/dev/null || echo -
   case ${unit-} in
     *ActiveState=activating*) starting=yes ;;
     *) starting= ;;

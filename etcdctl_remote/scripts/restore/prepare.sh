@@ -13,4 +13,5 @@
 for place in "$1" "$2"; do
   [ -z "$place" ] || { [ -d "$place" ] || directory "$place" 700 "$3:$3"; } && hand_over "$place" || exit 1
 done
+data_user=$3
 as_data_owner "$1" "$(cat restore/prepare.owner.sh)" "$@"

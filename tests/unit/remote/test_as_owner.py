@@ -7,6 +7,7 @@ import pwd
 import shlex
 import signal
 import subprocess
+import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -166,6 +167,58 @@ def test_root_neither_follows_the_link_of_a_user_nor_works_among_that_users_file
     (data / "volume/member").mkdir(parents=True)
     os.chown(data / "volume/member", ETCD.pw_uid, ETCD.pw_gid)
     assert write_as_data_owner(data / "volume") is None
+
+
+def share_with_group(data):
+    """Make the directory root's, and writable by a group that etcd's user does not have on the host."""
+    (data / "member").mkdir()
+    os.chown(data / "member", ETCD.pw_uid, 0)
+    os.chown(data, 0, 4321)
+    data.chmod(0o775)
+    data.parent.chmod(0o700)
+
+
+def test_etcds_user_works_in_a_directory_of_root_that_its_group_can_write(data):
+    share_with_group(data)
+    assert write_as_data_owner(data) == ETCD.pw_uid
+    (data.parent / "link").symlink_to(data)
+    (data / "made").unlink()
+    assert write_as_data_owner(data.parent / "link") is None
+
+
+def test_such_a_directory_without_data_belongs_to_the_user_that_a_restore_names(data):
+    share_with_group(data)
+    (data / "member").rmdir()
+    tool = ("sh", "-c", ": >/proc/self/fd/6/made")
+    run(scripts.load("restore/prepare"), data, "", ETCD.pw_uid, 0, 0, *tool)
+    assert (data / "made").stat().st_uid == ETCD.pw_uid
+
+
+@runs("attach/copy_data", "attach/copy_data.owner")
+def test_a_copy_replaces_only_that_of_the_same_log_and_holds_only_what_the_owner_can_read(data):
+    def copy():
+        return run(scripts.load("attach/copy_data"), data, data / "wal", copies).returncode
+
+    copies = data.parent / "copies"
+    (data / "wal").mkdir()
+    assert (copy(), copy()) == (0, 0)
+    (first,) = copies.glob("*.tar")
+    (data / "wal").rename(data / "moved-aside.1")
+    (data / "wal").mkdir()
+    assert copy() == 0
+    (data / "secret").touch(mode=0o600)
+    assert copy() == 1
+    (second,) = {*copies.glob("*.tar"), *copies.glob("*.new")} - {first}
+    with tarfile.open(first) as old, tarfile.open(second) as new:
+        assert (old.getnames(), sorted(new.getnames())) == ([".", "./wal"], [".", "./moved-aside.1", "./wal"])
+    assert second.stat().st_mode & 0o777 == 0o600
+
+
+@runs("attach/copy_room", "attach/copy_room.owner")
+@pytest.mark.parametrize(("times", "code"), [(2, 0), (10**12, 28)])
+def test_a_copy_needs_room_before_its_directory_exists(data, times, code):
+    (data / "db").write_bytes(b"x" * 8192)
+    assert run(scripts.load("attach/copy_room"), data, data.parent / "copies", times).returncode == code
 
 
 @runs("files/remove.owner")

@@ -11,6 +11,7 @@ from ....errors import Refused, unchanged
 from ....observed.state import AllLinks, ClusterState, Data, HostState
 from ....plan.step import Stage, Step
 from ....plan.steps.api_server import StartApiServer, StopApiServer
+from ....plan.steps.data_copy import copy_for
 from ....plan.steps.install import InstallRelease
 from ....plan.steps.node import Remove, RestartByRunner
 from ....plan.steps.restore import PREPARED
@@ -131,7 +132,7 @@ class AttachedInstallation(Installation):
 
     def restart_step(self, state: ClusterState, node: str) -> RestartByRunner:
         host = state.hosts[node]
-        return RestartByRunner(node, runner=require_runner(host), pid=host.unit.pid)
+        return RestartByRunner(node, runner=require_runner(host), pid=host.unit.pid, copy=copy_for(host))
 
     def trial_stages(self, nodes: Collection[str]) -> Iterator[Stage]:
         """Try only plain units. kubelet applies a changed manifest at once, and a container keeps its settings."""

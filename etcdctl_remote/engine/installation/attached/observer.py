@@ -210,6 +210,7 @@ class AttachedObserver(Observer):
             quota_source=etcd.source_of(quota.FLAG),
             peer_url=etcd.flags.get("initial-advertise-peer-urls", "").partition(",")[0],
             by_hand=owners_only(node, etcd) is not None,
+            start_erases=etcd.start_erases,
             has_api_server=etcd.platform.has_api_server
             if etcd.platform
             else isinstance(etcd.runner, StaticPod),

@@ -13,6 +13,7 @@ from . import config
 from .containers import FoundContainer, Volumes, container_flags, user_id
 from .engine_command import EngineCommand, read_engine_command
 from .found import UNREACHABLE, FoundEtcd
+from .platforms import platform_of_container
 from .services import FoundService
 
 _PROJECT = "com.docker.compose.project.working_dir"
@@ -99,6 +100,7 @@ class ContainerService:
             program=command.image,
             own_network=command.value("--net", "--network") != "host",
             container_user=user_id(command.value("-u", "--user")),
+            platform=platform_of_container(command.image),
             unsafe_stop=self._unsafe_stop,
             mounts_unknown=self._has_variables or (has_named_volume and not self.volumes),
         )
@@ -109,6 +111,7 @@ class ContainerService:
             self._runner,
             {},
             mounts={},
+            platform=platform_of_container(self.command.image),
             unsafe_stop=self._unsafe_stop,
             stops_others=self.command.verb == "up",
         )

@@ -80,7 +80,7 @@ def container_flags(image: str, command: Sequence[str], environment: Sequence[st
     if any(map(_TOOL.fullmatch, command)):
         return {}
     flags = config.from_command(command, environment)
-    if platform := platform_of_container(image, ()):
+    if platform := platform_of_container(image, next(iter(command), "")):
         flags.setdefault("data-dir", platform.data)
     return {name: value for name, value in flags.items() if "$" not in value}
 
@@ -107,7 +107,7 @@ def _declared(runner: Container, details: Mapping[str, Any], volumes: Volumes) -
         own_network=host_settings.get("NetworkMode") != "host",
         container_user=user_id(settings.get("User") or "0"),
         published_ports=tuple(_published_ports(host_settings.get("PortBindings") or {})),
-        platform=platform_of_container(image, settings.get("Labels") or ()),
+        platform=platform_of_container(image, details["Path"], settings.get("Labels") or ()),
         unsafe_stop="a stop would delete its container (--rm)" if host_settings.get("AutoRemove") else "",
     )
 

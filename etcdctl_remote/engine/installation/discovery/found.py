@@ -77,6 +77,13 @@ class FoundEtcd:
         return self.mounts is not None or self.platform is not None
 
     @property
+    def start_erases(self) -> bool:
+        """Whether its next start may delete its data directory. Settings that we cannot see may name other members."""
+        hides_settings = self.mounts_unknown or self.remembered or bool(self.config_file)
+        has_peers = hides_settings or "," in self.flags.get("initial-cluster", "")
+        return self.platform is not None and self.platform.start_erases and has_peers
+
+    @property
     def addresses(self) -> Addresses:
         return Addresses(self.flags, HostNetwork() if self.own_network else self.host_network)
 

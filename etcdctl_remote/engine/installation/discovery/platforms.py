@@ -37,7 +37,7 @@ class KnownPlatform:
     """etcd's config file."""
     manifest: str = ""
     image: str = ""
-    """A part of the name of its image."""
+    """A part of the name of its image, or of the path of the program that the image starts."""
     label: str = ""
     """A label of its container."""
     restore: str = ""
@@ -46,6 +46,8 @@ class KnownPlatform:
     """The command on a host that renews etcd's certificates there."""
     has_api_server: bool = False
     """Whether each host has an API server of Kubernetes that uses only the member there."""
+    start_erases: bool = False
+    """Whether its start script may delete the data directory, if `initial-cluster` has several members."""
 
     def root_of(self, data: str) -> str:
         return data.removesuffix(f"/{self.data}")
@@ -109,14 +111,17 @@ PLATFORMS = (
         restore='put the snapshot into /opt/rke/etcd-snapshots, and run "rke etcd snapshot-restore --name NAME" beside '
         "your cluster.yml",
     ),
-    KnownPlatform("Bitnami", image="bitnami", data="/bitnami/etcd/data"),
+    KnownPlatform("Bitnami", image="bitnami", data="/bitnami/etcd/data", start_erases=True),
 )
 BY_UNIT = {platform.unit: platform for platform in PLATFORMS if platform.unit}
 
 
-def platform_of_container(image: str, labels: Collection[str]) -> KnownPlatform | None:
+def platform_of_container(
+    image: str, program: str = "", labels: Collection[str] = ()
+) -> KnownPlatform | None:
+    """Recognise an image by its program too, because a copy in another registry may have any name."""
     for platform in PLATFORMS:
-        if platform.label in labels or (platform.image and platform.image in image):
+        if platform.label in labels or (platform.image and platform.image in f"{image} {program}"):
             return platform
     return None
 

@@ -10,11 +10,21 @@ import pytest
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
-from etcdctl_remote.operations.backups.baselines import Fall, baseline_of, find_fall, local_baselines
+from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.operations.backups.baselines import (
+    Fall,
+    baseline_of,
+    find_fall,
+    local_baselines,
+    observed_fall,
+    remember_fall,
+)
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import Baseline, beside
-from tests.simulation.fake_hosts import cluster_spec
+from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.fake_hosts import ReplaySession, cluster_spec
 from tests.unit.backups.manifests import NOW, holding, store, with_signing_key
+from tests.unit.plan.clusters import Voter, observed
 
 GOOD = Baseline(1, 288, "good", accepted=True)
 EMPTY = Baseline(1, 7, "empty", fell_from=288)
@@ -87,3 +97,35 @@ def test_a_folder_that_cannot_be_looked_up_is_skipped(cluster, tmp_path):
     store(Folder(tmp_path / "backups"), holding(195, 288, hours_ago=1))
     cluster = replace(cluster, backup=BackupSpec(to=(f"{'x' * 300}/etcd", "backups")))
     assert [baseline.revision for baseline in local_baselines(cluster)] == [288]
+
+
+def at_revision(revision):
+    host = observed([Voter()]).hosts["n1"]
+    endpoint = replace(host.endpoint, cluster_id=1, revision=revision)
+    return replace(observed([Voter()]), hosts={"n1": replace(host, endpoint=endpoint)})
+
+
+def look(cluster, baselines, first, *later):
+    """See these revisions as `status` does, and return its warnings."""
+    warnings = []
+    ui = UserInterface(warn=warnings.append)
+    session = ReplaySession(cluster, Fleet({}), None, ui, states=map(at_revision, later))
+    remember_fall(session, "status", baselines, observed_fall(baselines, at_revision(first)))
+    return warnings
+
+
+def test_a_fall_is_recorded_once_and_outlasts_new_writes(cluster):
+    look(cluster, [GOOD], 7, 7)
+    look(cluster, [GOOD, *local_baselines(cluster)], 500)
+    assert local_baselines(cluster) == [SEEN]
+
+
+def test_a_member_that_was_only_behind_leaves_no_record(cluster):
+    look(cluster, [GOOD], 280, 288)
+    assert not beside(cluster.source).exists()
+
+
+def test_a_journal_that_cannot_be_written_causes_only_a_warning(cluster):
+    beside(cluster.source).mkdir()
+    (warning,) = look(cluster, [GOOD], 7, 7)
+    assert "only until new writes" in warning

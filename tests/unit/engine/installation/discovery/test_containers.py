@@ -132,3 +132,12 @@ def test_a_plain_unit_may_start_a_container_beside_etcd():
 
 def test_the_name_of_a_container_leads_to_the_unit_around_it():
     assert find(container(pid=7) + unit(RUN, 5), run_by="docker:store").runner.key == "store.service"
+
+
+@pytest.mark.parametrize(
+    ("image", "members", "erases"),
+    [("bitnami/etcd", "a=x,b=y", True), ("bitnami/etcd", "a=x", False), ("coreos/etcd", "a=x,b=y", False)],
+)
+def test_only_bitnamis_start_of_one_of_several_members_erases(image, members, erases):
+    options = f"-v /q:/bitnami/etcd -e ETCD_INITIAL_CLUSTER={members}"
+    assert find(unit(f"/usr/bin/docker run {options} {image}")).start_erases is erases

@@ -1,0 +1,63 @@
+"""Three members whose start script erases the data directory after a fatal error."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import adopting, attached, bitnami, containers
+from tests.cluster.bitnami import DATA
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.fixture
+def lab(tmp_path):
+    with containers.lab(tmp_path, "docker", size=3) as made:
+        attached.forget(made)
+        bitnami.start(made)
+        yield made
+
+
+def on_all(lab, script):
+    return [output.strip() for output in each(lab.nodes, lambda node: execute(node, script))]
+
+
+def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
+    first = lab.nodes[0]
+    containers.etcdctl(lab, "put precious kept")
+    adopting.attach(lab)
+    attached.run(lab, "backup")
+    containers.etcdctl(lab, "put precious later")
+
+    before = attached.processes(lab)
+    execute(first, "mkdir -p /var/lib/etcdctl-remote; mount -t tmpfs -o size=1m none /var/lib/etcdctl-remote")
+    assert (
+        "`sudo docker start etcd`" in attached.run(lab, f"restore --from latest --confirm {lab.name}", 4).err
+    )
+    assert attached.processes(lab) == before
+    execute(first, "umount /var/lib/etcdctl-remote")
+
+    attached.run(lab, f"restore --from latest --confirm {lab.name}")
+    attached.run(lab, f"restart --node {first.name} --confirm {lab.name}")
+    assert containers.value(lab) == "kept"
+    assert on_all(lab, f"stat -c %u:%a {DATA}; find {DATA} -mindepth 1 ! -user 1001") == ["0:775"] * 3
+
+    on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
+    assert re.findall("`(.+?)`", attached.status(lab)["advice"][0])[:2] == ["backup", "start"]
+    failed = " ".join(attached.run(lab, "start", 1).err.split())
+    containers.await_etcd(lab)
+    assert (containers.value(lab), on_all(lab, f"ls {DATA}")) == ("", ["member"] * 3)
+
+    advice = re.findall(r"run `([^`]+)` on (\w+), and then `([^`]+)` there", failed)
+    assert [name for _, name, _ in advice] == [node.name for node in lab.nodes]
+    for stop, name, put_back in advice:
+        execute(lab.node(name), f"{stop} && {put_back}")
+    attached.run(lab, "start")
+    assert containers.value(lab) == "kept"
+    attached.run(lab, f"restore --undo --confirm {lab.name}")
+    assert containers.value(lab) == "later"
+    attached.await_healthy(lab)
