@@ -84,6 +84,8 @@ def status(session: Session) -> Status:
         name: days_left(on_node, session.observer.running(name).tls) for name, on_node in certificates.items()
     }
     fall = observed_fall(reading_baselines.result(), state)
+    if fall:
+        remember_fall(session, "status", reading_baselines.result(), fall)
     doubt = _judge_data(session, state, revision_fell=bool(fall))
     state = doubt.state
     pending = pending_change.advice(cluster, state)
@@ -139,7 +141,6 @@ def status(session: Session) -> Status:
         result, state, find_told_to_stop(session, state, reading_logs.result()), trying_writes.result()
     )
     if fall:
-        remember_fall(session, "status", reading_baselines.result(), fall)
         result = _put_first(
             result, [fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
         )
