@@ -44,7 +44,10 @@ STAGING = {
     "lib/write": ['mkdir -- "$@"', "tar -xmpf - -C / --no-same-owner || {", 'chown -h -- "$owner" "$@"']
 }
 """Lines that fill several temporary directories at once, so that `$new` cannot name them."""
-PROGRAMS = "mv|cp|ln|rm|rmdir|unlink|mkdir|mktemp(?! -u)|install|touch|tee|truncate|tar(?! -cSf - )|chown|chgrp|chmod|restorecon --"
+PROGRAMS = (
+    "mv|cp|ln|rm|rmdir|unlink|mkdir|mktemp(?! -u)|install|touch|tee|truncate|tar(?! -cSf - )"
+    "|chown|chgrp|chmod|restorecon --"
+)
 WRITES = re.compile(
     rf"(?<![\w$/.-])({PROGRAMS}|systemctl (enable|disable|mask|unmask)|sed -i) | -delete| of="
     r"|(?<![<\\])>>? ?(?!/dev/|/proc/)[\"$/a-z]"
