@@ -48,7 +48,7 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
 
     on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
     assert re.findall("`(.+?)`", attached.status(lab)["advice"][0])[:2] == ["backup", "start"]
-    failed = " ".join(attached.run(lab, "start", 1).err.split())
+    failed = " ".join(attached.run(lab, "start -y", 1).err.split())
     containers.await_etcd(lab)
     assert (containers.value(lab), on_all(lab, f"ls {DATA}")) == ("", ["member"] * 3)
 
@@ -56,7 +56,7 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
     assert [name for _, name, _ in advice] == [node.name for node in lab.nodes]
     for stop, name, put_back in advice:
         execute(lab.node(name), f"{stop} && {put_back}")
-    attached.run(lab, "start")
+    attached.run(lab, "start -y")
     assert containers.value(lab) == "kept"
     attached.run(lab, f"restore --undo --confirm {lab.name}")
     assert containers.value(lab) == "later"

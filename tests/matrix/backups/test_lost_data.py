@@ -42,7 +42,9 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
         assert attached.status(only_attached)["advice_codes"] == ["revision-fell"]
-        assert status["advice"][0] in attached.run(lab, "health", 1).out
+        restore, accept = re.findall("`(.+?)`", status["advice"][0])
+        by_health = re.findall("`(.+?)`", attached.run(lab, "health", 1).out)
+        assert by_health == [restore, "backup.list", accept]
         attached.run(only_health, "health", 1)
         for number in range(3):  # the last one is past the old revision
             assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
@@ -52,7 +54,6 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         attached.run(lab, "backup.prune --yes")
         assert f"{lab.name} from {good}" in attached.run(lab, "restore --from latest -n").out
 
-        restore, _, accept = re.findall("`(.+?)`", status["advice"][0])
         attached.run(lab, accept)
         attached.await_healthy(lab)
         attached.run(lab, "backup.prune --yes")
