@@ -15,9 +15,9 @@ from ..observed.state import ClusterState, HostState
 from ..values.codes import Coded
 from .step import Step
 from .steps.adoption import TakeOver
-from .steps.data_copy import DataCopy, copy_for
 from .steps.node import InstallUnit, LoadUnit, RestartByRunner, RestartEtcd, StartEtcd
 from .steps.reboot import Reboot
+from .steps.start_copy import StartCopy, copy_for
 
 
 def starting(steps: Iterable[Step]) -> set[str]:
@@ -25,7 +25,7 @@ def starting(steps: Iterable[Step]) -> set[str]:
     return {step.host for step in steps if isinstance(step, StartEtcd | RestartEtcd | Reboot | TakeOver)}
 
 
-def planned_copies(steps: Iterable[Step]) -> dict[str, DataCopy]:
+def planned_copies(steps: Iterable[Step]) -> dict[str, StartCopy]:
     """Return the copies that these steps make before they start a member, by host."""
     return {
         step.host: step.copy for step in steps if isinstance(step, StartEtcd | RestartByRunner) and step.copy

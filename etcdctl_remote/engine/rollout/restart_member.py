@@ -18,10 +18,10 @@ from ...plan.permit import permit, permit_to_stop_all, planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Stage, Step
-from ...plan.steps.data_copy import copy_for
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
+from ...plan.steps.start_copy import copy_for
 from ...remote.runners import Stoppable, Unit
 from ...values.codes import Coded
 from . import membership

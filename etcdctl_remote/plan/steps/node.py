@@ -19,7 +19,7 @@ from ..step import Progress
 
 if TYPE_CHECKING:
     from ...pki.authority import Credential
-    from .data_copy import DataCopy
+    from .start_copy import StartCopy
 
 HEAD_START = 3.0
 """Seconds to wait for a member before the next one starts anyway: a large database takes longer to load.
@@ -120,7 +120,7 @@ class StartEtcd:
     wait: bool = False
     """Whether the host then waits briefly for etcd to be ready. Waiting costs the host less than being observed."""
     runner: Stoppable = OUR_UNIT
-    copy: DataCopy | None = None
+    copy: StartCopy | None = None
 
     def __str__(self) -> str:
         return f"{self.copy}, and start etcd" if self.copy else "start etcd"
@@ -157,7 +157,7 @@ class RestartByRunner(RestartEtcd):
 
     runner: Stoppable = OUR_UNIT
     pid: int = 0
-    copy: DataCopy | None = None
+    copy: StartCopy | None = None
     """Made while the member is stopped. If that fails or is interrupted, the member stays stopped."""
 
     def __str__(self) -> str:

@@ -13,8 +13,8 @@ from etcdctl_remote.observed.diagnosis.remedies import Remedy, wording_of
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.plan.step import Stage
-from etcdctl_remote.plan.steps.data_copy import copy_for
 from etcdctl_remote.plan.steps.node import RestartByRunner, StartEtcd
+from etcdctl_remote.plan.steps.start_copy import copy_for
 from etcdctl_remote.plan.unsafe_starts import unsafe_start
 from etcdctl_remote.remote.runners import Container
 from tests.simulation.fake_hosts import cluster_spec

@@ -11,10 +11,10 @@ from ....errors import Refused, unchanged
 from ....observed.state import AllLinks, ClusterState, Data, HostState
 from ....plan.step import Stage, Step
 from ....plan.steps.api_server import StartApiServer, StopApiServer
-from ....plan.steps.data_copy import copy_for
 from ....plan.steps.install import InstallRelease
 from ....plan.steps.node import Remove, RestartByRunner
 from ....plan.steps.restore import PREPARED
+from ....plan.steps.start_copy import copy_for
 from ....releases.acquire import Archive
 from ....remote.runners import API_SERVER, StaticPod, Unit
 from ....values import untrusted

@@ -20,7 +20,7 @@ SECONDS = 3600.0
 
 
 @dataclass(frozen=True)
-class DataCopy:
+class StartCopy:
     """Copies a stopped member's data directory to where only root can reach it."""
 
     data: str
@@ -67,9 +67,9 @@ class DataCopy:
             ) from error
 
 
-def copy_for(host: HostState) -> DataCopy | None:
+def copy_for(host: HostState) -> StartCopy | None:
     """Return the copy that must be made before this member starts; None if its start erases nothing."""
     config = host.installed
     if not (config and config.start_erases and isinstance(config.runner, Stoppable)):
         return None
-    return DataCopy(config.data, config.wal or f"{config.data}/member/wal", config.runner)
+    return StartCopy(config.data, config.wal or f"{config.data}/member/wal", config.runner)
