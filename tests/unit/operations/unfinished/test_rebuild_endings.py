@@ -51,7 +51,7 @@ def terminal(tmp_path, monkeypatch):
     def fetch(inventory, out, source, folder, **options):
         return FetchedBackup(tmp_path / source, source)
 
-    monkeypatch.setattr(recovery, "fetch_backup", fetch)
+    monkeypatch.setattr(recovery, "choose_backup", fetch)
     monkeypatch.setattr(restore, "accept", lambda *given: "")
     back_up("before-auth")
     terminal.edit("auth: false", "auth: true")
