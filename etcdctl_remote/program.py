@@ -15,7 +15,6 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
-from .command_line.executor import WholeLineExecutor, refuse_remainder
 from .command_line.rewriting import rewritten
 from .console.terminal.std_streams import handle_write_errors, note
 from .tasks import all_tasks, tasks_up_to
@@ -57,8 +56,18 @@ class EtcdctlRemote(Program):
         self.config.load_overrides(dry, merge=merge)
 
     def no_tasks_given(self) -> None:
+        from .command_line.executor import refuse_remainder
+
         refuse_remainder(self.core, [])
         super().no_tasks_given()
+
+    def execute(self) -> None:
+        """Load the check of the whole line only if there is more than one task to misread."""
+        if len(self.tasks) > 1 or self.core.remainder:
+            from .command_line.executor import WholeLineExecutor
+
+            self.executor_class = WholeLineExecutor
+        super().execute()
 
     def print_help(self) -> None:
         from .tasks.help import print_tasks
@@ -121,7 +130,6 @@ def main() -> None:
     program = EtcdctlRemote(
         version=__version__,
         namespace=Collection(),  # `parse_tasks` loads the tasks
-        executor_class=WholeLineExecutor,
         name="etcdctl-remote",
         binary="etcdctl-remote",
         binary_names=["etcdctl-remote"],

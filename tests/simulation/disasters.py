@@ -24,7 +24,7 @@ from etcdctl_remote.engine.session.duties import upkeep
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.observed.diagnosis.next_start import NextStart
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.backups import damaged_members, surviving_logs
+from etcdctl_remote.operations.backups import damaged_members, newer_data, surviving_logs
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.patroni import old_keys, patroni
 from etcdctl_remote.operations.recovery import other_members, recover, restore, resume
@@ -347,7 +347,7 @@ def new_rescuer(installation, folder, monkeypatch):
     etcd = TemporaryEtcd(replay_log, prove)
     monkeypatch.setattr(damaged_members, "choose_temporary_etcd", lambda *given, dry_run: etcd)
     monkeypatch.setattr(old_keys, "on_host", read_database)
-    for module in (recover, resume):
+    for module in (newer_data, recover, resume):
         monkeypatch.setattr(module, "read_logs", surviving_logs.read_logs)
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
     monkeypatch.setattr(patroni, "serving", lambda session: [])

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from string import ascii_uppercase
 
-from ...observed.data.copies import CopyHistory, CopyRanking, DataCopy
+from ...observed.data.copies import ANEW, CopyHistory, CopyRanking, DataCopy
 from ...values.quantities import age, counted
 from ..terminal.tables import Cell, Table
 
@@ -15,7 +15,7 @@ OLDER_SHOWN = 3
 """How many copies of each history the table has, besides the members."""
 
 
-def copies_table(ranking: CopyRanking) -> Table:
+def copies_table(ranking: CopyRanking, below: Sequence[Cell] = ()) -> Table:
     """Show the copies, the best first. Several histories each get a letter, and their own best."""
     rows = [
         _row(ranking, history, copy, number)
@@ -27,7 +27,7 @@ def copies_table(ranking: CopyRanking) -> Table:
         after.append(Cell("Copies of different histories cannot be compared by their revisions.", "dim"))
     if hidden := len(ranking.copies) - len(rows):
         after.append(Cell(f"Not shown: {counted(hidden, 'older backup')}.", "dim"))
-    return Table(HEADINGS, tuple(rows), after=tuple(after), optional=(">AGE",))
+    return Table(HEADINGS, tuple(rows), after=(*after, *below), optional=(">AGE",))
 
 
 def _shown(history: CopyHistory) -> Iterator[DataCopy]:
@@ -38,7 +38,7 @@ def _shown(history: CopyHistory) -> Iterator[DataCopy]:
 def _row(ranking: CopyRanking, history: CopyHistory, copy: DataCopy, number: int) -> tuple[Cell | str, ...]:
     letter = ascii_uppercase[number % len(ascii_uppercase)] if len(ranking.histories) > 1 else ""
     mark = ""
-    if copy is history.best and history in ranking.candidates:
+    if copy is history.best and history in ranking.candidates and copy.side != ANEW:
         mark = "best" if ranking.best else f"best of {letter}"
     return (
         copy.name,
@@ -61,7 +61,7 @@ def copies_document(ranking: CopyRanking) -> list[dict[str, object]]:
             "written_at": copy.written.isoformat(timespec="seconds") if copy.written else None,
             "condition": copy.condition,
             "usable": copy.usable,
-            "best": copy is ranking.best,
+            "best": copy is ranking.best and copy.side != ANEW,
         }
         for number, history in enumerate(ranking.histories, 1)
         for copy in history.copies

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ...observed.data.copies import CopyRanking
@@ -48,14 +47,13 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
-    copies = copies_table(status.copies or CopyRanking())
     advice = [Cell(f"→ {line}", "yellow") for line in status.advice]
     return Table(
         HEADINGS,
         tuple(_status_row(row) for row in status.members),
         before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
         after=(*endpoints, *changed, _tolerance(status)),
-        followed_by=replace(copies, after=(*copies.after, *advice)) if advice or status.copies else None,
+        followed_by=copies_table(status.copies or CopyRanking(), advice) if advice or status.copies else None,
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
 

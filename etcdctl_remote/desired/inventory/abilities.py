@@ -24,6 +24,11 @@ def has_store(cluster: ClusterSpec) -> bool:
     return cluster.managed
 
 
+def has_start_guard(cluster: ClusterSpec) -> bool:
+    """Whether the members' units list the cluster's members, and start none without its data."""
+    return cluster.managed
+
+
 def has_programs(cluster: ClusterSpec) -> bool:
     """Whether the cluster's hosts keep a release of ours, with etcdctl and etcdutl."""
     return cluster.managed

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
 from ..data.copies import ANEW, CopyRanking, DataCopy, is_provably_newer
@@ -35,7 +36,9 @@ def shows_loss(cluster: ClusterSpec, state: ClusterState) -> bool:
     sound = data_loss.with_data(state)
     has_lost_data = any(name not in sound for name in state.installed)
     # Lost hosts are deleted from `nodes`. Only the data then says whether the rest is a majority.
-    may_be_minority = not (cluster.managed or state.last_members) and len(cluster.nodes) < _USUAL_SIZE
+    may_be_minority = (
+        not (has_start_guard(cluster) or state.last_members) and len(cluster.nodes) < _USUAL_SIZE
+    )
     lacks_majority = may_be_minority or not data_loss.quorum_has_data(cluster, state)
     return has_lost_data or lacks_majority or bool(describe_split(state))
 

@@ -20,6 +20,7 @@ from ...backups.manifest import Manifest
 from ...backups.on_nodes import read_node_schedule
 from ...backups.open import open_backup_store
 from ...backups.provenance import read_provenance
+from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
@@ -147,7 +148,7 @@ def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterStat
 
 def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> bool:
     """Whether members that look sound have started empty, or could outvote one with newer data."""
-    has_started_empty = not (cluster.managed or all(log.had_leader for log in logs.values()))
+    has_started_empty = not (has_start_guard(cluster) or all(log.had_leader for log in logs.values()))
     return has_started_empty or bool(outvoted_members(cluster, state, logs))
 
 

@@ -14,7 +14,6 @@ from ...engine.rollout.checks.host_setup import unguarded
 from ...engine.rollout.checks.member_list import misnamed
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.rollout.trials.connection_faults import connection_faults
-from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...local.background import start_in_background
@@ -44,7 +43,7 @@ from ..backups.baselines import local_baselines, observed_fall, remember_fall
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
-from ..unfinished.in_etcd import has_our_pause
+from ..unfinished.in_etcd import ask_first_member, has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
 from .during_restore import advise_during_restore
 from .former_addresses import address_faults

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import closing, suppress
+
 from ...desired.layout import PAUSE_RECORD
-from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import Session
-from ...etcd_api.gateway import MemberApi, encoded
-from ...observed.member.answers import MEMBERS
+from ...etcd_api.gateway import ERRORS, MemberApi, encoded
+from ...observed.member.answers import MEMBERS, TIMEOUT
 
 
 def has_our_pause(session: Session) -> bool:
@@ -30,4 +32,17 @@ def _has_learner(etcd: MemberApi) -> bool:
     match etcd.ask(MEMBERS, {}):
         case {"members": list(members)}:
             return any(isinstance(member, dict) and member.get("isLearner") for member in members)
+    return False
+
+
+def ask_first_member(session: Session, question: Callable[[MemberApi], bool]) -> bool:
+    """Return the answer of the first member that gives one, or False. It needs no observation, so both can run at once."""
+    connections = session.contact.connections
+    if connections is None:
+        return False
+    for name, host in session.fleet.hosts.items():
+        with suppress(*ERRORS):
+            address = session.cluster.node(name).bind
+            with closing(connections.connect(host, address, session.cluster.ports.client, TIMEOUT)) as etcd:
+                return question(etcd)
     return False

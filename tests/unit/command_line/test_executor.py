@@ -20,7 +20,6 @@ from invoke.executor import Executor
 from invoke.program import Program
 
 from etcdctl_remote.command_line.calls import task_of
-from etcdctl_remote.command_line.executor import WholeLineExecutor
 from etcdctl_remote.program import EtcdctlRemote
 from etcdctl_remote.tasks import all_tasks
 from etcdctl_remote.tasks.runner.flags import ShortFlagTask
@@ -83,7 +82,7 @@ def enter(line, answer=None, *, plain_invoke=False):
         patch.setattr(sys, "stderr", stderr)
         patch.setattr(sys, "dont_write_bytecode", sys.dont_write_bytecode)
         patch.setattr(os, "getpgrp", os.getpid)
-        program = EtcdctlRemote(namespace=Collection(), executor_class=WholeLineExecutor)
+        program = EtcdctlRemote(namespace=Collection())
         if plain_invoke:
             program = Program(namespace=all_tasks(), executor_class=PlainExecutor)
         try:

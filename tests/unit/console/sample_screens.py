@@ -35,12 +35,14 @@ from etcdctl_remote.console.views import (
 from etcdctl_remote.console.views import (
     may as verdicts,
 )
+from etcdctl_remote.console.views.copies import copies_table
 from etcdctl_remote.console.views.health import health_table
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
+from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberView, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member.alarms import Alarm
@@ -130,6 +132,12 @@ def _status(sample):
         sample.cluster, ID, "3.6.14", sample.good[0], 0, tuple(rows), (sample.error,), (sample.bad,)
     )
     yield "status", reports.status_table(status, terminal=True), sample.nodes
+    backup = f"{sample.good[0]}:{sample.cluster}-20270101T000000Z.db"
+    copies = [
+        DataCopy(sample.bad, CopyKind.MEMBER, "database damaged, log sound", ID, revision=REVISION),
+        DataCopy(backup, CopyKind.TIMER, "taken by the timer", ID + 1, revision=REVISION),
+    ]
+    yield "copies", copies_table(rank(copies)), [sample.bad, backup]
     path = sample.spec.source
     yield "overview, headings", overview.OverviewRow([path]), ["INVENTORY"]
     yield "overview", overview.OverviewRow([path], Summary(path, status, _listings(sample))), [str(path)]
