@@ -128,6 +128,10 @@ def advice_of_status(terminal: Terminal) -> list[str]:
     return advice
 
 
+def tells_of_unfinished(line: str) -> bool:
+    return "unfinished" in line or "has not finished" in line
+
+
 @dataclass
 class Change:
     """One change, its kill points, and the two outcomes that it may have."""
@@ -147,8 +151,7 @@ class Change:
         self.start = self.terminal.save()
         self.kill_points = self.terminal.kill_points(self.command)
         assert "unfinished: " not in self.terminal.transcript[-1]
-        self._note_outcome()
-        assert not any("unfinished" in line or "not finished" in line for line in self.usual_advice)
+        assert not any(map(tells_of_unfinished, self._note_outcome()))
 
     def write_meanwhile(self) -> None:
         """Let a client write after the kill, if the cluster takes writes."""
@@ -161,9 +164,12 @@ class Change:
         """Whether the commands that were `done` may discard the write that came after the kill."""
         return False
 
-    def _note_outcome(self) -> None:
+    def _note_outcome(self) -> list[str]:
+        """Take the present state as a good one, and return its advice."""
         self.outcomes.append(outcome(self.terminal, self.first_ca))
-        self.usual_advice |= set(advice_of_status(self.terminal))
+        advice = advice_of_status(self.terminal)
+        self.usual_advice |= {line for line in advice if not tells_of_unfinished(line)}
+        return advice
 
     def assert_ends_well(self, moments: Iterable[Moment], mishap=lambda terminal: None) -> None:
         """Try the killed command again, as an interrupted run advises, and each command that `status` advises."""

@@ -16,7 +16,7 @@ from etcdctl_remote.engine.rollout import apply, stability
 from etcdctl_remote.engine.session.duties import rebuilding, upkeep
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.observed.host.change_record import HostRecord
-from etcdctl_remote.operations.backups import drill, newer_data
+from etcdctl_remote.operations.backups import copy_survey, drill, newer_data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.connect.perform import perform
 from etcdctl_remote.operations.deploy.restart import restart
@@ -135,7 +135,7 @@ def new_operator(installation, folder, monkeypatch, size=3):
 
 def read_simulated_data(monkeypatch, world_of, waits=()):
     """Simulated data is no file, so whatever reads etcd's files is replaced."""
-    for module in (recover, resume, undo, readdress_rebuild, newer_data):
+    for module in (recover, resume, undo, readdress_rebuild, newer_data, copy_survey):
         monkeypatch.setattr(module, "read_logs", lambda session, state, **_: world_of(session).logs(state))
     for reader in ("in_file", "on_host"):
         monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))

@@ -57,8 +57,8 @@ class SiteWorld(ClusterWorld):
     """Combine it with the worlds that a change needs."""
 
     clients: dict[str, ClientHost] = field(default_factory=dict)
-    backed_up: set[str] = field(default_factory=set)
-    """The nodes that have a scheduled backup."""
+    manifests: dict[str, str] = field(default_factory=dict)
+    """That of each node's last scheduled backup."""
 
     def _do(self, step) -> None:
         match step:
@@ -69,7 +69,7 @@ class SiteWorld(ClusterWorld):
             case ChangeAuth():
                 SEND_AUTH_REQUESTS(step, None, None)
             case TakeBackup():
-                self.backed_up.add(step.host)
+                self.manifests[step.host] = _manifest(self.machines[step.host])
             case _:
                 super()._do(step)
 
@@ -162,10 +162,11 @@ class SiteHost(NamedHost):
         )
 
     def _schedule(self, timer, service, script, folder) -> str:
+        manifest = self.world.manifests.get(self.name)
         return _sections(
             schedule=self._text(script),
             timer="active\nenabled" if has_timer(self.machine) else "inactive",
-            backups=f"backup.json {_manifest(self.name)}" if self.name in self.world.backed_up else "",
+            backups=f"backup.json {manifest}" if manifest else "",
         )
 
 
@@ -173,11 +174,11 @@ def _sections(**texts: str) -> str:
     return "".join(f"@@{name}\n{text}\n" for name, text in texts.items()) + "@@end\n"
 
 
-def _manifest(node: str) -> str:
+def _manifest(machine: Machine) -> str:
     now = datetime.now(UTC)
-    names = {"name": f"demo-{now:%Y%m%dT%H%M%SZ}.db", "cluster": "demo", "node": node}
+    names = {"name": f"demo-{now:%Y%m%dT%H%M%SZ}.db", "cluster": "demo", "node": machine.name}
     source = {
-        "cluster_id": "1",
+        "cluster_id": f"{machine.marker.cluster_id:x}",
         "member_id": "1",
         "version": "3.6.14",
         "taken_at": f"{now:%Y-%m-%dT%H:%M:%SZ}",

@@ -5,15 +5,16 @@ The backups are older than `auth: true`, or than the clients' passwords. So a re
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 
+from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery import restore
 from etcdctl_remote.tasks import recovery
 from tests.simulation.addresses import AddressWorld
-from tests.simulation.endings import Change, advice_of_status, deployed_site
+from tests.simulation.endings import Change, advice_of_status, deployed_site, tells_of_unfinished
 from tests.simulation.rebuilds import read_simulated_data
 from tests.simulation.site import SiteWorld
 from tests.simulation.terminal import TYPED
@@ -23,12 +24,20 @@ UNDO = "restore --undo"
 
 @dataclass
 class RebuildWorld(SiteWorld, AddressWorld):
-    pass
+    def logs(self, now):
+        """Give each log the cluster ID that its member answers with, and that its backups have."""
+        logs = {}
+        for name, log in super().logs(now).items():
+            token, _ = self.lying(name, now.hosts[name].installed.data)
+            token = token or self.machines[name].flag("initial-cluster-token")
+            cluster = cluster_id([member_id([machine.peer], token) for machine in self.machines.values()])
+            logs[name] = replace(log, tail=replace(log.tail, cluster=cluster))
+        return logs
 
 
 class Rebuild(Change):
     def write_meanwhile(self):
-        self.was_unfinished = any("has not finished" in line for line in advice_of_status(self.terminal))
+        self.was_unfinished = any(map(tells_of_unfinished, advice_of_status(self.terminal)))
         super().write_meanwhile()
 
     def may_lose_write(self, done):
