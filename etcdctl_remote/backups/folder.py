@@ -12,7 +12,7 @@ from typing import BinaryIO
 from ..desired.inventory import backup_locations
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
-from ..local import durable, gitignore
+from ..local import durable
 from .local_files import (
     PIECE,
     explain_errors,
@@ -126,6 +126,8 @@ class Folder:
             self.newly_created = True
             durable.sync_folder(self.path.parent)
             if not self.for_git:
+                from ..local import gitignore  # noqa: PLC0415 (`health` only reads the folder)
+
                 gitignore.ignore(self.path)
 
     def _require_identical(self, target: Path, source: Path) -> None:

@@ -16,7 +16,6 @@ from ...pki import reading
 from ...pki.generation import EXPIRED, Due, Formed, Generation
 from ...pki.keyring import Keyring, Passphrase
 from ...values.secret import Login
-from .laptop_clock import refuse_undated
 
 if TYPE_CHECKING:
     from ...observed.host.change_record import Author
@@ -111,6 +110,8 @@ class LocalCertificates:
         store.tidy(self.cluster, tuple(generation.credentials.values()))
 
     def _refuse_undated(self, generation: Generation) -> None:
+        from .laptop_clock import refuse_undated  # noqa: PLC0415 (reading needs no clock)
+
         if generation.issued:
             refuse_undated(generation, self.hosts)
 
