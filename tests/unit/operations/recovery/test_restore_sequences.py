@@ -26,6 +26,7 @@ from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.operations.recovery.restore_plans import (
     AT,
     BACKUP,
+    close_run,
     observe_for_restore,
     ours,
     plan_undo,
@@ -92,11 +93,12 @@ class Story:
     def undo(self, cut: int | None) -> None:
         cluster = self.want.cluster
         todo = plan_undo(self.want, self.world, self.world.at)
-        *back, forget = todo.stages
-        if not self.ends(replace(todo, stages=tuple(back)), cut):
+        back, last = todo.stages[:-1], todo.stages[-1:]
+        if not self.ends(replace(todo, stages=back), cut):
             return
         run(plan_start(cluster, observe_for_restore(self.want, self.world), self.want.generation), self.world)
-        run(replace(todo, stages=(forget,)), self.world)
+        run(replace(todo, stages=last), self.world)
+        close_run(ours(self.want, self.world), self.world)
         assert len({machine.token for machine in self.world.machines.values()}) == 1
         if self.promised and back:
             assert self.world.acknowledged[: len(self.promised)] == self.promised
@@ -144,7 +146,7 @@ def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
 @example(
     deeds=[("restore", 1, 21), ("restore", 1, 7), ("boot", 1, None), ("restore", 1, 7), ("start", 1, None)]
 )
-@given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 24)), min_size=3, max_size=10))
+@given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 27)), min_size=3, max_size=10))
 def test_no_write_is_lost_in_any_sequence_of_restores_undos_and_kills(
     want: DesiredState, deeds: list[tuple[str, int, int | None]]
 ) -> None:
