@@ -99,7 +99,7 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
             return operation(session, consent, at_hand(session, chosen, dry_run=consent.dry_run), folder)
 
         duties = replace(rebuilding("restore", outdated=outdated, backup=chosen.record), unshared=unshared)
-        on_success = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
+        on_success = "every member is healthy and serves the restored data. Next: `health`, `backup`"
         with hint_on_lost_host("restore", choose_inventory(flags.inventory)):
             change(duties, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign})
 

@@ -24,10 +24,10 @@ from etcdctl_remote.engine.session.duties import upkeep
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.observed.diagnosis.next_start import NextStart
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.backups import damaged_members, newer_data, surviving_logs
+from etcdctl_remote.operations.backups import damaged_members, surviving_logs
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.patroni import old_keys, patroni
-from etcdctl_remote.operations.recovery import other_members, recover, restore, resume
+from etcdctl_remote.operations.recovery import other_members, restore
 from etcdctl_remote.operations.status import status as status_module
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import beside
@@ -41,7 +41,7 @@ from tests.simulation.attached import AttachedWorld
 from tests.simulation.fake_hosts import command_result
 from tests.simulation.machine import DATA
 from tests.simulation.member_files import LOG_NAME, MemberData, replayed_keys
-from tests.simulation.rebuilds import RESTORE, Operator, new_operator
+from tests.simulation.rebuilds import LOG_READERS, RESTORE, Operator, new_operator
 from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.backups.manifests import manifest
 from tests.unit.operations.backups.backup_files import put_backup
@@ -347,7 +347,7 @@ def new_rescuer(installation, folder, monkeypatch):
     etcd = TemporaryEtcd(replay_log, prove)
     monkeypatch.setattr(damaged_members, "choose_temporary_etcd", lambda *given, dry_run: etcd)
     monkeypatch.setattr(old_keys, "on_host", read_database)
-    for module in (newer_data, recover, resume):
+    for module in LOG_READERS:
         monkeypatch.setattr(module, "read_logs", surviving_logs.read_logs)
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
     monkeypatch.setattr(patroni, "serving", lambda session: [])

@@ -33,6 +33,8 @@ from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.snapshots import SnapshotWorld
 
 RESTORE = rebuilding("restore", outdated=False)
+LOG_READERS = (recover, resume, undo, readdress_rebuild, newer_data, copy_survey)
+"""The modules that import `read_logs`."""
 WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
 
 
@@ -135,7 +137,7 @@ def new_operator(installation, folder, monkeypatch, size=3):
 
 def read_simulated_data(monkeypatch, world_of, waits=()):
     """Simulated data is no file, so whatever reads etcd's files is replaced."""
-    for module in (recover, resume, undo, readdress_rebuild, newer_data, copy_survey):
+    for module in LOG_READERS:
         monkeypatch.setattr(module, "read_logs", lambda session, state, **_: world_of(session).logs(state))
     for reader in ("in_file", "on_host"):
         monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))

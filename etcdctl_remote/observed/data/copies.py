@@ -142,7 +142,7 @@ def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
     counting = [copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision]
     for copy in copies:
         tolerance = 0 if copy.kind is CopyKind.BACKUP else _CLOCK_TOLERANCE.total_seconds()
-        later = (backup for backup in counting if _seconds(backup) > _seconds(copy) + tolerance)
+        later = (backup for backup in counting if written_at(backup) > written_at(copy) + tolerance)
         has_ended = not copy.is_member and any(
             backup.cluster_id == copy.cluster_id and is_provably_newer(copy, backup) for backup in later
         )
@@ -184,12 +184,13 @@ def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, str]:
 
 
 def _revision_order(copy: DataCopy) -> tuple[bool, int, int, float]:
-    return copy.usable, copy.revision or 0, -list(CopyKind).index(copy.kind), _seconds(copy)
+    return copy.usable, copy.revision or 0, -list(CopyKind).index(copy.kind), written_at(copy)
 
 
 def _last_written(history: CopyHistory) -> float:
-    return max(map(_seconds, history.copies))
+    return max(map(written_at, history.copies))
 
 
-def _seconds(copy: DataCopy) -> float:
+def written_at(copy: DataCopy) -> float:
+    """Return when a copy was last written, in seconds since 1970; 0 if unknown."""
     return copy.written.timestamp() if copy.written else 0.0

@@ -11,20 +11,14 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
-from itertools import islice
 from pathlib import Path
 
-from ...backups.listing import read_backwards
 from ...backups.local_files import explain_errors
-from ...backups.manifest import Manifest
-from ...backups.on_nodes import read_node_schedule
-from ...backups.open import open_backup_store
-from ...backups.provenance import read_provenance
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...errors import Problem, split_answers
+from ...errors import Problem
 from ...observed.data.copies import ANEW, CopyKind, CopyRanking, DataCopy, rank
 from ...observed.diagnosis.best_copy import advise_rebuild, is_down, shows_loss, start_is_enough
 from ...observed.diagnosis.data_loss import describe_damage, voter_count, with_remains
@@ -34,12 +28,10 @@ from ...observed.state import ClusterState, Data, quorum
 from ...salvage.findings import Examination
 from ...salvage.method import Outcome
 from ..patroni import old_keys
+from .backup_copies import bridge_gap, list_backups
 from .damaged_members import examine_files
 from .host_copies import read_moved_folders
 from .surviving_logs import Survivor, read_logs, same_cluster
-
-RECENT = 10
-"""How many backups of each location are looked at, the newest first."""
 
 
 @dataclass
@@ -57,11 +49,12 @@ class CopySurvey:
 
     @cached_property
     def ranking(self) -> CopyRanking:
-        manifests = stored_backups(self.session)
-        newest = next((manifest for manifest in manifests if not manifest.objection), None)
-        members = [self._member(name, newest) for name in with_remains(self.state)]
-        copies = [*members, *map(copy_of_backup, manifests), *timer_copies(self.session, self.state)]
+        copies = [*map(self._member, with_remains(self.state)), *self._backups]
         return rank([*copies, *self._moved_aside(copies)], self._last_id())
+
+    @cached_property
+    def _backups(self) -> list[DataCopy]:
+        return list_backups(self.session, self.state)
 
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
@@ -79,7 +72,7 @@ class CopySurvey:
         markers = [host.marker.cluster_id for host in self.state.hosts.values() if host.marker]
         return max(markers, key=markers.count, default=self.session.cluster.cluster_id or 0)
 
-    def _member(self, name: str, backup: Manifest | None) -> DataCopy:
+    def _member(self, name: str) -> DataCopy:
         host = self.state.hosts[name]
         copy = self._by_log(name)
         # After an interrupted rebuild, `state` may describe other data than the running member has.
@@ -89,7 +82,7 @@ class CopySurvey:
             copy = self._with_database(copy)
         elif name not in self.anew:
             config = self.state.installed[name]
-            copy = self._with_files(copy, name, (config.data, config.wal), backup)
+            copy = self._with_files(copy, name, (config.data, config.wal))
         if name in self.anew:
             return replace(copy, side=ANEW)
         return replace(copy, side=name) if describe_split(self.state) else copy
@@ -116,13 +109,12 @@ class CopySurvey:
         copy = replace(copy, condition="running, without an answer")
         return copy if database.revision is None else _at_revision(copy, database.revision, database.count)
 
-    def _with_files(
-        self, copy: DataCopy, node: str, places: tuple[str, str], backup: Manifest | None = None
-    ) -> DataCopy:
+    def _with_files(self, copy: DataCopy, node: str, places: tuple[str, str]) -> DataCopy:
         folder = self.folder / copy.name
         try:
             with explain_errors(f"{folder}: the copy cannot be made"):
-                findings = examine_files(self.session, node, places, folder, backup)
+                findings = examine_files(self.session, node, places, folder)
+                bridge_gap(self.session, findings, self._backups, folder)
         except Problem as problem:
             shutil.rmtree(folder, ignore_errors=True)
             self.session.ui.tell(f"the files of {copy.name} were not examined: {problem.what}")
@@ -207,54 +199,3 @@ def as_examined(copy: DataCopy, findings: Examination) -> DataCopy:
         committed=max(findings.log.committed, method.base.applied.index),
         damaged=True,
     )
-
-
-def stored_backups(session: Session) -> list[Manifest]:
-    """Read the recent backups of all locations, the newest first. Of a backup in two locations, take the first."""
-    cluster = session.cluster
-    provenance = read_provenance(cluster)
-    backups: dict[str, Manifest] = {}
-    for place in cluster.backup.to:
-        try:
-            store = open_backup_store(place, cluster.source, session.ui.password)
-            for manifest in islice(read_backwards(store, cluster.name, provenance), RECENT):
-                backups.setdefault(manifest.name, manifest)
-        except Problem as problem:
-            session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
-    current = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
-    return sorted(current, key=lambda manifest: manifest.taken_at, reverse=True)
-
-
-def copy_of_backup(manifest: Manifest) -> DataCopy:
-    count = manifest.key_count
-    condition = "drilled" if manifest.drilled else "not drilled"
-    if manifest.failed or manifest.objection:
-        condition = "its drill failed" if manifest.failed else "does not count"
-    return DataCopy(
-        manifest.name,
-        CopyKind.BACKUP,
-        condition,
-        manifest.cluster_id,
-        side=ANEW if manifest.fell_from else "",
-        revision=count.revision if count else None,
-        proven_revision=count.revision if count else 0,
-        keys=count.keys if count else None,
-        written=manifest.taken_at,
-        usable=not (manifest.failed or manifest.objection),
-    )
-
-
-def timer_copies(session: Session, state: ClusterState) -> Iterator[DataCopy]:
-    """List the recent backups that the hosts have taken on their own."""
-    cluster = session.cluster
-    scheduled = {name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.scheduled}
-    answers = session.fleet.spread(scheduled, lambda host: read_node_schedule(cluster, host))
-    reports, problems = split_answers(answers, "list backups")
-    for name, problem in problems.items():
-        session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
-    for name, report in reports.items():
-        for manifest in report.backups[-RECENT:]:
-            copy = copy_of_backup(manifest)
-            condition = "taken by the timer" if copy.usable else copy.condition
-            if manifest.cluster == cluster.name:
-                yield replace(copy, name=f"{name}:{manifest.name}", kind=CopyKind.TIMER, condition=condition)

@@ -11,8 +11,6 @@ from pathlib import Path
 from ... import scripts
 from ...backups import packed
 from ...backups.local_files import explain_errors
-from ...backups.manifest import Manifest
-from ...backups.open import open_backup_stores
 from ...backups.programs import unpack_local_programs
 from ...backups.spool import refuse_full
 from ...desired.etcd import versions
@@ -22,20 +20,19 @@ from ...desired.layout import Layout
 from ...engine.session.cache import cache_dir
 from ...engine.session.progress import LAPTOP, StageReporter
 from ...engine.session.session import Session
-from ...errors import Failed, Problem, Refused, unchanged
+from ...errors import Failed, Refused, unchanged
 from ...etcd_files.wal_entries import MemberLog
 from ...observed.data.v2_store import is_v2_on
 from ...observed.state import ClusterState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command
 from ...salvage.files import MemberFiles, unpack_member_files
-from ...salvage.findings import Examination, Sent, add_backup, examine
+from ...salvage.findings import Examination, Sent, examine
 from ...salvage.method import Outcome
 from ...salvage.replay import replay_on_host
 from ...salvage.salvage import Salvaged, TemporaryEtcd, describe, salvage
 from ...values.untrusted import line
 from .drill import DrillSite
-from .fetch import Fetcher
 from .surviving_logs import version_on
 
 
@@ -120,22 +117,11 @@ def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> Abst
     return StageReporter(session, 1).stage(title, where, size)
 
 
-def examine_files(
-    session: Session, node: str, places: tuple[str, str], folder: Path, backup: Manifest | None = None
-) -> Examination:
-    """Download a member's files into a new folder, and find what is sound. A `backup` may bridge a gap in its log."""
+def examine_files(session: Session, node: str, places: tuple[str, str], folder: Path) -> Examination:
+    """Download a member's files into a new folder, and find what is sound."""
     files = _download_files(session, node, folder, places)
     with _stage(session, f"check the files of {node}", files.size) as sent:
-        findings = examine(files, sent)
-    if backup and backup.cluster_id == findings.log.cluster_id and findings.has_unused_entries:
-        try:
-            with _stage(session, f"fetch and check {backup.name}", 2 * backup.size) as sent:
-                stores = open_backup_stores(session.cluster, session.ui.password)
-                fetched = Fetcher(session.cluster, stores, folder, sent).take(backup.name)
-                add_backup(findings, fetched.path, sent)
-        except Problem as problem:
-            session.ui.warn(f"{backup.name} could bring back more data, but cannot be used: {problem.what}")
-    return findings
+        return examine(files, sent)
 
 
 def _download_files(session: Session, node: str, folder: Path, places: tuple[str, str]) -> MemberFiles:

@@ -21,7 +21,6 @@ from pathlib import Path
 from ...backups import listing
 from ...backups.folder import folder_of
 from ...backups.local_files import explain_errors
-from ...backups.manifest import SUFFIX, NoManifest
 from ...backups.store import Sent
 from ...backups.timer_folder import TimerFolder, read_timer_folder
 from ...desired.host import schedule
@@ -35,6 +34,7 @@ from ...salvage.findings import Examination
 from ...salvage.method import Outcome
 from ...salvage.salvage import Salvaged, describe, nothing_true, salvage
 from ...values.untrusted import line
+from .backup_copies import bridge_gap, list_backups, with_only
 from .damaged_members import choose_temporary_etcd, examine_files, replay_version
 from .drill import DrillSite
 from .fetch import FetchedBackup, Fetcher, read_members
@@ -131,16 +131,9 @@ def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> Abst
 
 
 def _fetch_timers_backup(session: Session, timer: TimerFolder, copy: HostCopy) -> FetchedBackup:
-    manifest = copy.own_name + SUFFIX
-    files = {name: size for name, size in timer.files.items() if name in (copy.own_name, manifest)}
-    if manifest in files:
-        try:
-            listing.read(timer, manifest)
-        except NoManifest as problem:  # the snapshot has a checksum of its own, and may be the last copy
-            session.ui.warn(f"{copy.node}: {problem.message}")
-            del files[manifest]
-    with _stage(session, f"fetch and check {copy.own_name}", files[copy.own_name], copy.node) as sent:
-        fetcher = Fetcher(session.cluster, [replace(timer, files=files)], copy.folder, sent, copy.foreign)
+    with _stage(session, f"fetch and check {copy.own_name}", timer.files[copy.own_name], copy.node) as sent:
+        store = with_only(session, timer, copy.node, copy.own_name)
+        fetcher = Fetcher(session.cluster, [store], copy.folder, sent, copy.foreign)
         return replace(fetcher.take(copy.own_name), name=copy.name)
 
 
@@ -149,6 +142,7 @@ def _replay_folder(
 ) -> FetchedBackup:
     work = folder / "moved"
     findings = examine_files(session, moved.node, (moved.path, moved.wal), work)
+    bridge_gap(session, findings, list_backups(session, state), work)
     for sentence in describe(findings):
         session.ui.tell(f"{moved}: {sentence}.")
     method = findings.method()

@@ -7,13 +7,14 @@ from dataclasses import replace
 
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...observed.data.copies import CopyRanking, DataCopy, is_provably_newer, rank
+from ...observed.data.copies import ANEW, CopyRanking, DataCopy, is_provably_newer, rank, written_at
 from ...observed.diagnosis.best_copy import command_for, describe
 from ...observed.state import ClusterState
 from ...plan.step import LossNote
 from ...values.quantities import counted
 from ..backups import newer_data
-from ..backups.copy_survey import CopySurvey, copy_of_backup, stored_backups, timer_copies
+from ..backups.backup_copies import copy_of_backup, list_backups
+from ..backups.copy_survey import CopySurvey
 from ..backups.fetch import FetchedBackup
 from ..backups.surviving_logs import read_logs
 
@@ -26,7 +27,7 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
     if ahead := newer_data.members_ahead(session, state, state.hosts):
         ranking = newer_data.rank_against_serving(session, state, ahead)
     elif state.has_quorum:  # the loss already speaks of what the members serve
-        ranking = rank([*map(copy_of_backup, stored_backups(session)), *timer_copies(session, state)])
+        ranking = rank(list_backups(session, state))
     else:
         with work_folder() as folder:
             ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
@@ -34,7 +35,7 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
 
 
 def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
-    """Name the best newer copy of the same history, and the largest copy if it has more than twice the keys."""
+    """Name the best newer copy of its history, one with more than twice the keys, and the last of a later history."""
     history = (chosen.cluster_id, chosen.side)
     others = [copy for copy in ranking.copies if copy.usable and copy.cluster_id == chosen.cluster_id]
     related = (copy for copy in others if (copy.cluster_id, copy.side) == history)
@@ -47,4 +48,11 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
         yield LossNote(
             f"{describe(largest)} has {counted(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, run {command_for(largest)}"
+        )
+    last = max(
+        (chosen, *(copy for copy in ranking.copies if copy.usable and copy.side != ANEW)), key=written_at
+    )
+    if last.cluster_id != chosen.cluster_id:
+        yield LossNote(
+            f"{last.name} is a later copy, from another history: to use it, run {command_for(last)}"
         )

@@ -73,7 +73,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     unfinished = installation.unfinished(state)
     if unfinished and unfinished.source == backup.checksum and resume.is_in_place(session, unfinished, state):
         session.ui.tell(
-            "to replace the data with this backup once more, run the task again after that run has finished"
+            "this backup is in place already. To restore it once more, run the task again after this run"
         )
         return resume.finish(session, consent, unfinished)
     other_members.refuse_running(installation, state)

@@ -114,6 +114,28 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     assert count(node) == 10
 
 
+@pytest.mark.preinstalled
+def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    drive.deploy(lab)
+    write(node, 1, 3)
+    drive.must(lab, "backup")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    drive.must(lab, "backup.schedule", "-y")
+    write(node, 4, 6)
+    execute(node, RUN_TIMER)
+    write(node, 7, 10)
+    execute(node, f"systemctl stop etcd; {power_damage.EMPTY_DATABASE}")
+
+    status, command = advised(lab)
+    assert (best(status), command) == ("n1", "recover")
+    assert answered(lab, command).code == 0
+    assert count(node) == 10
+    (folder,) = execute(node, "cd /var/lib/etcd; ls -d moved-aside.* | tail -n 1").split()
+    assert f"n1:{folder} has 10 keys" in drive.must(lab, "restore", "--from", f"n1:{folder}", "-n").out
+
+
 def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_path):
     n1, n2, n3 = lab3.nodes
     with installed(lab3, THEIRS, tmp_path):

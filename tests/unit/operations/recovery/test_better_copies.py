@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from etcdctl_remote.observed.data.copies import rank
 from etcdctl_remote.operations.recovery.better_copies import compare_with
 from tests.unit.observed.data_copies import NEW_ID, backup, member, timers
@@ -21,9 +19,15 @@ def test_only_the_best_of_the_newer_copies_is_named():
     ]
 
 
-@pytest.mark.parametrize("fields", [{"cluster_id": NEW_ID}, {"usable": False}], ids=str)
-def test_a_higher_revision_that_proves_nothing_is_not_called_newer(fields):
-    assert notes(backup("other", 900, hour=3, **fields)) == []
+def test_a_backup_that_does_not_count_is_not_called_newer():
+    assert notes(backup("other", 900, hour=3, usable=False)) == []
+
+
+def test_a_copy_of_another_history_is_named_only_if_it_was_taken_later():
+    assert notes(backup("other", 900, hour=1, cluster_id=NEW_ID)) == []
+    assert notes(backup("other", 5, hour=3, cluster_id=NEW_ID)) == [
+        "other is a later copy, from another history: to use it, run `restore --from other`"
+    ]
 
 
 def test_a_backup_from_before_an_accepted_fall_is_not_called_newer():

@@ -1,0 +1,127 @@
+"""The backups among the copies of the data: those in the inventory's locations, and those that the hosts' timers took."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from itertools import islice
+from pathlib import Path
+
+from ...backups import listing
+from ...backups.listing import read_backwards
+from ...backups.manifest import SUFFIX, Manifest, NoManifest
+from ...backups.on_nodes import read_node_schedule
+from ...backups.open import open_backup_store, open_backup_stores
+from ...backups.provenance import read_provenance
+from ...backups.store import Sent
+from ...backups.timer_folder import TimerFolder, read_timer_folder
+from ...desired.host import schedule
+from ...engine.session.progress import LAPTOP, StageReporter
+from ...engine.session.session import Session
+from ...errors import Problem, split_answers
+from ...observed.data.copies import ANEW, CopyKind, DataCopy
+from ...observed.state import ClusterState
+from ...salvage.findings import Examination, add_backup
+from .fetch import Fetcher
+
+RECENT = 10
+"""How many backups of each location are looked at, the newest first."""
+TRIED = 3
+"""How many backups are tried as the base for a log, if the newest cannot be fetched."""
+
+
+def list_backups(session: Session, state: ClusterState) -> list[DataCopy]:
+    return [*map(copy_of_backup, _stored_backups(session)), *_timer_copies(session, state)]
+
+
+def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCopy], folder: Path) -> None:
+    """If a log has entries that no sound database leads to, offer the newest backup of its cluster as their base."""
+    if not findings.has_unused_entries:
+        return
+    of_this_log = [copy for copy in backups if copy.usable and copy.cluster_id == findings.log.cluster_id]
+    for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:TRIED]:
+        try:
+            with StageReporter(session, 1).stage(f"fetch and check {copy.name}", LAPTOP, 0) as sent:
+                add_backup(findings, _fetch(session, copy, folder, sent), sent)
+        except Problem as problem:
+            session.ui.warn(f"{copy.name} could bring back more data, but cannot be used: {problem.what}")
+        else:
+            return
+
+
+def _fetch(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> Path:
+    cluster = session.cluster
+    if copy.kind is CopyKind.BACKUP:
+        return (
+            Fetcher(cluster, open_backup_stores(cluster, session.ui.password), folder, sent)
+            .take(copy.name)
+            .path
+        )
+    node, _, name = copy.name.partition(":")
+    timer = read_timer_folder(session.fleet.hosts[node], schedule.folder(cluster))
+    return Fetcher(cluster, [with_only(session, timer, node, name)], folder, sent).take(name).path
+
+
+def with_only(session: Session, timer: TimerFolder, node: str, name: str) -> TimerFolder:
+    """Return a timer's folder with only one backup, and with its manifest if that can be read."""
+    manifest = name + SUFFIX
+    files = {file: size for file, size in timer.files.items() if file in (name, manifest)}
+    if manifest in files:
+        try:
+            listing.read(timer, manifest)
+        except NoManifest as problem:  # the snapshot has a checksum of its own, and may be the last copy
+            session.ui.warn(f"{node}: {problem.message}")
+            del files[manifest]
+    return replace(timer, files=files)
+
+
+def _stored_backups(session: Session) -> list[Manifest]:
+    """Read the recent backups of all locations, the newest first. Of a backup in two locations, take the first."""
+    cluster = session.cluster
+    provenance = read_provenance(cluster)
+    backups: dict[str, Manifest] = {}
+    for place in cluster.backup.to:
+        try:
+            store = open_backup_store(place, cluster.source, session.ui.password)
+            for manifest in islice(read_backwards(store, cluster.name, provenance), RECENT):
+                backups.setdefault(manifest.name, manifest)
+        except Problem as problem:
+            session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
+    current = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
+    return sorted(current, key=lambda manifest: manifest.taken_at, reverse=True)
+
+
+def copy_of_backup(manifest: Manifest) -> DataCopy:
+    count = manifest.key_count
+    condition = "drilled" if manifest.drilled else "not drilled"
+    if manifest.failed or manifest.objection:
+        condition = "its drill failed" if manifest.failed else "does not count"
+    return DataCopy(
+        manifest.name,
+        CopyKind.BACKUP,
+        condition,
+        manifest.cluster_id,
+        side=ANEW if manifest.fell_from else "",
+        revision=count.revision if count else None,
+        proven_revision=count.revision if count else 0,
+        keys=count.keys if count else None,
+        written=manifest.taken_at,
+        usable=not (manifest.failed or manifest.objection),
+    )
+
+
+def _timer_copies(session: Session, state: ClusterState) -> Iterator[DataCopy]:
+    """List the recent backups that the hosts have taken on their own."""
+    cluster = session.cluster
+    scheduled = {name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.scheduled}
+    answers = session.fleet.spread(scheduled, lambda host: read_node_schedule(cluster, host))
+    reports, problems = split_answers(answers, "list backups")
+    for name, problem in problems.items():
+        session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
+    for name, report in reports.items():
+        for manifest in report.backups[-RECENT:]:
+            copy = copy_of_backup(manifest)
+            condition = "taken by the timer" if copy.usable else copy.condition
+            if manifest.cluster == cluster.name:
+                yield replace(copy, name=f"{name}:{manifest.name}", kind=CopyKind.TIMER, condition=condition)
