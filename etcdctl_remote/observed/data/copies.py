@@ -56,6 +56,8 @@ class DataCopy:
     """Whether it gives that state only through a salvage."""
     members: int = 0
     """How many members its own data lists; 0 if unknown."""
+    is_latest: bool = False
+    """Whether it is the backup that `--from latest` takes."""
 
     @property
     def is_member(self) -> bool:

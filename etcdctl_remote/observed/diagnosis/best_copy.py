@@ -10,6 +10,7 @@ from ...values.codes import Coded
 from ..data.copies import ANEW, CopyRanking, DataCopy, is_provably_newer
 from ..state import ClusterState, quorum
 from . import data_loss
+from .remedies import RESTORE
 from .split import describe_split
 
 _USUAL_SIZE = 3
@@ -75,7 +76,7 @@ def advise_rebuild(ranking: CopyRanking) -> str:
     if best is not ranking.best:
         return f"run {command_for(best)}, which brings back {describe(best)}"
     if not best.is_member:
-        return f"run {command_for(best)}, which is the newest copy"
+        return f"run {RESTORE if best.is_latest else command_for(best)}, which is the newest copy"
     if best.damaged:
         return "run `recover`, which salvages what is sound. Delete no file"
     return "run `recover` to rebuild the cluster from the data that is left"

@@ -32,7 +32,10 @@ TRIED = 3
 
 
 def list_backups(session: Session, state: ClusterState) -> list[DataCopy]:
-    return [*map(copy_of_backup, _stored_backups(session)), *_timer_copies(session, state)]
+    manifests = _stored_backups(session)
+    latest = next((manifest for manifest in manifests if manifest.counts), None)
+    stored = [replace(copy_of_backup(manifest), is_latest=manifest is latest) for manifest in manifests]
+    return [*stored, *_timer_copies(session, state)]
 
 
 def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCopy], folder: Path) -> None:

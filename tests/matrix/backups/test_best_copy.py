@@ -89,7 +89,7 @@ def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
     assert (refused.code, refused.json()["error_code"]) == (4, "newer-data")
     assert f"{backup} (revision" in drive.must(lab3, "recover", "--node", "n1", "-n").out
     _, command = advised(lab3)
-    assert command == f"restore --from {backup}"
+    assert command == "restore --from latest"
     assert answered(lab3, *command.split()).code == 0
     assert [count(node) for node in lab3.nodes] == [5] * 3
 
