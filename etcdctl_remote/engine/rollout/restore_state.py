@@ -104,6 +104,8 @@ class RestoreNote:
         words = [self.stamp, self.task]
         if self.source:
             words.append(f"from={self.source}:{self.cluster_id:x}")
+        if self.backup:
+            words.append(f"backup={quote(untrusted.line(self.backup, 100))}")
         if self.done:
             words.append("done")
         if self.undone:
@@ -114,8 +116,6 @@ class RestoreNote:
             words.append("serving")
         if self.next_run_began:
             words.append(_NEXT_RUN)
-        if self.backup:
-            words.append(f"backup={quote(untrusted.line(self.backup, 100))}")
         return f"{' '.join(words)}\n".encode()
 
 

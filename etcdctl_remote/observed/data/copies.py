@@ -124,12 +124,16 @@ def members_by_log(copies: Iterable[DataCopy]) -> tuple[DataCopy, ...]:
 def _current_ids(histories: Sequence[CopyHistory], last_id: int) -> set[int]:
     """Return the cluster IDs that no restore is known to have ended.
 
-    A host that has missed a restore keeps the old ID, so the members' IDs do not rule out a later one.
+    A host that has missed a restore keeps the old ID, so the members' IDs do not rule out a later one. A folder does
+    not show a later one: an undo may have moved it aside on purpose.
     """
     with_members = [history for history in histories if history.usable_members]
     members_ended = max(map(_last_written, with_members), default=inf)
-    current = with_members + [history for history in histories if _last_written(history) > members_ended]
-    return {last_id, *(history.copies[0].cluster_id for history in current)}
+    backups = (
+        copy for history in histories for copy in history.copies if copy.kind is not CopyKind.MOVED_ASIDE
+    )
+    later_ids = (copy.cluster_id for copy in backups if written_at(copy) > members_ended)
+    return {last_id, *(history.copies[0].cluster_id for history in with_members), *later_ids}
 
 
 def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:

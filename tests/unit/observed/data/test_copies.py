@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.data.copies import ANEW, rank
+from etcdctl_remote.observed.data.copies import ANEW, CopyKind, rank
 from etcdctl_remote.observed.diagnosis.best_copy import advise_rebuild
 from tests.unit.observed.data_copies import NEW_ID, OLD_ID, backup, member, timers
 
@@ -69,3 +69,10 @@ def test_a_fall_that_nobody_has_accepted_ends_nothing():
 
 def test_a_timers_backup_is_not_ended_because_its_hosts_clock_is_a_little_late():
     assert rank([timers("n1:b", 51, hour=0.99), backup("b", 50, hour=1)]).best.name == "n1:b"
+
+
+def test_data_that_an_undo_has_moved_aside_is_no_rival_of_the_members():
+    undone = replace(
+        member("n1:moved-aside.1-undone", 900, hour=5, cluster_id=NEW_ID), kind=CopyKind.MOVED_ASIDE
+    )
+    assert rank([member("n1", 10), undone], OLD_ID).best.name == "n1"
