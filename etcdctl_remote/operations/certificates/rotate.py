@@ -35,6 +35,7 @@ from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Refused
 from ...local.background import start_in_background
+from ...observed.host.unit_state import YOUNG
 from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
@@ -175,7 +176,7 @@ def _repair_stages(
 ) -> tuple[Stage, ...]:
     """Give unhealthy members their certificates, and start those that crashed."""
     awaited = [name for name in writes if not _stopped(state.hosts[name])]
-    down = [name for name in awaited if not state.hosts[name].unit.running]
+    down = [name for name in awaited if _needs_start(state.hosts[name])]
     ready = conditions.all_gates(
         *(switch_certificates.shows(desired, name) for name in awaited), conditions.all_serve(awaited)
     )
@@ -194,6 +195,12 @@ def _repair_stages(
     if down:
         return write, start
     return (replace(write, until=ready, deadline=RESTART_DEADLINE, dials=tuple(awaited)),)
+
+
+def _needs_start(host: HostState) -> bool:
+    """Whether a member is down, or may be seen in the short moment of a crash loop in which it runs."""
+    is_young = host.unit.age is not None and host.unit.age < YOUNG
+    return not host.unit.running or (is_young and host.endpoint is None)
 
 
 def _crashed(state: ClusterState, to_update: Collection[str]) -> tuple[str, ...]:

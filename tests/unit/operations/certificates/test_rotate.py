@@ -164,6 +164,22 @@ def test_damaged_certificate_file_on_a_host_is_rewritten(
     deployment.assert_converged()
 
 
+def test_a_member_that_is_seen_between_two_crashes_is_started(make_deployment, monkeypatch):
+    """systemd would start it only after 5 s, and the task does not wait that long for a process."""
+    deployment = make_deployment()
+    remove_pki_file(deployment.world, "n2", "server.crt")
+    observe = deployment.world.observe
+
+    def with_young_n2(*asked):
+        state = observe(*asked)
+        n2 = state.hosts["n2"]
+        young = replace(n2, endpoint=None, members=None, unit=replace(n2.unit, age=0.1))
+        return replace(state, hosts={**state.hosts, "n2": young})
+
+    monkeypatch.setattr(deployment.world, "observe", with_young_n2)
+    assert deployment.rotate(dry_run=True).by_host["n2"] == "start etcd"
+
+
 def test_host_certificates_that_differ_from_the_store_are_replaced(
     make_deployment: DeploymentFactory,
 ) -> None:
