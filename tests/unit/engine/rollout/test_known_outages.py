@@ -260,7 +260,7 @@ def without_gates(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (execute, permits):
         monkeypatch.setattr(module, "refuse_unpermitted", lambda plan: None)
     monkeypatch.setattr(execute.Executor, "_check", lambda self, stage, last=None: None)
-    monkeypatch.setattr(execute.Executor, "_wait", lambda self, gate, stage, all_links: self.observe(()))
+    monkeypatch.setattr(execute.Executor, "_wait", lambda self, *given, all_links: self.observe(()))
 
 
 @EVERY

@@ -54,7 +54,7 @@ def test_recover_does_not_choose_between_a_member_and_a_later_backup_of_another_
     assert "`recover --node n1`" in caught.value.hint
 
 
-@pytest.mark.parametrize(("stored", "best", "sent"), [(5, "n2:moved-aside.1", ["files"]), (7, "demo-", [])])
+@pytest.mark.parametrize(("stored", "best", "sent"), [(5, "n2:moved-aside.1", ["files"]), (7, "latest", [])])
 def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(rescuer, stored, best, sent):
     rescuer.back_up(stored)
     rescuer.world.kept["n2", "1"] = "", list(WRITES[:6])
