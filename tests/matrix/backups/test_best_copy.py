@@ -126,7 +126,8 @@ def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_facto
     write(node, 4, 6)
     execute(node, RUN_TIMER)
     write(node, 7, 10)
-    execute(node, f"systemctl stop etcd; {power_damage.EMPTY_DATABASE}")
+    execute(node, f"systemctl stop etcd; {power_damage.EMPTY_DATABASE}; systemctl start --no-block etcd")
+    power_damage.advised_command(lab, "member/snap/db")
 
     status, command = advised(lab)
     assert (best(status), command) == ("n1", "recover")
