@@ -77,6 +77,13 @@ class Choice:
     named: bool = False
     """Whether the operator has chosen `best` with `--node`."""
     sides: Sequence[Side] = ()
+    apart: Sequence[str] = ()
+    """The members that the ranking has put into other histories."""
+
+    @property
+    def given_up(self) -> list[str]:
+        """The members of other histories. Their logs cannot be compared with the chosen one."""
+        return list(dict.fromkeys((*(side.node for side in self.sides), *self.apart)))
 
 
 def recover(
@@ -169,7 +176,9 @@ def _choose_survivor(survey: CopySurvey, best: DataCopy, *, named: bool) -> Choi
         sound = [copy.name for copy in survey.ranking.history_of(best) if copy.is_member and not copy.damaged]
         log = furthest(keep_agreeing_logs(session, state, {name: logs[name] for name in sound}))
     refuse_beyond_quota(session.cluster, log.node, log.size)
-    return Choice(logs, log, named=named, sides=find_sides(session, state, logs, log.node))
+    related = {copy.name for copy in survey.ranking.history_of(best)}
+    sides = find_sides(session, state, logs, log.node)
+    return Choice(logs, log, named=named, sides=sides, apart=sorted(logs.keys() - related))
 
 
 def _build_job(installation: Installation, state: ClusterState, best: Survivor, folder: Path) -> Rebuild:
@@ -240,7 +249,8 @@ def execute(session: Session, recovery: Plan, job: Rebuild, choice: Choice) -> N
     """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
     refuse_full(job.snapshot.parent, choice.best.size)
     job = job.with_certificates()
-    sound_logs = {name: choice.logs[name] for name in data_loss.with_data(job.state) if name in choice.logs}
+    sound = set(data_loss.with_data(job.state)) - set(choice.given_up)
+    sound_logs = {name: log for name, log in choice.logs.items() if name in sound}
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(recovery, stages=_before_stop(job, choice)))
         with hint_next_best(sound_logs, choice.best), hint_on_failure(UNDO_HINT):
@@ -261,9 +271,8 @@ def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Su
     """
     logs = read_logs(session, state)
     best = choose(session.cluster, state, logs, choice.best.node)
-    side_nodes = {side.node for side in choice.sides}
     for name, planned in choice.logs.items():
-        if name in logs and name not in side_nodes and logs[name].rank > max(best.rank, planned.rank):
+        if name in logs and name not in choice.given_up and logs[name].rank > max(best.rank, planned.rank):
             raise Failed(
                 f"the log of {name} has grown since the plan was made, and is newer than that of {best.node}. All "
                 "members are stopped, with their data",
@@ -371,8 +380,7 @@ def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
     """Say which writes will be lost, or may be. The confirmation shows this."""
     best = choice.best
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
-    side_nodes = [side.node for side in choice.sides]
-    logs = {name: log for name, log in same_cluster(choice.logs, best).items() if name not in side_nodes}
+    logs = {name: log for name, log in same_cluster(choice.logs, best).items() if name not in choice.given_up}
     newest = furthest(logs)
     if newest.rank > best.rank:
         holders = " and ".join(sorted(name for name, log in logs.items() if log.rank == newest.rank))
@@ -388,8 +396,8 @@ def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
         else:
             fix = f"to keep them, run `recover --node {newest.node}`"
         return f"writes {after} will be lost, although they are still on {holders} ({amount}); {fix}"
-    if side_nodes:
-        given_up = " or ".join(side_nodes)
+    if choice.given_up:
+        given_up = " or ".join(choice.given_up)
         return (
             f"the cluster keeps only the data of {best.node}, and loses the writes that only {given_up} took"
         )

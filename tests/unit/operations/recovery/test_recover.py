@@ -343,6 +343,20 @@ def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> Non
     )
 
 
+def test_a_growing_log_of_another_history_never_outranks_the_chosen_one(tmp_path, monkeypatch):
+    """Members that have started empty elect a new leader while they stop, and so get a later term."""
+    deployment = new_deployment(tmp_path)
+    state = deployment.world.observe()
+    planned_logs = {"n1": survivor("n1", 5), "n3": survivor("n3", 30)}
+    monkeypatch.setattr(module, "read_logs", lambda *given: {**planned_logs, "n1": survivor("n1", 6, term=3)})
+    choice = module.Choice(planned_logs, planned_logs["n3"], named=True)
+    with pytest.raises(Failed, match="the log of n1 has grown"):
+        module._recheck_choice(deployment.session(), state, choice)
+    choice = replace(choice, apart=["n1"])
+    assert module._recheck_choice(deployment.session(), state, choice).node == "n3"
+    assert loss_note(state, 3, choice).endswith("loses the writes that only n1 took")
+
+
 def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = new_deployment(tmp_path)
     cluster.world.stop_all()
