@@ -54,6 +54,8 @@ class DataCopy:
     """Whether it can give a state that the cluster really had."""
     damaged: bool = False
     """Whether it gives that state only through a salvage."""
+    complete: bool = True
+    """Whether that state is all that its member had received."""
     members: int = 0
     """How many members its own data lists; 0 if unknown."""
     is_latest: bool = False
@@ -184,9 +186,9 @@ def _best_first(copies: Sequence[DataCopy]) -> tuple[DataCopy, ...]:
     return tuple(sorted(by_revision, key=lambda copy: copy is not best))
 
 
-def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, str]:
-    """Rank by the end of the log. Among equals a member wins, and a sound one needs no salvage."""
-    return copy.position, copy.is_member, not copy.damaged, copy.name if copy.is_member else ""
+def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, bool, str]:
+    """Rank by the end of the log. Among equals a member wins, then a sound one, then one that proves its own end."""
+    return copy.position, copy.is_member, not copy.damaged, copy.complete, copy.name if copy.is_member else ""
 
 
 def _revision_order(copy: DataCopy) -> tuple[bool, int, int, float]:

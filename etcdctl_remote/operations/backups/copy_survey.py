@@ -186,6 +186,7 @@ def as_examined(copy: DataCopy, findings: Examination) -> DataCopy:
         proven_revision=method.base.applied.revision,
         members=len(findings.members()),
         usable=True,
+        complete=method.outcome is Outcome.EVERYTHING,
     )
     damaged_parts = findings.damaged_parts()
     if not (damaged_parts or copy.damaged) and copy.position != (0, 0):

@@ -76,3 +76,8 @@ def test_data_that_an_undo_has_moved_aside_is_no_rival_of_the_members():
         member("n1:moved-aside.1-undone", 900, hour=5, cluster_id=NEW_ID), kind=CopyKind.MOVED_ASIDE
     )
     assert rank([member("n1", 10), undone], OLD_ID).best.name == "n1"
+
+
+def test_among_equal_damaged_members_the_one_with_a_whole_log_is_the_best():
+    copies = [member("n1", 10, damaged=True), member("n3", 10, damaged=True, complete=False)]
+    assert rank(copies).best.name == "n1"
