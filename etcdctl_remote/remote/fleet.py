@@ -170,7 +170,7 @@ class Fleet:
         restore_terminal = save_terminal_state() if in_main_thread else lambda: None
         try:
             yield
-        except BaseException:
+        except BaseException as error:
             if in_main_thread:
                 signal.signal(signal.SIGINT, lambda *_: _exit_at_once(restore_terminal))
             self.stopping.set()
@@ -180,6 +180,8 @@ class Fleet:
                 while thread.is_alive() and time.monotonic() < deadline:
                     thread.join(WAKE)  # a repeated SIGTERM that is noticed late would count as a new one
             restore_terminal()
+            if isinstance(error, RuntimeError) and isinstance(error.__context__, KeyboardInterrupt):
+                raise error.__context__ from None  # an interrupted wait of `threading` can release its lock twice
             raise
 
     def close(self) -> None:

@@ -31,7 +31,7 @@ from tests.unit.plan.executor_harness import (
     NamedHost,
     broken,
 )
-from tests.unit.program import start_script
+from tests.unit.program import finish, start_script
 from tests.waiting import PATIENCE
 
 # -- stages and events -----------------------------------------------------------------------
@@ -209,3 +209,20 @@ def test_ctrl_c_ends_a_stage_that_hangs() -> None:
     process.send_signal(signal.SIGINT)
     rest, _ = process.communicate(timeout=PATIENCE)
     assert (process.returncode, rest) == (130, "interrupted\n")
+
+
+INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK = """
+import threading
+release = threading.Condition._release_save
+def release_and_interrupt(condition):
+    release(condition)
+    if threading.current_thread() is threading.main_thread():
+        threading.Condition._release_save = release
+        raise KeyboardInterrupt
+threading.Condition._release_save = release_and_interrupt
+"""
+
+
+def test_ctrl_c_at_the_start_of_a_wait_is_still_an_interrupt() -> None:
+    done = finish(start_script(INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK + INTERRUPTED))
+    assert (done.returncode, done.stderr) == (130, "")
