@@ -13,7 +13,7 @@ from etcdctl_remote.engine.session.local_certificates import StoreAccess
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.operations.members import readdress_rebuild
 from etcdctl_remote.operations.members.readdress import follow_inventory
-from etcdctl_remote.operations.recovery import other_members, rebuild, recover, resume
+from etcdctl_remote.operations.recovery import from_survivor, other_members, rebuild, recover, resume
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.releases.acquire import Archive as Release
 from tests.simulation.consent import unattended_consent
@@ -38,10 +38,10 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
     monkeypatch.setattr(settle, "SETTLE", 0.0)
     monkeypatch.setattr(settle, "INTERVAL", 0.0)
     monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
-    monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
+    monkeypatch.setattr(from_survivor, "refuse_full", lambda *given: None)
     given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
     monkeypatch.setattr(apply, "acquire_archives", lambda *asked: given)
-    for module in (recover, readdress_rebuild, resume):
+    for module in (from_survivor, recover, readdress_rebuild, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
     change_addresses(deployment)

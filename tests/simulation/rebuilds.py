@@ -23,7 +23,16 @@ from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.members import readdress_rebuild
 from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.recovery import ending, rebuild, recover, restore, resume, undo, undo_renames
+from etcdctl_remote.operations.recovery import (
+    ending,
+    from_survivor,
+    rebuild,
+    recover,
+    restore,
+    resume,
+    undo,
+    undo_renames,
+)
 from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.tasks.deploy import START
 from tests.simulation.attached import AttachedWorld, attached_session
@@ -33,7 +42,7 @@ from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.snapshots import SnapshotWorld
 
 RESTORE = rebuilding("restore", outdated=False)
-LOG_READERS = (recover, resume, undo, readdress_rebuild, newer_data, copy_survey)
+LOG_READERS = (recover, from_survivor, resume, undo, readdress_rebuild, newer_data, copy_survey)
 """The modules that import `read_logs`."""
 WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
 

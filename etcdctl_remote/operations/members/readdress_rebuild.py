@@ -25,14 +25,9 @@ from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, choose, furthest, keep_agreeing_logs, read_logs
 from ..deploy.deploy import deploy
 from ..recovery import other_members, resume, revisions
+from ..recovery.from_survivor import SNAPSHOT, Choice, execute, plan
+from ..recovery.lost_quorum import refuse_quorum
 from ..recovery.rebuild import Rebuild
-from ..recovery.recover import (
-    SNAPSHOT,
-    Choice,
-    execute,
-    plan,
-    refuse_quorum,
-)
 from ..recovery.release import refuse_newer_data
 
 MOVE = "readdress"

@@ -24,7 +24,8 @@ from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
-from etcdctl_remote.operations.recovery.recover import Choice, loss_note, refuse_startable
+from etcdctl_remote.operations.recovery.from_survivor import Choice, loss_note
+from etcdctl_remote.operations.recovery.lost_quorum import refuse_startable
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import cluster_spec

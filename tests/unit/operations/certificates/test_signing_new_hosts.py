@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.plan_notes import SEALED
 from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.recovery import recover, restore, undo
+from etcdctl_remote.operations.recovery import from_survivor, recover, restore, undo
 from tests.simulation.cluster import run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment, parse_inventory
@@ -49,12 +49,12 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     found = new_deployment(tmp_path, pki=sealing)
     world = found.world = SnapshotWorld(**vars(found.world), snapshots={BACKUP.path: ["first"]})
     monkeypatch.setattr(restore.rebuild, "verify_members", lambda *given: None)
-    for each in (recover, undo):
+    for each in (from_survivor, recover, undo):
         monkeypatch.setattr(each, "read_logs", lambda session, now: survivor_logs(world, now))
     monkeypatch.setattr(old_keys, "on_host", lambda *given: old_keys.OldKeys(revision=2))
     monkeypatch.setattr(restore, "trial_restore", lambda *given, **more: None)
     monkeypatch.setattr(restore.old_keys, "in_file", lambda path: restore.old_keys.OldKeys(1))
-    monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
+    monkeypatch.setattr(from_survivor, "refuse_full", lambda *given: None)
     want = DesiredState(found.cluster, found.session().certs.prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)
 

@@ -20,7 +20,7 @@ from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.members import readdress_rolling, readdress_to_address, ssh_address
 from etcdctl_remote.operations.members.readdress import follow_inventory
 from etcdctl_remote.operations.members.readdress_rolling import keep_running_address
-from etcdctl_remote.operations.recovery.recover import refuse_startable
+from etcdctl_remote.operations.recovery.lost_quorum import refuse_startable
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan

@@ -24,16 +24,11 @@ from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, choose, furthest, read_logs
-from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
+from etcdctl_remote.operations.recovery import from_survivor, other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
+from etcdctl_remote.operations.recovery.from_survivor import Choice, hint_next_best, loss_note, plan
 from etcdctl_remote.operations.recovery.hints import UNDO_HINT, hint_on_failure
-from etcdctl_remote.operations.recovery.recover import (
-    hint_next_best,
-    loss_note,
-    plan,
-    refuse_quorum,
-    refuse_startable,
-)
+from etcdctl_remote.operations.recovery.lost_quorum import refuse_quorum, refuse_startable
 from etcdctl_remote.operations.recovery.revisions import PACE
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.plan.step import Plan
@@ -93,8 +88,8 @@ def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor]
     recovery = rebuild_job(want, now, Path("recovered.db"), at, "recover")
     return plan(
         recovery,
-        module.Choice(found, best),
-        loss_note(now, len(want.cluster.nodes), module.Choice(found, best)),
+        Choice(found, best),
+        loss_note(now, len(want.cluster.nodes), Choice(found, best)),
     )
 
 
@@ -314,7 +309,7 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
 def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
-    assert loss_note(now, 3, module.Choice({"n1": survivor("n1", 9)}, survivor("n1", 9))) == (
+    assert loss_note(now, 3, Choice({"n1": survivor("n1", 9)}, survivor("n1", 9))) == (
         "any writes that the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost"
     )
     fewer = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[:1]))
@@ -330,16 +325,14 @@ def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> Non
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
     found = {one.node: one for one in (survivor("n1", 9), survivor("n2", 30), survivor("n3", 30))}
-    assert loss_note(now, len(want.cluster.nodes), module.Choice(found, found["n1"])) == (
+    assert loss_note(now, len(want.cluster.nodes), Choice(found, found["n1"])) == (
         "writes after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost, although they are still on n2 and n3 "
         "(log entries: 21); to keep them, run `recover --node n3`"
     )
-    assert "any writes that the other" in loss_note(
-        now, len(want.cluster.nodes), module.Choice(found, found["n2"])
-    )
+    assert "any writes that the other" in loss_note(now, len(want.cluster.nodes), Choice(found, found["n2"]))
     found["n3"] = survivor("n3", 8, term=3)
     assert " (log entries of the later term 3)" in loss_note(
-        now, len(want.cluster.nodes), module.Choice(found, found["n1"])
+        now, len(want.cluster.nodes), Choice(found, found["n1"])
     )
 
 
@@ -348,12 +341,14 @@ def test_a_growing_log_of_another_history_never_outranks_the_chosen_one(tmp_path
     deployment = new_deployment(tmp_path)
     state = deployment.world.observe()
     planned_logs = {"n1": survivor("n1", 5), "n3": survivor("n3", 30)}
-    monkeypatch.setattr(module, "read_logs", lambda *given: {**planned_logs, "n1": survivor("n1", 6, term=3)})
-    choice = module.Choice(planned_logs, planned_logs["n3"], named=True)
+    monkeypatch.setattr(
+        from_survivor, "read_logs", lambda *given: {**planned_logs, "n1": survivor("n1", 6, term=3)}
+    )
+    choice = Choice(planned_logs, planned_logs["n3"], named=True)
     with pytest.raises(Failed, match="the log of n1 has grown"):
-        module._recheck_choice(deployment.session(), state, choice)
+        from_survivor._recheck_choice(deployment.session(), state, choice)
     choice = replace(choice, apart=["n1"])
-    assert module._recheck_choice(deployment.session(), state, choice).node == "n3"
+    assert from_survivor._recheck_choice(deployment.session(), state, choice).node == "n3"
     assert loss_note(state, 3, choice).endswith("loses the writes that only n1 took")
 
 

@@ -1,0 +1,194 @@
+"""Rebuild a cluster from the sound data of one member, for `recover` and `readdress`. `recover.py` lists the dangers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+
+from ...backups.spool import refuse_full
+from ...engine.session.session import Session
+from ...errors import Failed
+from ...observed.diagnosis import data_loss
+from ...observed.state import ClusterState, Data, HostState
+from ...plan import conditions
+from ...plan.step import Detail, Plan, Stage
+from ...plan.steps.recover import Unreadable
+from ...values.codes import Coded
+from ...values.quantities import counted
+from ..backups.surviving_logs import (
+    Survivor,
+    choose,
+    furthest,
+    read_logs,
+    same_cluster,
+)
+from . import rebuild
+from .hints import UNDO_HINT, hint_on_failure
+from .lost_quorum import may_serve_unseen
+from .other_sides import Side, save_sides
+from .rebuild import Rebuild
+
+SNAPSHOT = "recovered.db"
+
+
+@dataclass(frozen=True)
+class Choice:
+    """Whose data the new cluster gets, and what is given up."""
+
+    logs: Mapping[str, Survivor]
+    best: Survivor
+    named: bool = False
+    """Whether the operator has chosen `best` with `--node`."""
+    sides: Sequence[Side] = ()
+    apart: Sequence[str] = ()
+    """The members that the ranking has put into other histories."""
+
+    @property
+    def given_up(self) -> list[str]:
+        """The members of other histories. Their logs cannot be compared with the chosen one."""
+        return list(dict.fromkeys((*(side.node for side in self.sides), *self.apart)))
+
+
+def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
+    """Show every log and which one is used. The members stop first, so that no log grows during the copy."""
+    chosen = choice.best.node
+    notes = [*log_notes(job.state, choice.logs, chosen)]
+    if job.pause and job.pause.old.revision is not None:
+        notes.append(f"the database file of {chosen} has {counted(job.pause.old.count, 'key')}")
+    notes += [side.describe(job.cluster, chosen) for side in choice.sides]
+    recovery = Plan(
+        f"{job.task} {job.cluster.name} from {chosen}",
+        (
+            *_before_stop(job, choice),
+            *rebuild.stop(job.installation, job.state),
+            *_after_stop(job, choice.best),
+        ),
+        (*notes, cost, rebuild.undo_note(job), *rebuild.lost_undo_notes(job)),
+        dangers=(Coded("rebuilds", cost),),
+    )
+    return rebuild.with_warnings(job, recovery)
+
+
+def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
+    def still_no_quorum(state: ClusterState) -> str | None:
+        # A silent member is no obstacle if it cannot be in a quorum, or if the operator has named the node. A quorum
+        # that the plan has seen has lost the cluster's history.
+        counts_as_down = not state.has_quorum and (choice.named or not may_serve_unseen(state))
+        if (counts_as_down or job.state.has_quorum) and not state.unreachable:
+            return None
+        return conditions.no_quorum(state)
+
+    return (
+        *rebuild.begin(job),
+        *rebuild.trials(job.installation, job.state),
+        *rebuild.tools(job),
+        replace(rebuild.write_note_stage(job), gate=still_no_quorum),
+    )
+
+
+def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
+    return (
+        Stage(f"Copy the data of {best.node}", (rebuild.copy_data_step(job, job.state, best),)),
+        *rebuild.prepare(job),
+        rebuild.swap(job),
+        *rebuild.start(job),
+        job.installation.mark_serving(job.note),
+    )
+
+
+def execute(session: Session, recovery: Plan, job: Rebuild, choice: Choice) -> None:
+    """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
+    refuse_full(job.snapshot.parent, choice.best.size)
+    job = job.with_certificates()
+    sound = set(data_loss.with_data(job.state)) - set(choice.given_up)
+    sound_logs = {name: log for name, log in choice.logs.items() if name in sound}
+    with rebuild.cleanup_on_failure(session, job):
+        session.execute(replace(recovery, stages=_before_stop(job, choice)))
+        with hint_next_best(sound_logs, choice.best), hint_on_failure(UNDO_HINT):
+            session.execute(replace(recovery, stages=tuple(rebuild.stop(job.installation, job.state))))
+            best = _recheck_choice(session, job.state, choice)
+            saved_sides = save_sides(job.installation.session, job.state, choice.sides, job.note.aside)
+            rebuild.switch_and_verify(session, job, replace(recovery, stages=_after_stop(job, best)))
+    for side in saved_sides:
+        session.ui.warn(
+            f"any writes that only {side.node} took are not in the cluster yet. {side.advice(job.cluster)}"
+        )
+
+
+def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Survivor:
+    """Read the logs again, because members take writes until they stop, and return the chosen one.
+
+    Failed if another log has grown since the plan was made, and is now newer than the chosen one.
+    """
+    logs = read_logs(session, state)
+    best = choose(session.cluster, state, logs, choice.best.node)
+    for name, planned in choice.logs.items():
+        if name in logs and name not in choice.given_up and logs[name].rank > max(best.rank, planned.rank):
+            raise Failed(
+                f"the log of {name} has grown since the plan was made, and is newer than that of {best.node}. All "
+                "members are stopped, with their data",
+                f"run `recover --node {name}`",
+                rerun=True,
+            )
+    return best
+
+
+@contextmanager
+def hint_next_best(logs: Mapping[str, Survivor], best: Survivor) -> Iterator[None]:
+    """If the chosen data is damaged, name the next best: the same command again would fail the same way."""
+    try:
+        yield
+    except Unreadable as problem:
+        other_logs = {name: log for name, log in same_cluster(logs, best).items() if name != best.node}
+        problem.hint = (
+            "run `recover --salvage` to get back what is sound; or restore a backup with "
+            "`restore --from latest`"
+        )
+        if other_logs:
+            next_best = furthest(other_logs)
+            problem.hint = (
+                f"run `recover --node {next_best.node}` to use the data of {next_best.node}, up to "
+                f"entry {next_best.tail.index}; or {problem.hint}"
+            )
+        raise
+
+
+def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
+    """Say what is left on each host."""
+    for name, host in state.hosts.items():
+        yield Detail(f"{name}: {_describe_data(host, logs.get(name))}{', chosen' if name == chosen else ''}")
+
+
+def _describe_data(host: HostState, log: Survivor | None) -> str:
+    if log:
+        return f"{log}, but its data is damaged" if data_loss.describe_damage(host) else str(log)
+    return "its log could not be read" if host.data is Data.MEMBER else f"no data ({host.data})"
+
+
+def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
+    """Say which writes will be lost, or may be. The confirmation shows this."""
+    best = choice.best
+    after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
+    logs = {name: log for name, log in same_cluster(choice.logs, best).items() if name not in choice.given_up}
+    newest = furthest(logs)
+    if newest.rank > best.rank:
+        holders = " and ".join(sorted(name for name, log in logs.items() if log.rank == newest.rank))
+        missing_entries = newest.tail.index - best.tail.index
+        last_term, _ = newest.rank
+        amount = (
+            f"log entries: {missing_entries}"
+            if missing_entries > 0
+            else f"log entries of the later term {last_term}"
+        )
+        if data_loss.describe_damage(state.hosts[newest.node]):
+            fix = f"its data is damaged, but `recover --node {newest.node}` may keep them"
+        else:
+            fix = f"to keep them, run `recover --node {newest.node}`"
+        return f"writes {after} will be lost, although they are still on {holders} ({amount}); {fix}"
+    if choice.given_up:
+        given_up = " or ".join(choice.given_up)
+        return (
+            f"the cluster keeps only the data of {best.node}, and loses the writes that only {given_up} took"
+        )
+    return f"any writes that the other {counted(size - 1, 'member')} acknowledged {after} will be lost"

@@ -1,0 +1,59 @@
+"""Refuse a recovery unless the quorum is lost for good. Pure."""
+
+from __future__ import annotations
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused, unchanged
+from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.split import describe_split
+from ...observed.state import ClusterState, Data, quorum
+
+
+def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> None:
+    """Refuse if the cluster has a quorum. Unless a `node` is named, also refuse if it is split or may have a quorum."""
+    if state.has_quorum:
+        raise Refused(
+            f"{cluster.name} has a quorum, so there is nothing to recover; nothing was changed",
+            "to replace a lost member, use `replace-node --name NODE`; to go back to a backup, use `restore --from latest`",
+        )
+    if node:
+        return
+    if split := describe_split(state):
+        raise unchanged(Refused("only you know whose data is right", split))
+    if silent := may_serve_unseen(state):
+        raise Refused(
+            f"etcd runs on {', '.join(silent)}, but does not report whether {cluster.name} has a quorum; nothing was "
+            "changed",
+            "see `health` and `logs`. If the other members are lost for good, `recover --node NODE` rebuilds the cluster "
+            "from the data of that node",
+        )
+
+
+def may_serve_unseen(state: ClusterState) -> list[str]:
+    """Name the silent members that may be in a quorum: all but those that never had data, or have damaged data."""
+    hosts = (state.hosts[name] for name in state.uncertain)
+    return [
+        host.node
+        for host in hosts
+        if (host.marker or host.data is Data.MEMBER) and not data_loss.describe_damage(host)
+    ]
+
+
+def refuse_startable(cluster: ClusterSpec, state: ClusterState) -> None:
+    """Refuse if a majority has its data."""
+    name = cluster.name
+    size = data_loss.voter_count(cluster, state)
+    voters = data_loss.voters_with_data(state)
+    if len(voters) >= quorum(size):
+        if data_loss.majority_readdressed(cluster, state):
+            advice = data_loss.advise_start(cluster, state)
+        else:
+            advice = (
+                "run `start`. If the members do not start (`logs` shows why), `recover --node N` rebuilds the cluster "
+                "from the data of node N"
+            )
+        raise Refused(
+            f"{len(voters)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
+            "nothing to recover; nothing was changed",
+            advice,
+        )
