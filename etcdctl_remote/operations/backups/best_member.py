@@ -1,4 +1,4 @@
-"""Choose the member whose data is used when there is no quorum, for `recover` and `backup`."""
+"""Choose the member whose data is used when there is no quorum, for `recover`, `readdress` and `backup`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ...salvage.salvage import PARTIAL, nothing_true
 from ...values.codes import Coded
 from .copy_survey import CopySurvey
 from .damaged_members import OtherCopies, SalvageRequest
-from .surviving_logs import refuse_unread
+from .surviving_logs import Survivor, furthest, keep_agreeing_logs, refuse_unread
 
 
 def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
@@ -49,6 +49,13 @@ def _only_the_operator_knows(bests: list[DataCopy], request: SalvageRequest) -> 
             {copy.name: f"has {describe(copy)}, of cluster {copy.cluster_id:x}" for copy in bests},
         )
     )
+
+
+def agreeing_log(survey: CopySurvey, best: DataCopy) -> Survivor:
+    """Return the log of the `best` member, which is sound. If its keys differ from a majority's, return theirs."""
+    sound = (copy.name for copy in survey.ranking.history_of(best) if copy.is_member and not copy.damaged)
+    logs = {name: survey.logs[name] for name in sound}
+    return furthest(keep_agreeing_logs(survey.session, survey.state, logs))
 
 
 def evidence_for(survey: CopySurvey, member: DataCopy) -> OtherCopies:

@@ -98,23 +98,13 @@ def furthest(logs: Mapping[str, Survivor]) -> Survivor:
     return max(logs.values(), key=lambda log: (*log.rank, log.node))
 
 
-def choose(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
-    """Return the log of `node`. By default return the newest, if all logs were read and belong to one cluster."""
-    if node in logs:
-        return logs[node]
-    if node:
+def require_log(logs: Mapping[str, Survivor], node: str) -> Survivor:
+    if node not in logs:
         raise Refused(
             f"{node} has no readable data; nothing was changed",
             f"see `status`. If its files are damaged, run `recover --salvage --node {node}`",
         )
-    refuse_unread(state, logs)
-    refuse_mixed(cluster, logs)
-    if not logs:
-        raise Refused(
-            "no member's log could be read; nothing was changed",
-            "run `recover --salvage`, or restore a backup with `restore --from latest`",
-        )
-    return furthest(logs)
+    return logs[node]
 
 
 def version_on(cluster: ClusterSpec, host: HostState) -> Version:
@@ -157,26 +147,6 @@ def refuse_unread(state: ClusterState, logs: Mapping[str, Survivor]) -> None:
 def same_cluster(logs: Mapping[str, Survivor], survivor: Survivor) -> dict[str, Survivor]:
     """Return the logs of the same cluster as `survivor`: only those can be compared."""
     return {name: log for name, log in logs.items() if log.tail.cluster == survivor.tail.cluster}
-
-
-def refuse_mixed(cluster: ClusterSpec, logs: Mapping[str, Survivor]) -> None:
-    """Refuse to choose among several clusters: a rebuilt cluster starts at a low term, but has the newer writes.
-
-    A host that was down during the rebuild comes back with a log of the old cluster, and that log may rank higher.
-    """
-    clusters = {log.tail.cluster: same_cluster(logs, log) for log in logs.values()}
-    if len(clusters) < 2:
-        return
-    largest_first = sorted(clusters.values(), key=len, reverse=True)
-    best = [furthest(cluster_logs).node for cluster_logs in largest_first]
-    fixes = [f"`recover --node {node}` uses the data of {node}" for node in best]
-    raise Refused(
-        f"the hosts have data of {len(clusters)} different clusters named {cluster.name}, and it is not clear which was "
-        "in use last; nothing was changed",
-        f"choose a node of the cluster that was in use last: {', '.join(fixes)}. The data of the other nodes is moved "
-        f"aside, and `restore --undo` brings it back",
-        {name: f"has a member of cluster {log.tail.cluster:x}: {log}" for name, log in logs.items()},
-    )
 
 
 class _EndOfLog(Exception):

@@ -1,7 +1,8 @@
 """Rebuild a cluster whose members all have new addresses, and cannot find each other there.
 
 It is a recovery, with the stages and dangers of `recovery/recover.py`. But a majority of the logs is there, so no
-acknowledged write is lost and revisions stay as they are. With less than a majority it is refused.
+acknowledged write is lost and revisions stay as they are. With less than a majority it is refused, and also if the
+best copy of the data is a backup or a damaged member.
 """
 
 from __future__ import annotations
@@ -10,7 +11,6 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...desired.inventory.model import ClusterSpec
 from ...engine.carry_out import carry_out
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.checks.quota import refuse_beyond_quota
@@ -18,11 +18,16 @@ from ...engine.rollout.restore_state import mixed
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused
+from ...observed.data.copies import DataCopy
+from ...observed.diagnosis.best_copy import command_for
 from ...observed.diagnosis.data_loss import readdressed_nodes
 from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan, Stage
 from ...values.codes import Coded
-from ..backups.surviving_logs import Survivor, choose, furthest, keep_agreeing_logs, read_logs
+from ..backups.best_member import agreeing_log, choose_member, newer_backup, refuse_older
+from ..backups.copy_survey import CopySurvey
+from ..backups.damaged_members import SalvageRequest
+from ..backups.surviving_logs import read_logs
 from ..deploy.deploy import deploy
 from ..recovery import other_members, resume, revisions
 from ..recovery.from_survivor import SNAPSHOT, Choice, execute, plan
@@ -51,9 +56,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     refuse_quorum(cluster, state)
     installation.refuse_unrestorable(in_place)
     other_members.refuse_running(installation, state)
-    logs = read_logs(session, state)
-    _refuse_minority(cluster, state, choose(cluster, state, logs, node=""))
-    choice = Choice(logs, furthest(keep_agreeing_logs(session, state, logs)))
+    choice = _choose_survivor(CopySurvey(session, state, read_logs(session, state), folder))
     refuse_beyond_quota(cluster, choice.best.node, choice.best.size)
     refuse_newer_data(cluster, state, choice.best.node, stored_minor=0)
 
@@ -89,18 +92,33 @@ def _finish_with_units(session: Session, consent: Consent, end_of_switch: Stage,
     return task_plan.then(deploy(session, consent))
 
 
-def _refuse_minority(cluster: ClusterSpec, state: ClusterState, best: Survivor) -> None:
+def _choose_survivor(survey: CopySurvey) -> Choice:
+    """Take the best member. Refused if the move would lose writes."""
+    ranking = survey.ranking
+    best = choose_member(survey, SalvageRequest("recover"))
+    refuse_older(ranking, best, newer_backup(ranking, best))
+    _refuse_minority(survey, best)
+    if best.damaged:
+        raise Refused(
+            f"{best.name} has the newest data, but its files are damaged; nothing was changed",
+            f"run {command_for(best)}, which salvages that data, and rebuilds the cluster at the new addresses",
+        )
+    return Choice(survey.logs, agreeing_log(survey, best))
+
+
+def _refuse_minority(survey: CopySurvey, best: DataCopy) -> None:
     """Refuse a move with less than a majority of the data: writes may be lost, which `recover` asks about.
 
     The cluster's size comes from the longest `initial-cluster` in the units: a host that was unreachable while members
     joined has a list that is too short.
     """
-    with_data = [host for host in state.hosts.values() if host.data is Data.MEMBER]
+    cluster = survey.session.cluster
+    with_data = [host for host in survey.state.hosts.values() if host.data is Data.MEMBER]
     longest_list = max((len(host.installed.listed) for host in with_data if host.installed), default=0)
     size = longest_list or len(cluster.nodes)
-    if len(with_data) < quorum(size):
+    whole = sum(copy.is_member and copy.usable and copy.complete for copy in survey.ranking.history_of(best))
+    if whole < quorum(size):
         raise Refused(
-            f"only {len(with_data)} of {size} members of {cluster.name} have their data; nothing was changed",
-            f"run `recover --node {best.node}`: {best.node} has the newest data that is left, "
-            "and later writes may be lost",
+            f"only {whole} of {size} members of {cluster.name} have their data; nothing was changed",
+            f"run {command_for(best)}: {best.name} has the newest data that is left, and later writes may be lost",
         )

@@ -18,9 +18,9 @@ from ...values.codes import Coded
 from ...values.quantities import counted
 from ..backups.surviving_logs import (
     Survivor,
-    choose,
     furthest,
     read_logs,
+    require_log,
     same_cluster,
 )
 from . import rebuild
@@ -122,7 +122,7 @@ def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Su
     Failed if another log has grown since the plan was made, and is now newer than the chosen one.
     """
     logs = read_logs(session, state)
-    best = choose(session.cluster, state, logs, choice.best.node)
+    best = require_log(logs, choice.best.node)
     for name, planned in choice.logs.items():
         if name in logs and name not in choice.given_up and logs[name].rank > max(best.rank, planned.rank):
             raise Failed(

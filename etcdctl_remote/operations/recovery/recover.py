@@ -35,15 +35,13 @@ from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
 from ...plan.step import LossNote, Plan
 from ..backups import newer_data
-from ..backups.best_member import choose_member, newer_backup, refuse_older
+from ..backups.best_member import agreeing_log, choose_member, newer_backup, refuse_older
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
 from ..backups.surviving_logs import (
     Survivor,
-    choose,
-    furthest,
-    keep_agreeing_logs,
     read_logs,
+    require_log,
 )
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
@@ -140,11 +138,7 @@ def _choose_survivor(survey: CopySurvey, best: DataCopy, *, named: bool) -> Choi
     session = survey.session
     state = survey.state
     logs = survey.logs
-    if named:
-        log = choose(session.cluster, state, logs, best.name)
-    else:
-        sound = [copy.name for copy in survey.ranking.history_of(best) if copy.is_member and not copy.damaged]
-        log = furthest(keep_agreeing_logs(session, state, {name: logs[name] for name in sound}))
+    log = require_log(logs, best.name) if named else agreeing_log(survey, best)
     refuse_beyond_quota(session.cluster, log.node, log.size)
     related = {copy.name for copy in survey.ranking.history_of(best)}
     sides = find_sides(session, state, logs, log.node)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from copy import deepcopy
 from datetime import UTC, datetime, timedelta
@@ -76,11 +77,9 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     world.machines["n3"].log = ["old"]
     world.terms = {"before": 7}
     world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
-    with pytest.raises(Refused, match="data of 2 different clusters named demo") as caught:
+    with pytest.raises(Refused, match="data of different clusters or histories") as caught:
         readdress(found, tmp_path)
-    assert caught.value.hint.startswith(
-        "choose a node of the cluster that was in use last: `recover --node n2` uses the data of n2"
-    )
+    assert sorted(re.findall("`(.*?)`", caught.value.hint)) == ["recover --node n2", "recover --node n3"]
     recover.recover(proven_session(found), unattended_consent(found.shown, confirm="demo"), tmp_path, "n2")
     assert world.holds() == [["first", "second"]] * 3
     assert not any("to keep them" in note for note in found.shown[-1].notes)

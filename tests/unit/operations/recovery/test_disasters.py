@@ -8,6 +8,8 @@ from itertools import combinations_with_replacement, product
 import pytest
 
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.members.readdress_rebuild import readdress_rebuild
+from tests.simulation.consent import unattended_consent
 from tests.simulation.disasters import STALE_WRITES, WRITES, Fate, new_rescuer
 from tests.simulation.rebuilds import WORLDS
 
@@ -122,6 +124,25 @@ def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, 
     with pytest.raises(Refused, match=r"n3 has writes that a majority lacks.*\n.*`recover`"):
         rescuer.obey("start")
     assert not rescuer.world.members()
+
+
+@pytest.mark.parametrize(
+    ("fates", "refusal"),
+    [
+        ((STALE, STALE, STALE), r"is newer than the data of every member.*\n.*`restore --from demo-"),
+        (
+            (STALE, STALE, DAMAGED),
+            r"n3 has the newest data, but its files are damaged.*\n.*`recover --node n3`",
+        ),
+    ],
+    ids=["backup", "damaged member"],
+)
+def test_a_move_to_new_addresses_gives_up_no_better_copy(fates, refusal, tmp_path, monkeypatch):
+    rescuer = new_rescuer("ours", tmp_path, monkeypatch)
+    rescuer.back_up(NEWER)
+    rescuer.befall(*fates)
+    with pytest.raises(Refused, match=refusal):
+        readdress_rebuild(rescuer.session(), unattended_consent([], confirm="demo"), tmp_path)
 
 
 def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_path, monkeypatch):

@@ -23,7 +23,7 @@ from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.operations.backups.surviving_logs import Survivor, choose, furthest, read_logs
+from etcdctl_remote.operations.backups.surviving_logs import Survivor, furthest, read_logs, require_log
 from etcdctl_remote.operations.recovery import from_survivor, other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
 from etcdctl_remote.operations.recovery.from_survivor import Choice, hint_next_best, loss_note, plan
@@ -45,7 +45,6 @@ from tests.simulation.fake_hosts import (
     CannedHost,
     LocalHost,
     Take,
-    cluster_spec,
     command_result,
     fake_session,
 )
@@ -262,14 +261,10 @@ def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None
     found = {
         one.node: one for one in (survivor("n1", 900), survivor("n2", 20, term=3), survivor("n3", 19, term=3))
     }
-    now = ClusterState({})
-    assert choose(cluster_spec(), now, found, "").node == "n2"
-    assert choose(cluster_spec(), now, found, "n1").node == "n1"
+    assert furthest(found).node == "n2"
+    assert require_log(found, "n1").node == "n1"
     with pytest.raises(Refused, match="n4 has no readable data"):
-        choose(cluster_spec(), now, found, "n4")
-    with pytest.raises(Refused, match="no member's log could be read") as caught:
-        choose(cluster_spec(), now, {}, "")
-    assert "restore --from latest" in caught.value.hint
+        require_log(found, "n4")
 
 
 @pytest.mark.parametrize(
