@@ -13,6 +13,11 @@ from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState
 from ...values.codes import Coded, quoting
 
+AUTH_OFF = Coded(
+    "auth-off",
+    "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys",
+)
+
 
 def advise_during_restore(
     cluster: ClusterSpec, state: ClusterState, usual: tuple[Coded, ...]
@@ -35,7 +40,9 @@ def advise_during_restore(
 
 
 def _postponed(advice: Coded) -> Coded:
-    """Tasks that repair are refused until the run has ended."""
+    """Tasks that repair are refused until the run has ended. Auth is a part of that ending."""
+    if advice.code == AUTH_OFF.code:
+        return Coded(advice.code, f"{AUTH_OFF}: run `start`, which ends the unfinished task")
     return cast(Coded, quoting(advice, f"after that: {advice}"))
 
 

@@ -45,7 +45,7 @@ from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
 from ..unfinished.in_etcd import ask_first_member, has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
-from .during_restore import advise_during_restore
+from .during_restore import AUTH_OFF, advise_during_restore
 from .former_addresses import address_faults
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
@@ -54,12 +54,6 @@ IN_PASSING = ("even-voters", "schedule-incomplete")
 """The codes of faults that a member change has on its way, and mends at its end."""
 SLOW_EVENTS = 10
 """So many slow events in a minute are worth a note. A few are normal, for example after a start."""
-
-AUTH_OFF = Coded(
-    "auth-off",
-    "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys: "
-    "run `deploy`",
-)
 
 
 def status(session: Session) -> Status:
@@ -109,7 +103,9 @@ def status(session: Session) -> Status:
     causes = (*network.advice, *member_changes)
     unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
     urgent = _urgent_changes(state, unfinished)
-    advice = (*result.advice, AUTH_OFF) if state.has_quorum and asking_auth.result() else result.advice
+    advice = result.advice
+    if state.has_quorum and asking_auth.result():
+        advice += (Coded(AUTH_OFF.code, f"{AUTH_OFF}: run `deploy`"),)
     if any(change.code == "restore-unfinished" for change in urgent):
         advice = advise_during_restore(cluster, state, advice)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
@@ -117,7 +113,8 @@ def status(session: Session) -> Status:
         advice += tuple(change for change in unfinished if change.code == "mixed-versions")
     result = replace(result, last_change=session.records.last)
     if has_store(cluster):
-        advice = (*causes, *(_not_ours(session, state) or advice), *closed_ports)
+        learners = (change for change in unfinished if change.code == "learner")
+        advice = (*causes, *(_not_ours(session, state) or advice), *learners, *closed_ports)
         result = replace(result, advice=_with_own_advice(session, generation, state, advice))
     else:
         certificate_advice = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))

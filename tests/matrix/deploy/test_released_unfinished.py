@@ -142,6 +142,7 @@ def test_killed_removal_and_killed_addition_are_finished(deployed, former):
     members = compatibility.member_ids(deployed)
     roles = {row["node"]: row["role"] for row in drive.document(deployed, "status")["members"]}
     assert roles["n3"] == "learner"
+    assert "learner" in advice_codes(deployed)
     drive.must(deployed, "add-node", "-y")
     assert compatibility.member_ids(deployed) == members
     assert_finished(deployed, "later")

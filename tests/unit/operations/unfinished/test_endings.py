@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
+from etcdctl_remote.desired.layout import Layout
 from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, node_line, outcome
 from tests.simulation.membership import MembershipWorld, lose_data
 from tests.simulation.releases import ReleaseWorld
@@ -109,6 +110,17 @@ def test_adding_the_old_node_by_name_gives_up_its_replacement(tmp_path, monkeypa
     terminal.return_to(first(change.kill_points, "promote n4 to a voter"))
     terminal.must("add-node --name n3")
     assert terminal.must("status -o json").json()["advice_codes"] == ["even-voters"]
+
+
+@pytest.mark.slow
+def test_status_has_advice_for_a_learner_that_no_note_explains(tmp_path, monkeypatch):
+    """It was added by hand, or by a release that wrote no note."""
+    change = begin("add", tmp_path, monkeypatch)
+    terminal = change.terminal
+    terminal.return_to(first(change.kill_points, "after n5: start etcd"))
+    del terminal.world.machines["n5"].paths[Layout.PENDING_CHANGE]
+    status = terminal.must("status -o json").json()
+    assert (status["advice_codes"], commands_in(status["advice"])) == (["learner"], [change.command])
 
 
 @pytest.mark.slow

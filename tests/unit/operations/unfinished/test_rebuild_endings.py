@@ -14,7 +14,7 @@ from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery import restore
 from etcdctl_remote.tasks import recovery
 from tests.simulation.addresses import AddressWorld
-from tests.simulation.endings import Change, advice_of_status, deployed_site, tells_of_unfinished
+from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, tells_of_unfinished
 from tests.simulation.rebuilds import read_simulated_data
 from tests.simulation.site import SiteWorld
 from tests.simulation.terminal import TYPED
@@ -121,6 +121,13 @@ def test_start_turns_auth_on_after_a_restore_that_was_killed_once_its_members_ra
     rebuild = Rebuild(terminal, restore_before_auth(terminal))
     starts = [moment for moment in rebuild.kill_points if moment.title.endswith("start etcd")]
     rebuild.assert_ends_well(starts[-1:])
+
+
+def test_status_leaves_auth_to_the_command_that_ends_a_restore(terminal):
+    moments = terminal.kill_points(restore_before_auth(terminal))
+    terminal.return_to([moment for moment in moments if moment.title.endswith("start etcd")][-1])
+    status = terminal.must("status -o json").json()
+    assert commands_in([status["advice"][status["advice_codes"].index("auth-off")]]) == ["start"]
 
 
 def boot(terminal):
