@@ -13,9 +13,8 @@ from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState
 from ...values.codes import Coded, quoting
 
-AUTH_OFF = Coded(
-    "auth-off",
-    "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys",
+AUTH_OFF = (
+    "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys"
 )
 
 
@@ -41,8 +40,8 @@ def advise_during_restore(
 
 def _postponed(advice: Coded) -> Coded:
     """Tasks that repair are refused until the run has ended. Auth is a part of that ending."""
-    if advice.code == AUTH_OFF.code:
-        return Coded(advice.code, f"{AUTH_OFF}: run `start`, which ends the unfinished task")
+    if advice.code == "auth-off":
+        return Coded("auth-off", f"{AUTH_OFF}: run `start`, which ends the unfinished task")
     return cast(Coded, quoting(advice, f"after that: {advice}"))
 
 

@@ -105,7 +105,7 @@ def status(session: Session) -> Status:
     urgent = _urgent_changes(state, unfinished)
     advice = result.advice
     if state.has_quorum and asking_auth.result():
-        advice += (Coded(AUTH_OFF.code, f"{AUTH_OFF}: run `deploy`"),)
+        advice += (Coded("auth-off", f"{AUTH_OFF}: run `deploy`"),)
     if any(change.code == "restore-unfinished" for change in urgent):
         advice = advise_during_restore(cluster, state, advice)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
