@@ -12,7 +12,7 @@ from ..health import StatusRow
 from ..host.disk import hidden_data
 from ..state import ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
-from .remedies import RESTORE, Remedy, by_hand, wording_of
+from .remedies import RESTORE, RESTORE_BEST, Remedy, by_hand, wording_of
 from .split import describe_split
 from .start_obstacles import current_obstacle, damaged_database, just_failed, obstacles
 
@@ -342,4 +342,4 @@ def advise_recovery(state: ClusterState) -> str:
         return "run `recover` to rebuild the cluster from the data that is left"
     if needs_salvage(state):
         return "run `recover`, which salvages what is sound. Delete no file"
-    return f"run {RESTORE}"
+    return f"run {RESTORE_BEST}"

@@ -15,6 +15,8 @@ from ..state import ClusterState, Data, HostState
 OWNER = "the tool that installed the cluster"
 ERASES = "Bitnami's start script can erase the data"
 RESTORE = "`restore --from latest`"
+RESTORE_BEST = f"{RESTORE} (if `status` lists a better copy, use that)"
+"""For advice that is given without a ranking of the copies."""
 
 
 @unique
@@ -131,7 +133,7 @@ def command_for_lost_data(host: HostState) -> str:
         size = len(host.installed.listed) if host.installed else 0
         return command_for_lost_member(host.node, size, wording_on(host))
     if sum(not member.learner for member in host.members) == 1 and not host.health.learning:
-        return RESTORE
+        return RESTORE_BEST
     return wording_on(host).say(Remedy.REPLACE, host.node)
 
 
@@ -141,7 +143,7 @@ def command_for_lost_member(node: str, size: int, wording: Wording = OURS) -> st
     `size` is the number of members, or 0 if that is unknown.
     """
     if size == 1:
-        return RESTORE
+        return RESTORE_BEST
     if size == 2:
         return "`recover`"
     return f"{wording.say(Remedy.REPLACE, node)}, or `recover` if there is no quorum"

@@ -185,7 +185,7 @@ def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
     assert [line.split()[0] for line in report.advice] == ["n2", "n3", "no", "n1"]
     assert all("`recover`" in line and "replace-node" not in line for line in report.advice)
     none = status_of({name: stopped_host(name, data=Data.EMPTY) for name in NAMES})
-    assert all("`restore --from latest`" in line for line in none.advice)
+    assert all("`restore --from latest` (if `status` lists a better" in line for line in none.advice)
 
 
 def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
