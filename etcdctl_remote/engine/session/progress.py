@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 
 from ...errors import Problem
@@ -45,3 +45,10 @@ class StageReporter:
             tell(StepFailed(where, what, problem.message))
             raise
         tell(StepDone(where, what, time.monotonic() - began))
+
+
+def single_stage(
+    session: Session, what: str, size: int = 0, where: str = LAPTOP
+) -> AbstractContextManager[Callable[[int], None]]:
+    """Report a block as the only stage of its work."""
+    return StageReporter(session, 1).stage(what, where, size)

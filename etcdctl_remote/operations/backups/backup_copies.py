@@ -17,7 +17,7 @@ from ...backups.provenance import read_provenance
 from ...backups.store import Sent
 from ...backups.timer_folder import TimerFolder, read_timer_folder
 from ...desired.host import schedule
-from ...engine.session.progress import LAPTOP, StageReporter
+from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Problem, split_answers
 from ...observed.data.copies import ANEW, CopyKind, DataCopy
@@ -45,7 +45,7 @@ def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCo
     of_this_log = [copy for copy in backups if copy.usable and copy.cluster_id == findings.log.cluster_id]
     for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:TRIED]:
         try:
-            with StageReporter(session, 1).stage(f"fetch and check {copy.name}", LAPTOP, 0) as sent:
+            with single_stage(session, f"fetch and check {copy.name}") as sent:
                 add_backup(findings, _fetch(session, copy, folder, sent), sent)
         except Problem as problem:
             session.ui.warn(f"{copy.name} could bring back more data, but cannot be used: {problem.what}")

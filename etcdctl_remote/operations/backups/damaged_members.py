@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -18,7 +17,7 @@ from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...engine.session.cache import cache_dir
-from ...engine.session.progress import LAPTOP, StageReporter
+from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, unchanged
 from ...etcd_files.wal_entries import MemberLog
@@ -27,7 +26,7 @@ from ...observed.state import ClusterState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command
 from ...salvage.files import MemberFiles, unpack_member_files
-from ...salvage.findings import Examination, Sent, examine
+from ...salvage.findings import Examination, examine
 from ...salvage.method import Outcome
 from ...salvage.replay import replay_on_host
 from ...salvage.salvage import Salvaged, TemporaryEtcd, describe, salvage
@@ -79,7 +78,7 @@ def salvage_member(
         version = replay_version(session, state, node, findings.minor)
         etcd = choose_temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
         result = salvage(
-            findings, findings.method(partial=request.partial), etcd, folder, partial(_stage, session)
+            findings, findings.method(partial=request.partial), etcd, folder, partial(single_stage, session)
         )
     result = replace(result, had_all_writes=has_every_write(findings, {**evidence.examined, node: findings}))
     if result.outcome is Outcome.EVERYTHING and evidence.revision > result.proof.content.revision:
@@ -113,14 +112,10 @@ def _shares_past(log: MemberLog, chosen: MemberLog) -> bool:
     return log.had_leader and (log is chosen or (bool(entry) and entry == chosen.entry_at(index)))
 
 
-def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> AbstractContextManager[Sent]:
-    return StageReporter(session, 1).stage(title, where, size)
-
-
 def examine_files(session: Session, node: str, places: tuple[str, str], folder: Path) -> Examination:
     """Download a member's files into a new folder, and find what is sound."""
     files = _download_files(session, node, folder, places)
-    with _stage(session, f"check the files of {node}", files.size) as sent:
+    with single_stage(session, f"check the files of {node}", files.size) as sent:
         return examine(files, sent)
 
 
@@ -132,7 +127,7 @@ def _download_files(session: Session, node: str, folder: Path, places: tuple[str
     command = Command(scripts.load("salvage/send_files"), places, about, writes=False)
     archive = folder / f"{node}.tar"
     errors = ErrorTail()
-    with _stage(session, about, 0, node) as sent, archive.open("wb") as file:
+    with single_stage(session, about, 0, node) as sent, archive.open("wb") as file:
 
         def take(piece: bytes) -> None:
             refuse_full(folder, packed.SPARE)

@@ -13,7 +13,6 @@ import hashlib
 import os
 import re
 from collections.abc import Sequence
-from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -21,12 +20,11 @@ from pathlib import Path
 from ...backups import listing
 from ...backups.folder import folder_of
 from ...backups.local_files import explain_errors
-from ...backups.store import Sent
 from ...backups.timer_folder import TimerFolder, read_timer_folder
 from ...desired.host import schedule
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...engine.session.progress import LAPTOP, StageReporter
+from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Unreachable, UsageError, unchanged
 from ...observed.state import ClusterState
@@ -126,12 +124,10 @@ def _list_newest(node: str, names: Sequence[str]) -> str:
     return f"{shown}, and {len(names) - SHOWN} older" if len(names) > SHOWN else shown
 
 
-def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> AbstractContextManager[Sent]:
-    return StageReporter(session, 1).stage(title, where, size)
-
-
 def _fetch_timers_backup(session: Session, timer: TimerFolder, copy: HostCopy) -> FetchedBackup:
-    with _stage(session, f"fetch and check {copy.own_name}", timer.files[copy.own_name], copy.node) as sent:
+    with single_stage(
+        session, f"fetch and check {copy.own_name}", timer.files[copy.own_name], copy.node
+    ) as sent:
         store = with_only(session, timer, copy.node, copy.own_name)
         fetcher = Fetcher(session.cluster, [store], copy.folder, sent, copy.foreign)
         return replace(fetcher.take(copy.own_name), name=copy.name)
@@ -152,7 +148,7 @@ def _replay_folder(
         )
     version = replay_version(session, state, moved.node, findings.minor)
     etcd = choose_temporary_etcd(DrillSite(session, state, version), moved.node, dry_run=dry_run)
-    return _as_backup(moved, findings, salvage(findings, method, etcd, work, partial(_stage, session)))
+    return _as_backup(moved, findings, salvage(findings, method, etcd, work, partial(single_stage, session)))
 
 
 def _as_backup(moved: MovedFolder, findings: Examination, result: Salvaged) -> FetchedBackup:

@@ -20,7 +20,7 @@ from ...engine.carry_out import allow_announced, confirmed_session
 from ...engine.change import Part
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.duties import Job
-from ...engine.session.progress import StageReporter
+from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, unchanged
 from ...observed.clients.connections import read_client_addresses
@@ -249,8 +249,8 @@ def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
         return
     last_used = time.monotonic()
     end = last_used + seconds
-    with StageReporter(session, 1).stage(
-        f"wait up to {seconds:.0f} s, until Patroni knows another endpoint", name
+    with single_stage(
+        session, f"wait up to {seconds:.0f} s, until Patroni knows another endpoint", where=name
     ):
         while time.monotonic() < min(end, last_used + UNUSED_AFTER_SECONDS):
             time.sleep(1)

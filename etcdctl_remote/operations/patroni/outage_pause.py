@@ -17,7 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from ...engine.session.progress import StageReporter
+from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Failed
 from ...etcd_api.gateway import MemberApi
@@ -127,7 +127,7 @@ class PlannedOutage:
         ):
             return ""
         deadline = time.monotonic() + min(PATIENCE, max(scope.cycle for scope in scopes.values()))
-        with StageReporter(self.session, 1).stage("pause Patroni"):
+        with single_stage(self.session, "pause Patroni"):
             while True:
                 missing = ask(self.session, partial(self._advance, scopes), again=False)
                 if not missing or time.monotonic() > deadline:

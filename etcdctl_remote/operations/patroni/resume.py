@@ -19,7 +19,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from ...engine.session.progress import StageReporter
+from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Failed
 from ...etcd_api.gateway import MemberApi
@@ -127,7 +127,7 @@ def _end_pauses(session: Session, records: Records, paused: Scopes) -> Scopes:
     seconds = PROMOTION + 3 * max(scope.cycle for scope in paused.values())
     title = f"wait up to {seconds:.0f} s for Patroni's primary, then end the pause"
     try:
-        with StageReporter(session, 1).stage(title):
+        with single_stage(session, title):
             return _wait(session, records, paused, seconds)
     except KeyboardInterrupt as pressed:
         raise KeyboardInterrupt(f"etcd serves, but {MAY_BE_PAUSED}") from pressed

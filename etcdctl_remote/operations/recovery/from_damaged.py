@@ -80,7 +80,7 @@ def recover_salvaged(
     outcome = f"{result.amount} can be recovered. {result.loss}"
     plan = Plan(
         f"recover {job.cluster.name} from the salvaged data of {member.node}",
-        (*_before_stop(job), *_switch(job)),
+        (*_before_stop(job), *rebuild.switch(job)),
         notes=(
             f"the damaged files are kept in {job.note.aside}, in the data directory",
             *rebuild.lost_undo_notes(job),
@@ -96,7 +96,9 @@ def recover_salvaged(
             ready.execute(replace(plan, stages=_before_stop(signed_job)))
         expected = edited_content(result.proof.content, job.snapshot, job.source)
         with hint_on_failure():
-            rebuild.switch_and_verify(ready, signed_job, replace(plan, stages=_switch(signed_job)), expected)
+            rebuild.switch_and_verify(
+                ready, signed_job, replace(plan, stages=rebuild.switch(signed_job)), expected
+            )
 
     carry_out(session, consent, plan, job.state, run, canary=False)
     return plan
@@ -112,8 +114,3 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
         *rebuild.prepare(job),
         replace(rebuild.write_note_stage(job), gate=still_down),
     )
-
-
-def _switch(job: Rebuild) -> tuple[Stage, ...]:
-    stop = rebuild.stop(job.installation, job.state)
-    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_serving(job.note)

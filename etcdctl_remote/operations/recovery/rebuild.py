@@ -250,6 +250,11 @@ def start(job: Rebuild) -> Iterable[Stage]:
     return job.installation.start_stages(stage, after_outage=True)
 
 
+def switch(job: Rebuild) -> tuple[Stage, ...]:
+    """Plan the outage in which prepared data replaces the present data."""
+    return *stop(job.installation, job.state), swap(job), *start(job), job.installation.mark_serving(job.note)
+
+
 def _all_serve(job: Rebuild) -> Gate:
     """Wait until all members are healthy with the new id. A leftover old member would report the old id.
 
@@ -334,10 +339,10 @@ def clean_up(installation: Installation, state: ClusterState) -> Stage:
     return Stage("Clean up", tuple(steps))
 
 
-def switch_and_verify(session: Session, job: Rebuild, switch: Plan, expected: Content | None = None) -> None:
+def switch_and_verify(session: Session, job: Rebuild, plan: Plan, expected: Content | None = None) -> None:
     """Run the stages that end with the new cluster serving, and check that every member has the `expected` data."""
     known_ids = session.cluster.restored_ids | {job.cluster_id}
     session = replace(session, cluster=replace(job.cluster, restored_ids=known_ids))
-    after = session.execute(switch)
+    after = session.execute(plan)
     verify_members(session, after or observe_stable(session), expected, job.command if expected else ())
     revisions.tell_restarts(session)

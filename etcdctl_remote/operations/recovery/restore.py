@@ -131,7 +131,7 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: DrillResult | None) -> Plan
     )
     restore_plan = Plan(
         f"restore {cluster.name} from {backup.name}",
-        (*_before_stop(job), *_switch(job)),
+        (*_before_stop(job), *rebuild.switch(job)),
         notes,
         dangers=(Coded("loses-writes", backup_checks.describe_danger(cluster, backup)),),
     )
@@ -148,15 +148,10 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
     )
 
 
-def _switch(job: Rebuild) -> tuple[Stage, ...]:
-    stop = rebuild.stop(job.installation, job.state)
-    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_serving(job.note)
-
-
 def _execute(session: Session, restore_plan: Plan, job: Rebuild, content: Content | None) -> None:
     job = job.with_certificates()
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(restore_plan, stages=_before_stop(job)))
     expected = edited_content(content, job.snapshot, job.source)
     with hint_on_failure(UNDO_HINT):
-        rebuild.switch_and_verify(session, job, replace(restore_plan, stages=_switch(job)), expected)
+        rebuild.switch_and_verify(session, job, replace(restore_plan, stages=rebuild.switch(job)), expected)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...backups.drill import DrillResult, NoRoom
-from ...engine.session.progress import StageReporter
+from ...engine.session.progress import single_stage
 from ...errors import Refused
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
@@ -23,9 +23,7 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
     manifest = source.manifest
     size = source.path.stat().st_size
     try:
-        with StageReporter(session, 1).stage(
-            "test restore, before anything is changed", site.place, size
-        ) as sent:
+        with single_stage(session, "test restore, before anything is changed", size, site.place) as sent:
             restored = site.restore(source.path, sent)
     except (NoRoom, Refused):
         if not dry_run and any(host.unit.running for host in site.state.hosts.values()):

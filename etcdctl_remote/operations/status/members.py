@@ -66,14 +66,7 @@ def _unconfirmed_rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[Mem
     for member in state.last_members:
         node = next((nodes[url] for url in member.peer_urls if url in nodes), None)
         role = _role(StatusRow(node, member.id, "unknown"), member)
-        yield MemberRow(
-            role=role,
-            id=member.id,
-            name=member.name,
-            peer_urls=member.peer_urls,
-            node=node,
-            learner=member.learner,
-        )
+        yield _row_of(member, role, node)
 
 
 def _rows_with_pending_advice(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
@@ -88,17 +81,13 @@ def _rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     for row in rows(cluster, state, {}):
         fix = next((fault.advice for fault in faults if fault.row == row), "")
         if member := member_of_row(state, row):
-            yield MemberRow(
-                role=_role(row, member),
-                id=member.id,
-                name=member.name,
-                peer_urls=member.peer_urls,
-                node=row.node,
-                learner=member.learner,
-                fix=fix,
-            )
+            yield _row_of(member, _role(row, member), row.node, fix)
         else:
             yield MemberRow("not a member", None, "", (), row.node, fix=fix)
+
+
+def _row_of(member: Member, role: Role, node: str | None, fix: str = "") -> MemberRow:
+    return MemberRow(role, member.id, member.name, member.peer_urls, node, member.learner, fix)
 
 
 def _role(row: StatusRow, member: Member) -> Role:
