@@ -9,7 +9,9 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
 from ...engine.rollout.checks.identity import (
+    CONTINUE,
     advise_attached_repair,
+    describe_adoption,
     look_command,
     refuse_adoption,
     refuse_early_repair,
@@ -70,7 +72,8 @@ def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeo
             f"run `adopt` to take it over. If members are down, first {advise_attached_repair(cluster)}",
             other_installations,
         )
-    hint = _advise(cluster, foreign, other_installations)
+    is_half_adopted = describe_adoption(hosts) and foreign.keys() == other_installations.keys()
+    hint = CONTINUE if is_half_adopted else _advise(cluster, foreign, other_installations)
     if not duties.needs_all_hosts and foreign.keys() != hosts.keys():
         return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in foreign.items()})
     foreign_data = {

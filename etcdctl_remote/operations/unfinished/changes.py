@@ -6,6 +6,7 @@ None of them may block the way back from a disaster: `start`, `restore` and `rec
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ...desired.inventory import reader
 from ...desired.inventory.abilities import allows, has_store
@@ -50,7 +51,12 @@ def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
 
 def _adoption(state: ClusterState) -> Iterator[Coded]:
     if adoption := describe_adoption(state.hosts):
-        yield Coded("adoption-unfinished", f"{adoption}: {_precondition(state)}{CONTINUE}")
+        # A host that the adoption has not reached yet is left out as foreign, however healthy its member is.
+        unreachable = {
+            name: why for name, why in state.unreachable.items() if name not in state.foreign_hosts
+        }
+        precondition = _precondition(replace(state, unreachable=unreachable))
+        yield Coded("adoption-unfinished", f"{adoption}: {precondition}{CONTINUE}")
 
 
 def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
