@@ -58,6 +58,18 @@ class AttachedWorld(SnapshotWorld):
         ids = {each.name: member_id([each.peer], token) for each in self.machines.values()}
         return Marker("demo", cluster_id(ids.values()), ids[name], name)
 
+    def data_in(self, folder):
+        """Observe the hosts as if this folder of the data directory held their data."""
+        hosts = {name: HostState(name) for name in self.machines}
+        if folder == PREPARED:
+            return hosts | {name: HostState(name, data=Data.MEMBER) for name in self.restored}
+        for (name, stamp), (token, log) in self.kept.items():
+            if folder.endswith(f".{stamp}") and log is None:
+                hosts[name] = HostState(name, data=Data.OTHER)
+            elif folder.endswith(f".{stamp}"):
+                hosts[name] = HostState(name, data=Data.MEMBER, marker=self.marker(name, token))
+        return hosts
+
     def _host(self, machine, dialled):
         return replace(
             super()._host(machine, dialled),
@@ -122,15 +134,7 @@ class SimulatedAttachedObserver(SimulatedObserver, AttachedObserver):
     world: AttachedWorld
 
     def data_in(self, folder):
-        hosts = {name: HostState(name) for name in self.world.machines}
-        if folder == PREPARED:
-            return hosts | {name: HostState(name, data=Data.MEMBER) for name in self.world.restored}
-        for (name, stamp), (token, log) in self.world.kept.items():
-            if folder.endswith(f".{stamp}") and log is None:
-                hosts[name] = HostState(name, data=Data.OTHER)
-            elif folder.endswith(f".{stamp}"):
-                hosts[name] = HostState(name, data=Data.MEMBER, marker=self.world.marker(name, token))
-        return hosts
+        return self.world.data_in(folder)
 
 
 class AttachedSession(SimulatedSession):

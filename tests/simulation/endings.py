@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -12,12 +12,16 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.member import auth
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.recovery import restore
+from etcdctl_remote.tasks import recovery
 from etcdctl_remote.values.secret import Login, Secret
 from tests.cluster.follow_advice import LOOKING, TASKS
 from tests.simulation.accounts import accounts_in, keys_in
 from tests.simulation.machine import Machine, is_trusted
+from tests.simulation.rebuilds import read_simulated_data
 from tests.simulation.site import ClientHost, SiteWorld, common_name, has_timer
-from tests.simulation.terminal import Moment, Terminal, open_terminal
+from tests.simulation.terminal import TYPED, Moment, Terminal, open_terminal
 
 INVENTORY = """\
 cluster: demo
@@ -28,6 +32,7 @@ clients:
   billing: {{prefix: /billing/, hosts: [app1]}}
 nodes:
 """
+UNDO = "restore --undo"
 MOST_COMMANDS = 5
 MOST_FAILURES = 4
 MEANWHILE = "written after the kill"
@@ -134,12 +139,12 @@ def tells_of_unfinished(line: str) -> bool:
 
 @dataclass
 class Change:
-    """One change, its kill points, and the two outcomes that it may have."""
+    """One change, its kill points, and the outcomes that it may have."""
 
     terminal: Terminal
     command: str
     outcomes: list[dict] = field(default_factory=list)
-    """Before the change, and after an undisturbed run."""
+    """The first is that before the change, and the last that after an undisturbed run."""
     usual_advice: set[str] = field(default_factory=set)
     """What `status` says in these two states."""
     written_to: tuple[str, ...] | None = None
@@ -152,6 +157,12 @@ class Change:
         self.kill_points = self.terminal.kill_points(self.command)
         assert "unfinished: " not in self.terminal.transcript[-1]
         assert not any(map(tells_of_unfinished, self._note_outcome()))
+
+    def outcome(self) -> dict[str, object]:
+        return outcome(self.terminal, self.first_ca)
+
+    def advice(self) -> list[str]:
+        return advice_of_status(self.terminal)
 
     def write_meanwhile(self) -> None:
         """Let a client write after the kill, if the cluster takes writes."""
@@ -166,8 +177,8 @@ class Change:
 
     def _note_outcome(self) -> list[str]:
         """Take the present state as a good one, and return its advice."""
-        self.outcomes.append(outcome(self.terminal, self.first_ca))
-        advice = advice_of_status(self.terminal)
+        self.outcomes.append(self.outcome())
+        advice = self.advice()
         self.usual_advice |= {line for line in advice if not tells_of_unfinished(line)}
         return advice
 
@@ -193,11 +204,11 @@ class Change:
 
     def _follow_status(self, done: list[str], also: Collection[str] = ()) -> None:
         terminal = self.terminal
-        advice = [line for line in advice_of_status(terminal) if line not in self.usual_advice]
+        advice = [line for line in self.advice() if line not in self.usual_advice]
         commands = commands_in(advice)
         if not commands:
             assert not advice, "the advice names no command"
-            self._judge(done)
+            self.judge(done)
             for command in also:  # with nothing left to do, it may be refused
                 terminal.run(command)
                 self._follow_status([*done, command])
@@ -222,8 +233,8 @@ class Change:
             assert command not in refused, f"the advice is a circle: {[*refused, command]}"
         return command
 
-    def _judge(self, done: list[str]) -> None:
-        seen = outcome(self.terminal, self.first_ca)
+    def judge(self, done: list[str]) -> None:
+        seen = self.outcome()
         lacking = [name for name, keys in seen["data"].items() if MEANWHILE not in keys]
         if lacking and self.written_to is not None and not self.may_lose_write(done):
             raise AssertionError(f"after {done}, {lacking} lack the write that came after the kill")
@@ -231,10 +242,40 @@ class Change:
             name: tuple(key for key in keys if key != MEANWHILE) for name, keys in seen["data"].items()
         }
         before, after = (
-            {key: seen[key] for key in seen if seen[key] != other[key]} for other in self.outcomes
+            {key: seen[key] for key in seen if seen[key] != other[key]}
+            for other in (self.outcomes[0], self.outcomes[-1])
         )
         if seen not in self.outcomes:
             differences = (
                 f"{list(before)} differ from before, and {list(after)} from after\n{before}\n{after}"
             )
             raise AssertionError(f"nothing is advised after {done}, but {differences}")
+
+
+class Rebuild(Change):
+    def write_meanwhile(self):
+        self.was_unfinished = any(map(tells_of_unfinished, advice_of_status(self.terminal)))
+        super().write_meanwhile()
+
+    def may_lose_write(self, done):
+        """A write to the new data of an unfinished run is lost only by an undo. Any loss must be confirmed."""
+        is_in_new_data = self.written_to in self.outcomes[-1]["data"].values()
+        asked_for_undo = UNDO in done and self.command != UNDO
+        confirmed = any(line.startswith(TYPED) for line in self.terminal.transcript)
+        return confirmed and (asked_for_undo or not (is_in_new_data and self.was_unfinished))
+
+
+def take_simulated_backups(terminal: Terminal, folder: Path, monkeypatch) -> Callable[[str], None]:
+    """Return a function that takes a backup, under the name that `restore --from` then takes."""
+
+    def back_up(name: str) -> None:
+        (folder / name).write_text(name)
+        terminal.world.snapshots[folder / name] = list(terminal.world.acknowledged)
+
+    def fetch(inventory, out, source, work_folder, **options):
+        return FetchedBackup(folder / source, source)
+
+    read_simulated_data(monkeypatch, lambda session: terminal.world)
+    monkeypatch.setattr(recovery, "choose_backup", fetch)
+    monkeypatch.setattr(restore, "accept", lambda *given: "")
+    return back_up

@@ -56,6 +56,7 @@ class RejoinWorld(MembershipWorld):
         seen = replace(
             seen,
             installed=UnitConfig(DATA, "", "", "", "", runner=RUNNER),
+            releases=frozenset(),
             unit=replace(seen.unit, flags=(f"--initial-cluster={name}={machine.peer}",)),
             paths={path: file for path, file in seen.paths.items() if path == Layout.PENDING_CHANGE},
             marker=None if machine.log is None else self.marker(name),

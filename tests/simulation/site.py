@@ -60,6 +60,9 @@ class SiteWorld(ClusterWorld):
     manifests: dict[str, str] = field(default_factory=dict)
     """That of each node's last scheduled backup."""
 
+    def host(self, name: str) -> SiteHost:
+        return SiteHost(name, self)
+
     def _do(self, step) -> None:
         match step:
             case WriteClientFiles():

@@ -45,7 +45,7 @@ from etcdctl_remote.tasks.runner import checked_session
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in
 from tests.simulation.cluster import SimulatedClock
-from tests.simulation.site import SiteHost, SiteWorld, common_name
+from tests.simulation.site import SiteWorld, common_name
 
 CONTEXT = Context()
 TYPED = "(typed the name of the cluster, for this risk:)"
@@ -188,7 +188,7 @@ def open_terminal(world: SiteWorld, folder: Path, monkeypatch: pytest.MonkeyPatc
 
 def _connect_hosts(terminal: Terminal, patch) -> None:
     def connect(cluster, **options):
-        return SerialFleet({node.name: SiteHost(node.name, terminal.world) for node in cluster.nodes}), {}
+        return SerialFleet({node.name: terminal.world.host(node.name) for node in cluster.nodes}), {}
 
     def observe(observer, paths=None, dials=()):
         state = terminal.world.observe(paths or {}, dials)

@@ -10,16 +10,15 @@ from dataclasses import dataclass, replace
 import pytest
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
-from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.recovery import restore
-from etcdctl_remote.tasks import recovery
 from tests.simulation.addresses import AddressWorld
-from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, tells_of_unfinished
-from tests.simulation.rebuilds import read_simulated_data
+from tests.simulation.endings import (
+    UNDO,
+    Rebuild,
+    commands_in,
+    deployed_site,
+    take_simulated_backups,
+)
 from tests.simulation.site import SiteWorld
-from tests.simulation.terminal import TYPED
-
-UNDO = "restore --undo"
 
 
 @dataclass
@@ -35,33 +34,10 @@ class RebuildWorld(SiteWorld, AddressWorld):
         return logs
 
 
-class Rebuild(Change):
-    def write_meanwhile(self):
-        self.was_unfinished = any(map(tells_of_unfinished, advice_of_status(self.terminal)))
-        super().write_meanwhile()
-
-    def may_lose_write(self, done):
-        """A write to the new data of an unfinished run is lost only by an undo. Any loss must be confirmed."""
-        is_in_new_data = self.written_to in self.outcomes[-1]["data"].values()
-        asked_for_undo = UNDO in done and self.command != UNDO
-        confirmed = any(line.startswith(TYPED) for line in self.terminal.transcript)
-        return confirmed and (asked_for_undo or not (is_in_new_data and self.was_unfinished))
-
-
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
     terminal = deployed_site(RebuildWorld, tmp_path, monkeypatch, with_auth=False)
-    read_simulated_data(monkeypatch, lambda session: terminal.world)
-
-    def back_up(name):
-        (tmp_path / name).write_text(name)
-        terminal.world.snapshots[tmp_path / name] = list(terminal.world.acknowledged)
-
-    def fetch(inventory, out, source, folder, **options):
-        return FetchedBackup(tmp_path / source, source)
-
-    monkeypatch.setattr(recovery, "choose_backup", fetch)
-    monkeypatch.setattr(restore, "accept", lambda *given: "")
+    back_up = take_simulated_backups(terminal, tmp_path, monkeypatch)
     back_up("before-auth")
     terminal.edit("auth: false", "auth: true")
     terminal.must("deploy")

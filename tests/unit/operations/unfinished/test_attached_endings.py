@@ -1,0 +1,127 @@
+"""A killed change of an attached cluster ends as after an undisturbed run, or as before it, whichever advice is followed."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from tests.simulation.attached import AttachedWorld
+from tests.simulation.attached_site import AttachedSiteWorld, attached_site
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.endings import (
+    UNDO,
+    Change,
+    Rebuild,
+    advice_of_status,
+    commands_in,
+    take_simulated_backups,
+)
+from tests.simulation.membership import lose_data, membership_world
+from tests.simulation.rejoining import RejoinWorld
+
+RESTORE = "restore --from old"
+
+
+@dataclass
+class RebuildWorld(AttachedSiteWorld, AttachedWorld):
+    def logs(self, now):
+        """Give each log the cluster ID that its member answers with."""
+        logs = {}
+        for name, log in super().logs(now).items():
+            token, _ = self.lying(name, now.hosts[name].installed.data)
+            logs[name] = replace(log, tail=replace(log.tail, cluster=self.marker(name, token).cluster_id))
+        return logs
+
+
+@dataclass
+class MemberWorld(AttachedSiteWorld, RejoinWorld):
+    pass
+
+
+class AttachedChange(Change):
+    def outcome(self):
+        world = self.terminal.world
+        cluster = reader.load(self.terminal.folder / "inventory.yaml")
+        usual = super().outcome()
+        return usual | {
+            "data": {
+                name: keys for name, keys in usual["data"].items() if world.machines[name].log is not None
+            },
+            "nodes": [node.name for node in cluster.nodes],
+            "inventory has the ID": world.observe().cluster_ids.keys() <= {cluster.cluster_id},
+            "stopped API servers": sorted(world.stopped_api_servers),
+        }
+
+    def judge(self, done):
+        """A run that is killed before its record leaves the uploaded programs to the next one."""
+        assert not (done and self.terminal.world.tools), f"after {done}, uploaded programs are left"
+        super().judge(done)
+
+
+class AttachedRebuild(AttachedChange, Rebuild):
+    pass
+
+
+def restore(terminal):
+    return RESTORE
+
+
+def undo(terminal):
+    terminal.must(RESTORE)
+    return UNDO
+
+
+def undo_by_renames(terminal):
+    terminal.return_to(next(moment for moment in terminal.kill_points(RESTORE) if moment.world.kept))
+    return UNDO
+
+
+def recover(terminal):
+    for name in ("n1", "n2"):
+        lose_data(terminal.world, name)
+    return "recover"
+
+
+@pytest.fixture
+def terminal(tmp_path, monkeypatch):
+    world = RebuildWorld(**vars(deployed_world(desired_cluster(tmp_path))))
+    terminal = attached_site(world, tmp_path, monkeypatch)
+    take_simulated_backups(terminal, tmp_path, monkeypatch)("old")
+    world.write("second")
+    return terminal
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("prepare", [restore, undo, undo_by_renames, recover])
+def test_every_advised_command_ends_a_killed_rebuild(terminal, prepare):
+    rebuild = AttachedRebuild(terminal, prepare(terminal))
+    rebuild.assert_ends_well(rebuild.kill_points)
+
+
+def test_start_ends_a_recovery_that_has_not_reached_an_emptied_host_and_leaves_its_replacement(terminal):
+    """Such a host has no marker, so nothing shows a mix of old and new data."""
+    for name in ("n1", "n3"):
+        lose_data(terminal.world, name)
+    terminal.return_to(
+        next(each for each in terminal.kill_points("recover") if "after n2: move" in each.title)
+    )
+    assert terminal.run("start").code == 1
+    assert terminal.world.holds() == [["first", "second"], ["first", "second"], None]
+    assert commands_in(advice_of_status(terminal)) == ["replace-node --name n3"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["replace-node --name n1", "remove-node --name n1"])
+def test_every_advised_command_ends_a_killed_member_change(command, tmp_path, monkeypatch):
+    world = MemberWorld(**vars(membership_world(desired_cluster(tmp_path))))
+    terminal = attached_site(world, tmp_path, monkeypatch)
+    whole = terminal.save()
+    lose_data(world, "n1")
+    change = AttachedChange(terminal, command)
+    terminal.return_to(whole)
+    change.outcomes.insert(
+        1, change.outcome()
+    )  # a removal leaves no note, so `replace-node` may take it back
+    change.assert_ends_well(change.kill_points)
