@@ -5,7 +5,7 @@ The backups are older than `auth: true`, or than the clients' passwords. So a re
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import pytest
 
@@ -23,14 +23,26 @@ from tests.simulation.site import SiteWorld
 
 @dataclass
 class RebuildWorld(SiteWorld, AddressWorld):
+    served_as: dict[str, int] = field(default_factory=dict)
+    """The ID of each cluster that has served, by its token. New addresses do not change it."""
+
+    def cluster_id(self, token):
+        derived = cluster_id([member_id([machine.peer], token) for machine in self.machines.values()])
+        return self.served_as.get(token, derived)
+
+    def settle(self):
+        super().settle()
+        if leader := self.machines.get(self.leader):
+            token = leader.token or leader.flag("initial-cluster-token")
+            self.served_as[token] = self.cluster_id(token)
+
     def logs(self, now):
         """Give each log the cluster ID that its member answers with, and that its backups have."""
         logs = {}
         for name, log in super().logs(now).items():
             token, _ = self.lying(name, now.hosts[name].installed.data)
             token = token or self.machines[name].flag("initial-cluster-token")
-            cluster = cluster_id([member_id([machine.peer], token) for machine in self.machines.values()])
-            logs[name] = replace(log, tail=replace(log.tail, cluster=cluster))
+            logs[name] = replace(log, tail=replace(log.tail, cluster=self.cluster_id(token)))
         return logs
 
 
