@@ -10,12 +10,12 @@ from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, Refused, SudoFailed, message_without_host
+from ..observed.connectivity import firewall
+from ..observed.connectivity.connections import Connection, Trial, among
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
-from . import firewall
-from .connections import Connection, Trial, among
 from .facts import Facts
 from .facts import ask as ask_for_facts
 from .fsync import measure

@@ -11,11 +11,11 @@ from urllib.parse import urlsplit
 
 from ..desired.inventory.model import ClusterSpec
 from ..observed.certificates.wire import LINK_SECONDS
+from ..observed.connectivity.bash_dial import dial, trial_from_bash
+from ..observed.connectivity.connections import Connection
 from ..observed.state import ClusterState
 from ..remote.fleet import Fleet
-from .bash_dial import dial, trial_from_bash
 from .checks import explain_blocked
-from .connections import Connection
 from .network_checks import CHECK
 
 

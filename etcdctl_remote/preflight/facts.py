@@ -9,6 +9,8 @@ from dataclasses import dataclass, field, replace
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..desired.layout import Layout
+from ..observed.connectivity.firewall import Rules
+from ..observed.connectivity.sockets import Socket, as_address, parse
 from ..observed.host.answer import basics
 from ..observed.host.file_state import PathState
 from ..observed.host.unit_state import UnitState
@@ -18,9 +20,7 @@ from ..remote.sudo_log import Recording, recording
 from ..scripts import sections
 from ..values import untrusted
 from .facts_command import FIREWALLS, command
-from .firewall import Rules
 from .packages import Package, read_packages
-from .sockets import Socket, as_address, parse
 
 
 @dataclass(frozen=True)

@@ -11,8 +11,8 @@ from ..desired.etcd import logs
 from ..desired.host import sandbox
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
+from ..observed.connectivity.sockets import LISTEN, as_address, grep
 from ..remote.host import Command
-from .sockets import LISTEN, as_address, grep
 
 NEEDED = (
     "base64 cat chmod chown cp date dd df dirname du env find findmnt flock getent grep groupadd gzip head id install "

@@ -9,6 +9,7 @@ from statistics import median
 from ..desired.etcd.release import ARCHES
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
+from ..observed.connectivity.sockets import as_address
 from ..observed.host.findings import Finding, Grade
 from ..observed.host.foreign import LEAVE_UNTOUCHED
 from ..pki.generation import Generation
@@ -17,7 +18,6 @@ from ..values.quantities import size
 from .checked_host import GIB, MIB, Check, CheckedHost
 from .facts import Facts, Process
 from .facts_command import ports
-from .sockets import as_address
 from .storage import access, config, data, disk, mounts, sandbox_findings
 
 OLDEST_SYSTEMD = 239

@@ -11,9 +11,9 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from ..desired.inventory.model import ClusterSpec
+from ..observed.connectivity.sockets import as_address
 from ..observed.host.findings import Finding, Grade
 from ..pki.profiles import Address
-from .sockets import as_address
 
 CHECK = "latency"
 BEAT = 100

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..observed.connectivity.connections import Connection
+from ..observed.connectivity.sockets import as_address
 from ..observed.host.findings import Finding, Grade
 from ..pki.profiles import Address
-from .connections import Connection
 from .facts import Facts
 from .facts_command import host_names
-from .sockets import as_address
 
 NAMES = "names"
 AddressSet = frozenset[Address]

@@ -6,15 +6,15 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ..desired.etcd.settings import SKIP_SAN
 from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..observed.connectivity.connections import Connection, Trial
+from ..observed.connectivity.firewall import HostRules, opening_commands
+from ..observed.connectivity.sockets import Source, admitted
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
-from .connections import Connection, Trial
 from .facts import Facts
-from .firewall import HostRules, opening_commands
 from .names import explain_by_name
 from .network_probe import Probe
-from .sockets import Source, admitted
 
 CHECK = "network"
 UNREADABLE_CERTIFICATE = "ALERT_INTERNAL_ERROR"

@@ -20,13 +20,13 @@ from dataclasses import dataclass, field, replace
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem, describe_error
 from ..observed.certificates.tls import Contexts, call, contexts
+from ..observed.connectivity.bash_dial import dial, retry_with_bash, trial_from_bash
+from ..observed.connectivity.connections import DIAL_SECONDS, Connection, Trial, among, split
 from ..pki.generation import Generation
 from ..pki.profiles import Address
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import source_addresses
-from .bash_dial import dial, retry_with_bash, trial_from_bash
-from .connections import DIAL_SECONDS, Connection, Trial, among, split
 from .facts import Facts
 from .latency import Trips
 from .listeners import TLS_SECONDS, Listeners, open_listeners

@@ -6,15 +6,15 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 from .. import scripts
 from ..errors import Problem
+from ..observed.connectivity import sockets
+from ..observed.connectivity.connections import Connection
+from ..observed.connectivity.sockets import Socket, Source, as_address
 from ..pki.generation import Generation
 from ..pki.profiles import Address, Kind
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
-from . import sockets
-from .connections import Connection
 from .facts import Facts
 from .latency import Trips, round_trips
-from .sockets import Socket, Source, as_address
 
 Sources = Mapping[tuple[str, str], Source]
 """By dialler and acceptor: the address under which the acceptor sees the dialler on its peer port."""

@@ -8,9 +8,9 @@ from contextlib import ExitStack
 
 import pytest
 
-from etcdctl_remote.preflight import bash_dial
-from etcdctl_remote.preflight.bash_dial import dial, trial_from_bash
-from etcdctl_remote.preflight.connections import Connection, Trial
+from etcdctl_remote.observed.connectivity import bash_dial
+from etcdctl_remote.observed.connectivity.bash_dial import dial, trial_from_bash
+from etcdctl_remote.observed.connectivity.connections import Connection, Trial
 from tests.ports import free_port
 
 from .connections import Connect

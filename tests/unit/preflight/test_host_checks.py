@@ -11,13 +11,13 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.observed.connectivity.sockets import End, Socket
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.preflight import host_checks
 from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, OccupiedDirectory, Process
 from etcdctl_remote.preflight.packages import Package
-from etcdctl_remote.preflight.sockets import End, Socket
 from etcdctl_remote.preflight.storage import room_to_join
 from etcdctl_remote.remote.sudo_log import recording
 

@@ -9,14 +9,14 @@ from ipaddress import ip_address
 
 from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
+from etcdctl_remote.observed.connectivity.bash_dial import combine_results
+from etcdctl_remote.observed.connectivity.connections import Connection, Trial, among, split
+from etcdctl_remote.observed.connectivity.sockets import End, Socket, Source, as_address
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.profiles import Address, Kind
-from etcdctl_remote.preflight.bash_dial import combine_results
-from etcdctl_remote.preflight.connections import Connection, Trial, among, split
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.network_checks import network_findings, open_port
 from etcdctl_remote.preflight.network_probe import Probe, probe
-from etcdctl_remote.preflight.sockets import End, Socket, Source, as_address
 from etcdctl_remote.preflight.source_addresses import sources
 from etcdctl_remote.remote.fleet import Fleet
 

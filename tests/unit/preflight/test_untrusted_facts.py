@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 
+from etcdctl_remote.observed.connectivity import sockets
 from etcdctl_remote.observed.host.findings import Grade
-from etcdctl_remote.preflight import facts, network_probe, sockets
+from etcdctl_remote.preflight import facts, network_probe
 from etcdctl_remote.preflight.checks import _failure
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.host_checks import check_hosts

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdctl_remote.preflight.firewall import HostRules, opening_commands, read
+from etcdctl_remote.observed.connectivity.firewall import HostRules, opening_commands, read
 
 N2 = "10.0.0.2"
 N3 = "10.0.0.3"

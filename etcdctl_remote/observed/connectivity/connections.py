@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ..desired.inventory.model import ClusterSpec
-from ..remote.host import Tunnel
+from ...desired.inventory.model import ClusterSpec
+from ...remote.host import Tunnel
 
 DIAL_SECONDS = 2.0
 """Enough for a SYN and one retransmission. A slower network is not suitable for etcd."""

@@ -7,7 +7,15 @@ from ipaddress import ip_address
 
 import pytest
 
-from etcdctl_remote.preflight.sockets import End, Source, admitted, as_address, grep, parse, source_of
+from etcdctl_remote.observed.connectivity.sockets import (
+    End,
+    Source,
+    admitted,
+    as_address,
+    grep,
+    parse,
+    source_of,
+)
 
 TCP = "   2: 0B52E20A:094C 0C52E20A:B2F4 01 00000000:00000000 00:00000000 00000000   999        0 1139283 2 0000 20"
 TCP6 = (

@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from ..pki.profiles import Address
+from ...pki.profiles import Address
 
 ESTABLISHED = "01"
 LISTEN = "0A"

@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 
-from .. import scripts
-from ..remote.fleet import HOSTS, Fleet
-from ..remote.host import Command, Host
-from ..values import untrusted
+from ... import scripts
+from ...remote.fleet import HOSTS, Fleet
+from ...remote.host import Command, Host
+from ...values import untrusted
 from .connections import DIAL_SECONDS, Connection, Trial
 
 TTL = 30

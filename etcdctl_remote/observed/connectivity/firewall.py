@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from .. import scripts
-from ..remote.fleet import Fleet
-from ..remote.host import Command, Host
+from ... import scripts
+from ...remote.fleet import Fleet
+from ...remote.host import Command, Host
 
 Side = Literal["INPUT", "OUTPUT"]
 
