@@ -84,6 +84,7 @@ class Bench:
         """Measure the first deploy, the short tasks, and restarts on idle and on busy hosts."""
         self.first_deploy()
         self._short()
+        self._behind_closed_ports()
         self._restarts()
         with faults.busy(self.watch.lab.nodes):
             self._measure("ssh true, busy hosts", self.floor.true())
@@ -125,6 +126,18 @@ class Bench:
         self._measure("deploy, nothing to do", self.program.deploy())
         self._measure("rotate-certs", self.program.rotate())
         self._measure("--help", self.program.help())
+
+    def _behind_closed_ports(self) -> None:
+        """Measure the slowest `status`: no member is ready, and every connection between them times out."""
+        lab = self.watch.lab
+        each(lab.nodes, lambda node: faults.close(node, 2380))
+        each(
+            lab.nodes,
+            lambda node: execute(node, "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"),
+        )
+        self._measure("status, peer ports closed", self.program.status())
+        faults.rejoin(lab)
+        each(lab.nodes, lambda node: execute(node, "timeout 60 systemctl start etcd"))
 
     def _restarts(self) -> None:
         self._measure("ssh restarts", self.floor.restart())

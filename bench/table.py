@@ -61,6 +61,7 @@ TARGETS = {
     "near": (
         Target("health", 100, "started"),
         Target("status", 200, "started"),
+        Target("status, peer ports closed", 15, "s"),
         Target("restart", 600, "started"),
         Target("deploy", 800, "started"),
         Target("deploy", 1.7, "ssh deploy"),

@@ -169,6 +169,8 @@ class EndpointHealth:
     error: str = ""
     asked: bool = True
     """False if its host was unreachable or lacks etcdctl, so that the member's health is unknown."""
+    asked_at: str = ""
+    """The URL at which its own host has asked it; empty if it was not asked."""
 
     def with_status(self, status: Endpoint | None, split: str) -> EndpointHealth:
         """Fail a good read if the member has an alarm, or if `split` says that the members are in different clusters.

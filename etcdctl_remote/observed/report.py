@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
 from ..desired.inventory.model import ClusterSpec
@@ -59,6 +59,8 @@ class Status:
     """Whether members answer reads, but none of them answers a test write."""
     copies: CopyRanking | None = None
     """The copies of the data; looked for only if the data is in doubt."""
+    links: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """How far a new connection gets from each member to each other one; empty unless one fails."""
 
     @property
     def state(self) -> State:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -11,7 +11,7 @@ from pathlib import Path
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, Refused, SudoFailed, message_without_host
 from ..observed.connectivity import firewall
-from ..observed.connectivity.connections import Connection, Trial, among
+from ..observed.connectivity.connections import Trial, among
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
@@ -23,7 +23,7 @@ from .host_checks import RECORDED, check_hosts
 from .latency import latency
 from .names import names
 from .network_checks import CHECK as NETWORK
-from .network_checks import blocked_findings, handshake_findings, network_findings
+from .network_checks import network_findings
 from .network_probe import probe
 from .release import check_archives, check_offers
 from .storage import room_to_join
@@ -147,36 +147,6 @@ def _is_ignored(failure: Finding, cleared: Collection[str], leaving: Collection[
     return failure.node in leaving and failure.check != NETWORK
 
 
-def find_blocked_peers(
-    cluster: ClusterSpec,
-    generation: Generation,
-    fleet: Fleet,
-    nodes: Collection[str],
-    peers: Collection[str] | None = None,
-    *,
-    leaves: bool = False,
-) -> tuple[Finding, ...]:
-    """Find blocked peer connections from or to `nodes`; empty if there are none, or if that cannot be determined.
-
-    `peers` limits the other ends that count; the default is all. With `leaves`, rejected certificates
-    count too.
-    """
-    facts = _gather_facts(cluster, fleet, network_only=True).facts
-    trials = probe(cluster, generation, fleet, facts).trials
-    ends = set(facts if peers is None else peers) | set(nodes)
-    relevant = [
-        trial for trial in trials if trial.conn.kind == "peer" and _joins(trial.conn, set(nodes), ends)
-    ]
-    facts = _with_rules(fleet, facts, relevant)
-    return (*blocked_findings(cluster, facts, relevant), *(handshake_findings(relevant) if leaves else ()))
-
-
-def explain_blocked(cluster: ClusterSpec, fleet: Fleet, trials: Collection[Trial]) -> tuple[Finding, ...]:
-    """Say why these connections failed, from their hosts' name resolution and firewall rules."""
-    facts = _gather_facts(cluster, fleet, network_only=True).facts
-    return tuple(blocked_findings(cluster, _with_rules(fleet, facts, trials), trials))
-
-
 def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
     """Read the firewall rules at both ends of each blocked connection."""
     blocked = [trial.conn for trial in trials if trial.outcome in ("refused", "lost")]
@@ -186,12 +156,6 @@ def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial
         name: replace(host_facts, rules=rules.get(name, host_facts.rules))
         for name, host_facts in facts.items()
     }
-
-
-def _joins(conn: Connection, nodes: Set[str], allowed_ends: Set[str]) -> bool:
-    """Whether a connection has one end in `nodes` and both ends in `allowed_ends`."""
-    ends = {conn.source, conn.target}
-    return bool(ends & nodes) and ends <= allowed_ends
 
 
 @dataclass(frozen=True)
@@ -211,16 +175,14 @@ def progress_counter(sent: Sent) -> Callable[[], None]:
     return count_one
 
 
-def _gather_facts(
-    cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None, *, network_only: bool = False
-) -> _Gathered:
+def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> _Gathered:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
 
     count_host = progress_counter(sent)
 
     def ask(host: Host) -> Facts:
         try:
-            return ask_for_facts(cluster, cluster.node(host.name), host, network_only=network_only)
+            return ask_for_facts(cluster, cluster.node(host.name), host)
         finally:
             count_host()
 

@@ -187,10 +187,10 @@ class Facts:
         return tuple((socket, owner) for socket, owner in sockets if owner.pid not in own_pids)
 
 
-def ask(cluster: ClusterSpec, node: NodeSpec, host: Host, *, network_only: bool = False) -> Facts:
+def ask(cluster: ClusterSpec, node: NodeSpec, host: Host) -> Facts:
     """Collect the facts of one host."""
     began = time.time()
-    text = host.run(command(cluster, network_only=network_only)).text
+    text = host.run(command(cluster)).text
     took = time.time() - began
     return replace(read(cluster, node.name, text), asked_at=began + took / 2, slack=took / 2)
 

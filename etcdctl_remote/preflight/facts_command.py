@@ -48,8 +48,8 @@ def writable_paths(cluster: ClusterSpec) -> tuple[str, ...]:
     return (*cluster.paths.directories, *logging)
 
 
-def command(cluster: ClusterSpec, *, network_only: bool = False) -> Command:
-    """Build the one command that asks a host for everything, or for what a test of connections needs."""
+def command(cluster: ClusterSpec) -> Command:
+    """Build the one command that asks a host for everything."""
     values = (
         *cluster.paths.arguments,
         cluster.user,
@@ -60,7 +60,6 @@ def command(cluster: ClusterSpec, *, network_only: bool = False) -> Command:
         " ".join(FIREWALLS),
         " ".join(sandbox_paths(cluster)),
         "|".join(sandbox.OPTIONS),
-        "network" if network_only else "all",
     )
     return Command(
         scripts.load("preflight/facts"),
@@ -68,5 +67,5 @@ def command(cluster: ClusterSpec, *, network_only: bool = False) -> Command:
         about="inspect the host",
         writes=False,
         timeout=30,
-        detects_log=not network_only,
+        detects_log=True,
     )

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ..desired.etcd.settings import SKIP_SAN
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.connectivity.connections import Connection, Trial
-from ..observed.connectivity.firewall import HostRules, opening_commands
+from ..observed.connectivity.firewall import SAVE, HostRules, advise_without_rule, opening_commands
 from ..observed.connectivity.sockets import Source, admitted
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
@@ -107,16 +107,13 @@ def _opening_hints(
     conns: Sequence[Connection],
     commands: Mapping[str, Sequence[str]],
 ) -> dict[str, str]:
-    """Say by host how to open a port, with all of that host's `commands`. Without any, fall back to `open_port`."""
+    """Say by host how to open a port, with all of that host's `commands`."""
     if not (nodes := _commands(cluster, facts, conns)):
         target = conns[0].target
-        sources = [cluster.node(conn.source) for conn in conns]
-        return {target: open_port(facts.get(target), sources, conns[0].port)}
-    saved = (
-        "then save the rules in that host's usual way, or a reboot restores the old ones. "
-        "If the port stays closed, open it in the firewall between the hosts"
-    )
-    return {node: f"On {node}: `{'; '.join(commands[node])}`; {saved}" for node in nodes}
+        sources = [cluster.node(conn.source).bind for conn in conns]
+        services = _host_rules(cluster, facts, target).rules.services
+        return {target: advise_without_rule(target, services, sources, conns[0].port)}
+    return {node: f"On {node}: `{'; '.join(commands[node])}`; {SAVE}" for node in nodes}
 
 
 def _commands(
@@ -137,29 +134,7 @@ def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> 
     address = cluster.node(name).bind
     if host_facts is None:
         return HostRules(name, address)
-    return HostRules(name, address, host_facts.firewalls, host_facts.rules)
-
-
-def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> str:
-    """Give the ufw or firewalld commands that open a port, if one of the two is active."""
-    addresses = [node.bind for node in sources]
-    active = target.firewalls if target else frozenset()
-    rule = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
-    commands = {
-        "ufw": [f"ufw allow from {address} to any port {port} proto tcp" for address in addresses],
-        "firewalld": [
-            *(rule.format("ipv6" if ":" in address else "ipv4", address, port) for address in addresses),
-            "firewall-cmd --reload",
-        ],
-    }
-    chosen = [name for name in commands if name in active]
-    where = target.node if target else "the target"
-    if chosen:
-        return f"On {where}: " + "; ".join(commands[chosen[0]])
-    return (
-        f"No rule that blocks the port was found on {where}: open it in the firewall between the hosts, "
-        "or check `nft list ruleset` and `iptables -S` on that host"
-    )
+    return HostRules(name, address, host_facts.rules)
 
 
 # -- the wrong end ---------------------------------------------------------------------------

@@ -78,20 +78,23 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     Checks the hosts, their disks, the network between them and the etcd
     download. Each finding shows the measured value or the fix. The checks
     write a temporary file on each data disk and briefly listen on etcd's ports
-    if they are free. Exits 1 if a check fails; warnings exit 0.
+    if they are free. On an attached cluster it tests the connections of peers
+    and clients instead, and changes nothing. Exits 1 if a check fails;
+    warnings exit 0.
 
     Example: `etcdctl-remote check`
     """
     from ..console.run.progress import progress
     from ..observed.host.findings import Grade, document
-    from ..operations.deploy.check import check as operation
+    from ..operations.deploy.check import check as check_managed
+    from ..operations.status.attached_check import check_attached
     from .runner.open_session import open_session
 
     out = screen(output)
     with progress(out) as listen:
         ui = user_interface(out, listen)
         with open_session(choose_inventory(inventory), looking("check", "command"), ui=ui) as session:
-            findings = operation(session)
+            findings = check_managed(session) if session.cluster.managed else check_attached(session)
             failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and session.journal:
                 session.journal.exit = 1

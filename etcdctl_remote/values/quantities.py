@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Iterable
 from datetime import timedelta
 from fractions import Fraction
 
@@ -85,3 +86,9 @@ def age(span: timedelta) -> str:
 def counted(count: int, noun: str) -> str:
     """Write `1 node`, `3 nodes`."""
     return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
+def enumerated(things: Iterable[object]) -> str:
+    """Join things as a sentence does: `n1, n2 and n3`. Each is named once."""
+    *others, last = dict.fromkeys(map(str, things)) or [""]
+    return f"{', '.join(others)} and {last}" if others else last

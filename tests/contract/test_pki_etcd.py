@@ -6,6 +6,7 @@ import base64
 import http.client
 import json
 import os
+import socket
 import ssl
 import subprocess
 import time
@@ -21,6 +22,9 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed.connectivity.attempt import Outcome, connect
+from etcdctl_remote.observed.connectivity.setup import Side, Url
+from etcdctl_remote.observed.member.etcdctl import listed_by_peer_port
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.clients.applications import IssueOptions
@@ -28,6 +32,7 @@ from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.steps.release import SaveSnapshot
+from etcdctl_remote.remote.tunnels import SshTunnel
 from etcdctl_remote.values.secret import Secret
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS, tls_flags
 from tests.lab.fixture_types import Release
@@ -280,3 +285,26 @@ def test_snapshot_is_verified_before_download(member: Member, tmp_path: Path) ->
     with pytest.raises(Failed, match=r"the saved snapshot cannot be read: .+; nothing was stopped"):
         step.run(host, lambda done, total: None)
     assert not list(tmp_path.glob("damaged.db*"))
+
+
+class ThisHost:
+    """Connects from this machine, as a host's sshd would."""
+
+    def dial(self, address, port, timeout):
+        return SshTunnel(socket.create_connection((address, port), timeout))
+
+
+def test_a_new_connection_tells_how_far_it_got(member: Member) -> None:
+    def reply(side, port, node, kind, scheme="https"):
+        own = member.generation.credential(node, kind)
+        return connect(ThisHost(), side, Url(scheme, "127.0.0.1", port), "127.0.0.1", own)
+
+    as_peer = reply(Side.PEER, member.peer_port, "n1", Kind.PEER)
+    assert [entry.started for entry in listed_by_peer_port(as_peer.members)] == [True]
+    assert as_peer.chain[0].fingerprint == member.generation.leaf("n1", Kind.PEER).fingerprint
+    assert reply(Side.CLIENT, member.client_port, "n1", Kind.CLIENT).outcome is Outcome.OK
+    assert reply(Side.CLIENT, free_port(), "n1", Kind.CLIENT).outcome is Outcome.REFUSED
+    assert reply(Side.CLIENT, member.client_port, "n1", Kind.CLIENT, "http").outcome is Outcome.CLOSED
+    assert reply(Side.PEER, member.peer_port, "n1", Kind.CLIENT).outcome in (Outcome.REJECTED, Outcome.CLOSED)
+    from_another_address = reply(Side.PEER, member.peer_port, "n2", Kind.PEER)
+    assert from_another_address.outcome is Outcome.CLOSED

@@ -37,7 +37,7 @@ from etcdctl_remote.observed.member.answers import MemberConnections
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.connect import git_secrets, other_owners
 from etcdctl_remote.plan import execute, steps
-from etcdctl_remote.preflight import checks, client_port
+from etcdctl_remote.preflight import checks
 from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks import all_tasks
@@ -257,8 +257,7 @@ def _connect_checks(terminal: Terminal, patch) -> None:
         return [Finding(host.name, "data", Grade.FAIL, advice.format(host.name)) for host in wiped]
 
     patch(checks, "run", check_data)
-    patch(checks, "find_blocked_peers", lambda *given, **options: ())
-    patch(client_port, "find_suspect_ports", lambda *given: {})
+    patch(Observer, "member_setup", lambda *given: None)
     patch(log_events, "read", lambda *given: log_events.parse(""))
     patch(canary, "disturbs", lambda plan: False)
     patch(git_secrets, "_tracked", lambda folder: [])

@@ -7,6 +7,16 @@ from ...values.codes import code_of
 from ...values.quantities import go_duration
 from ..terminal.tables import Cell, Table
 
+_DESPITE_ANSWER = (
+    "revision-fell",
+    "new-address",
+    "wrong-certificate",
+    "needs-repair",
+    "client-url-fails",
+    "connection-limit",
+)
+"""The codes of the faults that a member may have although it commits our proposal."""
+
 
 def health_table(health: HealthReport) -> Table:
     """Show one line for each endpoint, in the words of `etcdctl endpoint health`."""
@@ -14,21 +24,26 @@ def health_table(health: HealthReport) -> Table:
 
 
 def _health_line(endpoint: EndpointHealth) -> Cell:
+    asked = f" (asked at {endpoint.asked_at})" if endpoint.asked_at not in ("", endpoint.endpoint) else ""
     if not endpoint.healthy:
         reason = endpoint.error or "no reason given"
-        if code_of(endpoint.error) in ("revision-fell", "new-address", "wrong-certificate"):
+        if code_of(endpoint.error) in _DESPITE_ANSWER:
             return Cell(f"{endpoint.endpoint} is unhealthy: {reason}", "red")
         tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
-        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {reason}", "red")
+        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {reason}{asked}", "red")
     took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
-    return Cell(f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}", "green")
+    return Cell(
+        f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}{asked}", "green"
+    )
 
 
 def health_document(health: HealthReport) -> dict[str, object]:
     """Return the JSON shape of `health`."""
     keys = ("node", "endpoint", "healthy", "took_ms")
     endpoints = [
-        {key: getattr(endpoint, key) for key in keys} | error_fields(endpoint.error)
+        {key: getattr(endpoint, key) for key in keys}
+        | error_fields(endpoint.error)
+        | {"asked_at": endpoint.asked_at or None}
         for endpoint in health.endpoints
     ]
     return {"cluster": health.cluster, "healthy": health.healthy, "endpoints": endpoints}

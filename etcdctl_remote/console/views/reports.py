@@ -48,14 +48,32 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
     advice = [Cell(f"→ {line}", "yellow") for line in status.advice]
+    below = copies_table(status.copies or CopyRanking(), advice) if advice or status.copies else None
     return Table(
         HEADINGS,
         tuple(_status_row(row) for row in status.members),
         before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
         after=(*endpoints, *changed, _tolerance(status)),
-        followed_by=copies_table(status.copies or CopyRanking(), advice) if advice or status.copies else None,
+        followed_by=_links_table(status, below) if status.links else below,
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
+
+
+def _links_table(status: Status, below: Table | None) -> Table:
+    """Show how far a new connection gets from each member to each other one."""
+    sources = dict.fromkeys(
+        row.name for row in status.members if any(row.name == source for source, _ in status.links)
+    )
+    targets = dict.fromkeys(
+        row.name for row in status.members if any(row.name == target for _, target in status.links)
+    )
+
+    def cell(source: str, target: str) -> Cell:
+        outcome = status.links.get((source, target), "·")
+        return Cell(outcome, {"ok": "green", "·": "", "not tried": "yellow"}.get(outcome, "red"))
+
+    rows = tuple((Cell(source), *(cell(source, target) for target in targets)) for source in sources)
+    return Table(("FROM", *(f"TO {target}" for target in targets)), rows, followed_by=below)
 
 
 def _state(status: Status) -> str:
@@ -64,7 +82,9 @@ def _state(status: Status) -> str:
     if status.state == "unknown":
         return f"{status.cluster} cannot be checked: it may be healthy or down"
     if status.tolerates == -1:
-        return f"{status.cluster} is down"
+        return (
+            f"{status.cluster} is down{': the members cannot connect to each other' if status.links else ''}"
+        )
     if status.revision_fell:
         return f"{status.cluster} is {status.state}: its revision has fallen, so data is missing"
     if status.writes_fail:
@@ -161,6 +181,10 @@ def _id(value: int | None) -> str | None:
 def status_document(status: Status) -> dict[str, object]:
     """Return the JSON shape of `status`; ids are hex strings, null means not seen."""
     copies = {"copies": copies_document(status.copies)} if status.copies else {}
+    links = [
+        {"from": source, "to": target, "result": str(result)}
+        for (source, target), result in status.links.items()
+    ]
     return {
         "cluster": status.cluster,
         "state": status.state,
@@ -176,6 +200,7 @@ def status_document(status: Status) -> dict[str, object]:
         "advice_codes": [line.code for line in status.advice],
         "last_change": status.last_change and _last_change(status.last_change),
         **copies,
+        **({"connections": links} if links else {}),
     }
 
 

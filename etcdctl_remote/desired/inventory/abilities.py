@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 ON_ATTACHED = frozenset({
     "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
     "alarms", "backup", "backup.verify", "backup.prune", "defrag", "compact", "alarms.resolve", "move-leader",
-    "restore keys", "remove-node", "restore", "recover", "start", "restart", "replace-node",
+    "restore keys", "remove-node", "restore", "recover", "start", "restart", "replace-node", "check",
 })  # fmt: skip
 """The tasks that may run on a cluster that we do not manage."""
 

@@ -125,7 +125,7 @@ def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
     refuse_recorded(session.fleet, plan)
     if state.formed:
-        refuse_partitioned(session, desired.generation, state)
+        refuse_partitioned(session, state)
         started = {step.host for step in plan.steps if isinstance(step, StartEtcd | RestartEtcd)}
         refuse_unstartable(session, desired, state, with_new_unit & started)
 

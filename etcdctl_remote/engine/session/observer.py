@@ -12,7 +12,14 @@ from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, message_wit
 from ...local.background import result_within, start_in_background
 from ...observed.certificates.on_node import NodeCertificates, read
 from ...observed.certificates.unloadable_files import with_unusable
-from ...observed.certificates.wire import LINK_SECONDS, active_peers, links, probe_ports
+from ...observed.certificates.wire import (
+    LINK_SECONDS,
+    active_peers,
+    credential_to_present,
+    links,
+    probe_ports,
+)
+from ...observed.connectivity.setup import MemberSetup, Side, Subject, names_in_inventory
 from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
@@ -25,10 +32,12 @@ from ...observed.member.ports import as_running
 from ...observed.observe import Question, observe, same_activity
 from ...observed.state import FRESH, AllLinks, ClusterState, HostState, clock
 from ...pki.generation import Generation
+from ...pki.profiles import Kind
 from ...plan.explain import explain
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
+from ...values import untrusted
 from .contact import Contact
 from .local_certificates import LocalCertificates
 from .ownership import with_lost_markers
@@ -168,6 +177,36 @@ class Observer:
         """Find former addresses in an attached cluster's settings. `diagnosis/new_address.py` covers our own hosts."""
         return []
 
+    def member_setup(self, node: str, observed: HostState | None = None) -> MemberSetup | None:
+        """Return the settings with which a member runs; None if they are unknown.
+
+        Without an observation, it has only the client URL that the inventory gives it.
+        """
+        spec = self.cluster.node(node)
+        if observed:
+            words = (untrusted.name_and_value(flag.removeprefix("--")) for flag in observed.unit.flags or ())
+            flags = {flag: value or "true" for flag, value in words}
+        else:
+            flags = {Side.CLIENT.advertise: self.cluster.client_url(spec)} if spec.address else {}
+        if Side.CLIENT.advertise not in flags or (observed and observed.old_unit):
+            return None
+        generation = self.certs.readable()
+        return MemberSetup(
+            node,
+            flags,
+            place=lambda flag: f"--{flag} in {OUR_UNIT}",
+            addresses=names_in_inventory(spec),
+            user=(observed.next_start.user.name if observed else "") or self.cluster.user,
+            client=credential_to_present(generation, (node, Kind.CLIENT)),
+            client_cas=generation.ca_bundle if generation else b"",
+            stored_peer=credential_to_present(generation, (node, Kind.PEER)),
+            managed=True,
+        )
+
+    def outsiders(self) -> list[Subject]:
+        """List the hosts that were left out because their etcd has another cluster's data. Ours are told by their token."""
+        return []
+
     def placement(self, node: str) -> Placement:
         return Placement(OUR_UNIT, self.cluster.paths.log)
 
@@ -187,6 +226,11 @@ class Observer:
         """Return the cluster with this member at the address it listens on now; only a restart moves it."""
         host_state = self.contact.listening.get(node)
         return as_running(self.cluster, host_state) if host_state else self.cluster
+
+    def asked_url(self, node: str) -> str:
+        """Return the URL at which a node's own host asks its member."""
+        running = self.running(node)
+        return running.endpoint(running.node(node).bind)
 
     def metrics_listener(self, node: str) -> MetricsListener:
         running = self.running(node)

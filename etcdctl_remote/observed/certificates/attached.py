@@ -1,14 +1,15 @@
-"""Judge the certificates of an attached cluster: whether they can be read, their dates and addresses. Pure."""
+"""Judge the certificates of an attached cluster: whether they can be read, their dates, addresses and CAs. Pure."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from datetime import timedelta
 
 from ...values.codes import Coded
 from .leaf_checks import date_flaws
 from .on_node import OwnersCertificate
-from .report_model import DISK, Flaw, Row, Survey, Validity, worst_first
+from .report_model import CLIENT_CA, DISK, PEER_CA, Flaw, Row, Survey, Validity, worst_first
+from .verification import anchors, has_namesake, usual_bundle
 
 EXPIRY_WINDOW = timedelta(days=30)
 """When a certificate counts as expiring. The cluster's owner may renew late, as kubeadm does with each upgrade."""
@@ -19,7 +20,7 @@ def rows(survey: Survey) -> Iterator[Row]:
     for node, on_node in survey.nodes.items():
         for file in (*on_node.owners, *on_node.other_clients):
             left = file.leaf.not_after - survey.now if file.leaf else None
-            flaws = list(_flaws(survey, node, file))
+            flaws = [*_flaws(survey, node, file), *_issuer_flaws(survey, node, file)]
             if file.lacks:
                 flaws.append(wrong_names(node, file))
             yield Row(
@@ -29,11 +30,11 @@ def rows(survey: Survey) -> Iterator[Row]:
         yield Row(node, "server", DISK, faults=(Flaw(Validity.NOT_SEEN, why, "see `status`"),))
 
 
-def advice(survey: Survey) -> Iterator[Coded]:
-    """Yield a line of `status` for each file that is unreadable or expires."""
+def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator[Coded]:
+    """Yield a line of `status` for each file that is unreadable or expires, except for the `blamed` nodes and paths."""
     for node, on_node in survey.nodes.items():
         by_path = {file.path: file for file in (*on_node.owners, *on_node.other_clients)}
-        for file in by_path.values():
+        for file in (file for path, file in by_path.items() if (node, path) not in blamed):
             for flaw in _flaws(survey, node, file):
                 text = f"{node}: {file.path}: {flaw.symptom}; {flaw.fix}"
                 if flaw.verdict is Validity.EXPIRED:
@@ -51,6 +52,24 @@ def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
     if file.extend:
         return Flaw(Validity.WRONG_NAMES, problem, f"run `{file.extend}` on {node}")
     return Flaw(Validity.WRONG_NAMES, problem, f"add {addresses} to {file.path} with the tool that issued it")
+
+
+def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
+    """Compare a member's peer certificate and its CAs with the CAs that most members trust."""
+    role = {"peer": PEER_CA, PEER_CA: PEER_CA, CLIENT_CA: CLIENT_CA}.get(file.role)
+    owners = (each for on_node in survey.nodes.values() for each in on_node.owners)
+    usual = usual_bundle(each.bundle for each in owners if each.role == role)
+    if not (usual and file.bundle):
+        return
+    if file.role == role and not any(anchors([ca], file.bundle) for ca in usual):
+        other_key = ", with the same name but another key" if has_namesake(usual, file.bundle) else ""
+        problem = f"{file.path} holds another CA than most members trust{other_key}"
+        yield Flaw(
+            Validity.WRONG_ISSUER, problem, f"copy that file from another member to {node}, and restart etcd"
+        )
+    elif file.role != role and not anchors(file.bundle, usual):
+        problem = f"{file.path} is not signed by the CA that most members trust, so they reject it"
+        yield Flaw(Validity.WRONG_ISSUER, problem, "replace it by a certificate from that CA")
 
 
 def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:

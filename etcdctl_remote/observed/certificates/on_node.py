@@ -53,6 +53,8 @@ class OwnersCertificate:
     """The addresses that the member advertises, if the certificate was issued for another address."""
     extend: str = ""
     """The command that adds the lacking addresses, if we know one."""
+    bundle: tuple[Leaf, ...] = ()
+    """All certificates in a member's own file."""
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ A host's rules decide which commands are shown, but their text is never copied i
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -19,6 +19,11 @@ Side = Literal["INPUT", "OUTPUT"]
 
 READ_RULES = Command(
     scripts.load("preflight/firewall"), about="read the firewall rules", writes=False, timeout=10
+)
+
+SAVE = (
+    "then save the rules in that host's usual way, or a reboot restores the old ones. "
+    "If the port stays closed, open it in the firewall between the hosts"
 )
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
@@ -37,6 +42,8 @@ class Rules:
     """Lines as `iptables-save` writes them, by `iptables` or `ip6tables`."""
     chains: tuple[tuple[str, str, str, str], ...] = ()
     """Chains of nftables that may drop something: family, table, name, side."""
+    services: frozenset[str] = frozenset()
+    """The active ones of `_SERVICES`."""
 
 
 @dataclass(frozen=True)
@@ -57,11 +64,10 @@ class Packet:
 
 @dataclass(frozen=True)
 class HostRules:
-    """One end of a connection: the host, its active firewall services, and its rules."""
+    """One end of a connection: the host, and its rules."""
 
     node: str
     address: str
-    services: frozenset[str] = frozenset()
     rules: Rules = Rules()
 
 
@@ -79,14 +85,17 @@ def read(lines: Iterable[str]) -> Rules:
     """Parse the script's output. Invalid chain names are left out."""
     tables: dict[str, list[str]] = {}
     chains = []
+    services = set()
     for line in lines:
         program, _, rest = line.partition(" ")
         if program in ("iptables", "ip6tables"):
             tables.setdefault(program, []).append(rest)
+        elif program == "service" and rest in _SERVICES:
+            services.add(rest)
         elif program == "nft" and len(words := rest.split()) == 4 and all(map(_NAME.fullmatch, words)):
             family, table, chain, side = words
             chains.append((family, table, chain, side))
-    return Rules({name: tuple(rules) for name, rules in tables.items()}, tuple(chains))
+    return Rules({name: tuple(rules) for name, rules in tables.items()}, tuple(chains), frozenset(services))
 
 
 def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterator[tuple[str, str]]:
@@ -102,8 +111,25 @@ def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterato
     for end, side, packet in checkpoints:
         if may_drop(end, side, packet):
             yield end.node, f"sudo {packet.tables} -I {side} {_iptables_match(packet)} -j ACCEPT"
-        elif not packet.answer and not end.services & _SERVICES:
+        elif not packet.answer and not end.rules.services:
             yield from ((end.node, command) for command in _nft_commands(end, side, packet))
+
+
+def advise_without_rule(node: str, services: Collection[str], sources: Iterable[str], port: int) -> str:
+    """Give the ufw or firewalld commands that open a port, if one of the two is active."""
+    addresses = list(dict.fromkeys(sources))
+    rule = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
+    if "ufw" in services:
+        commands = [f"ufw allow from {address} to any port {port} proto tcp" for address in addresses]
+    elif "firewalld" in services:
+        commands = [rule.format("ipv6" if ":" in address else "ipv4", address, port) for address in addresses]
+        commands.append("firewall-cmd --reload")
+    else:
+        return (
+            f"No rule that blocks the port was found on {node}: open it in the firewall between the hosts, "
+            "or check `nft list ruleset` and `iptables -S` on that host"
+        )
+    return f"On {node}: " + "; ".join(commands)
 
 
 def _iptables_match(packet: Packet) -> str:
@@ -138,6 +164,6 @@ def may_drop(end: HostRules, side: Side, packet: Packet) -> bool:
             return True
         if packet.answer and target == "ACCEPT" and "ESTABLISHED" in rule:
             return False
-        if target not in _NON_FINAL and end.services & _SERVICES:
+        if target not in _NON_FINAL and end.rules.services:
             return False
     return any(rule.startswith(f":{side} DROP") for rule in rules)

@@ -25,6 +25,8 @@ BLANK = (
     f'see {_PAGE}, "All hosts lost their data"'
 )
 
+ALL_RUN = "all members run, so none can be started. `status` tests why they have no quorum"
+
 HOLDS = {
     Data.ABSENT: "does not exist",
     Data.EMPTY: "is empty",
@@ -100,7 +102,8 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
         return ""
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
     listed = any(member.id == row.id and member.started for member in state.members)
-    never_blank = not allows(cluster, "deploy") and row.role != "unstarted"
+    has_run = cluster.cluster_id is not None or state.formed
+    never_blank = has_run and not allows(cluster, "deploy") and row.role != "unstarted"
     was_member = marked or listed or never_blank
     proven = runs_without_data(cluster, host) if host.unit.running else was_member
     return describe_missing(cluster, host) if proven else ""
@@ -245,11 +248,6 @@ def majority_readdressed(cluster: ClusterSpec, state: ClusterState) -> bool:
     return not state.has_quorum and len(having_data) - len(readdressed) < quorum(size) <= len(having_data)
 
 
-def advise_check(cluster: ClusterSpec) -> str:
-    """Give the advice when all members are running, so there is none to start."""
-    return f"run {wording_of(cluster).say(Remedy.CHECK)}"
-
-
 def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> str:
     """Advise which task brings back the members that are down. A command on a host is given only for `node`."""
     say = wording_of(cluster, state).say
@@ -299,7 +297,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
     ]
     if able >= needed and len(waiting) >= max(voters, able):
-        return advise_check(cluster)
+        return ALL_RUN
     if able >= needed or is_new:
         return task
     if state.unreachable:

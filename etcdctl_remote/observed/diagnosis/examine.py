@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
@@ -82,6 +81,4 @@ def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host
         "/members",
         plain=cluster.tls.plain_peers,
     )
-    with suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        return etcdctl.listed({"members": [{**member, "ID": member["id"]} for member in json.loads(text)]})
-    return ()
+    return etcdctl.listed_by_peer_port(text)

@@ -71,18 +71,19 @@ class FirstIdentity:
                 f"give it that data again, or run `remove-node --name {self.node}` and add it as a new member"
             )
         condition = "To make it join" if entry else "If it has never run as a member of this cluster"
-        return f"{CAUSE}. {condition}, {self._advise_moving()}{self._advise_keys()}"
+        return f"{CAUSE}. {condition}, {self.advise_moving()}{self._advise_keys()}"
 
     @property
     def _aside(self) -> str:
         return f"{self.data}/{_ASIDE}"
 
-    def _advise_moving(self) -> str:
+    def advise_moving(self) -> str:
         if self.wal or not isinstance(self.runner, Unit):
             log = f", move the files in {self.wal} to a safe place" if self.wal else ""
             return f"stop {self.runner}{log}, move {self.data}/member to {self._aside}, and start it again"
         move = shlex.join(("mv", "-T", f"{self.data}/member", self._aside))
-        steps = f"systemctl stop {self.runner} && {move} && systemctl --no-block start {self.runner}"
+        start = f"systemctl daemon-reload && systemctl --no-block start {self.runner}"
+        steps = f"systemctl stop {self.runner} && {move} && {start}"
         return f"move its data aside: run `sudo sh -c {shlex.quote(steps)}` on {self.node}"
 
     def _advise_keys(self) -> str:

@@ -20,6 +20,8 @@ class Topic(Enum):
     """Its data is of no use any more. The fix depends on whether the others have a quorum."""
     MEMORY = auto()
     SETTINGS = auto()
+    SETUP = auto()
+    """An address, a file or a member list that its settings name."""
     PEERS = auto()
     """It does not reach the others. Members that are not the cause log this too."""
 
@@ -206,12 +208,14 @@ KNOWN: tuple[Cause, ...] = (
         r"(?:error validating peerURLs|member count is unequal|unmatched member while checking PeerURLs)(?P<why>.*)",
         "the member list of the running cluster differs from the one in its unit{why}",
         "compare `etcdctl -c 'member list'` with the inventory; `members` names the task that fixes each difference",
+        Topic.SETUP,
     ),
     _cause(
         r"couldn't find local name \"(?P<name>[^\"]+)\" in the initial cluster|--initial-cluster (?:must|has) (?P<why>.+)"
         r"|--initial-advertise-peer-urls.* has \S+ but missing",
         "initial-cluster does not name this member with its own peer URL",
         "run `systemctl cat etcd` on {node} and look for an override in etcd.service.d",
+        Topic.SETUP,
     ),
     _cause(
         r"cannot fetch cluster info from peer urls",
@@ -253,30 +257,35 @@ KNOWN: tuple[Cause, ...] = (
         r"listen tcp (?P<address>\S+): bind: permission denied",
         "the user etcd may not listen on ports below 1024",
         "choose other `ports`",
+        Topic.SETUP,
     ),
     _cause(
         r"open (?P<path>\S+): permission denied|(?P<path2>/\S+): permission denied"
         r"|cannot write to data directory|[Pp]ermission denied",
         "the user etcd may not read or write {path}",
         "check `namei -l {path}` on {node} (data must be etcd:etcd 0700, keys root:etcd 0640), then run `deploy`",
+        Topic.SETUP,
     ),
     # -- addresses ----------------------------------------------------------------------------------
     _cause(
         r"listen tcp (?P<address>\S+): bind: address already in use",
         "another process listens on {address}",
         "find that process with `sudo ss -ltnp` on {node} and stop it, or choose other `ports`",
+        Topic.SETUP,
     ),
     _cause(
         r"listen tcp (?P<address>\S+): bind: cannot assign requested address",
         "{address} is not an address of this host",
         "run `readdress` if the inventory already has an address that `ip addr` shows on {node}; otherwise fix "
         "`nodes.{node}` (etcd listens on `address`, and other members connect to `advertise`)",
+        Topic.SETUP,
     ),
     # -- certificates -------------------------------------------------------------------------------
     _cause(
         r"open (?P<path>\S+\.(?:crt|key|pem)): no such file or directory",
         "{path} is missing",
         "run `deploy` to write the certificates",
+        Topic.SETUP,
     ),
     _cause(
         r"private key does not match public key",

@@ -8,6 +8,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...values import untrusted
+from ...values.quantities import counted
+from ..member.log_entry import LogEntry
 from .log_patterns import KNOWN, Cause, Topic
 
 SHOWN = 2
@@ -46,6 +48,17 @@ class Failure:
         """The cause, with the decisive lines below it."""
         quoted = "".join(f'\n      "{line}"' for line in self.lines)
         return f"{self.means or 'the cause is not known'}. Its log says:{quoted}"
+
+
+@dataclass(frozen=True)
+class Complaint:
+    """The last of several log lines that say the same."""
+
+    text: str
+    count: int
+
+    def __str__(self) -> str:
+        return f'"{self.text}" ({counted(self.count, "time")})'
 
 
 @dataclass(frozen=True)
@@ -103,6 +116,19 @@ def find_failure(
     return None
 
 
+def complaints(journal: Iterable[str], now: float) -> tuple[Complaint, ...]:
+    """Count the warnings and errors of the last minutes, the most frequent first. Their numbers may differ."""
+    alike: dict[str, list[Line]] = {}
+    for line in filter(None, map(parse, journal)):
+        is_trouble = (
+            line.level in (*FATAL, "error", "warn") or _DIED.match(line.text) or "rejected conn" in line.text
+        )
+        if is_trouble and line.at >= now - 5 * RECENT and not NORMAL_STOP_ERRORS.search(line.summary):
+            alike.setdefault(re.sub(r"\b[0-9a-f]*[0-9][0-9a-z.]*", "#", line.summary), []).append(line)
+    found = (Complaint(_short(lines[-1]), len(lines)) for lines in alike.values())
+    return tuple(sorted(found, key=lambda complaint: -complaint.count))
+
+
 def _error_lines(lines: Sequence[Line]) -> list[Line]:
     """Select etcd's own errors, or else what Go and systemd logged when it died."""
     errors = [
@@ -158,6 +184,9 @@ def parse(entry: str) -> Line | None:
         fields = json.loads(message) if message.startswith("{") else {}
     except (ValueError, RecursionError):
         fields = {}
+    plain = LogEntry.read(message) if not fields else None
+    if plain and plain.text != message and plain.reaches("warn"):  # the text form of etcd 3.4
+        return Line(start, message, plain.level, at=at)
     return Line(start, message, str(fields.get("level", "")), fields, at)
 
 

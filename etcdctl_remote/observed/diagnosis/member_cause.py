@@ -8,18 +8,24 @@ from __future__ import annotations
 
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
+from ...values.quantities import size
 from ..host.disk import full
 from ..host.unit_state import YOUNG
 from ..member.ports import rebinding
-from ..state import ClusterState
+from ..state import ClusterState, HostState
 from . import data_loss
 from .log_patterns import Topic
+from .new_address import lost_address
 from .next_start import Obstacle
+from .other_clusters import describe_clone, describe_other_data
 from .remedies import Remedy, wording_of
+from .split import serves_alone
 from .start_obstacles import current_obstacle, missing_files, obstacles
 
 EARLY_EXITS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
+LARGE = 100 << 20
+"""Bytes of a database that may take seconds to load."""
 
 
 def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle | None:
@@ -91,14 +97,27 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
     if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
         return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {restart_advice}"
     if unit.active == "activating":
-        return (
-            f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
-            f"waiting for a quorum. Do not restart it. See `logs --node {name}` and {say(Remedy.CHECK)}"
+        loading = (
+            f" etcd may be loading a database of {size(host.received)}." if host.received > LARGE else ""
         )
-    return (
-        f"is running but unhealthy: {why}. It may only be slow: run `diagnose`. See `logs --node {name}`, and fix what "
-        f"{say(Remedy.CHECK)} finds. {restart_advice}"
-    )
+        return f"was started but is not ready: {why}.{loading} Do not restart it. See `logs --node {name}`"
+    return f"is running but unhealthy: {why}. See `logs --node {name}`. {restart_advice}"
+
+
+def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:
+    """Name the nodes whose trouble is understood without a test of their connections.
+
+    The log of an attached member is left to that test, which can also say where its settings stand.
+    """
+
+    def has_own_cause(host: HostState) -> bool:
+        in_the_way = obstacles(host) or host.missing or host.unit.frozen or data_loss.describe_damage(host)
+        elsewhere = describe_clone(state, host.node) or describe_other_data(state, host) or serves_alone(host)
+        managed_cause = cluster.managed and (find_cause(cluster, state, host.node) or lost_address(host))
+        return bool(in_the_way or elsewhere or managed_cause)
+
+    moved = data_loss.readdressed_nodes(cluster, state)
+    return {name for name, host in state.hosts.items() if name in moved or has_own_cause(host)}
 
 
 def unhealthy_notes(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:

@@ -26,13 +26,13 @@ class Remedy(Enum):
     START = "run `start`", "{start}"
     REPAIR_OR_START = "run `deploy` or `start`", "{start}"
     RESTART = "run `sudo systemctl restart --no-block etcd` on {node}", "{restart}"
+    RESTART_ALL = "run `restart`", "{restart}"
     STOP_ALL = "run `stop`", "{stop}"
     CONTINUE = "run `sudo systemctl kill -s CONT etcd`", "run `sudo kill -CONT {pid}`"
     ENABLE = "run `deploy`", "run `sudo systemctl enable {runner}` on {node}"
     LOAD_UNIT = "`deploy`", "{start}"
     FIX_LOGGED = "{fix}", "see `logs --node {node}` and {runner}. If etcd is down once that is fixed, {start}"
     FIX_SETTING = "{fix}, if it is wrong there. Then run `deploy`, which rewrites the unit", "{fix}"
-    CHECK = "`check`", "`diagnose`"
     REPLACE = "`replace-node --name {node}`", "{replace}"
     JOIN = (
         "run `{task} --name {node}` to add it",

@@ -141,7 +141,10 @@ def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[
         yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
     elif not state.endpoints:
         fix = data_loss.advise_start_or_replace(cluster, state)
-        yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
+        if fix == data_loss.ALL_RUN:
+            yield Coded("no-quorum", "no member responds, although all of them run")
+        else:
+            yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
     elif not any(endpoint.leader for endpoint in state.endpoints.values()):
         if data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(cluster, state):
             fix = "a majority of the voters must run and reach each other on the peer port"

@@ -11,7 +11,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -226,3 +226,10 @@ def _unwrapped(cause: str) -> str:
 def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return the etcdctl command line for a node, with its own endpoint and certificates but without a sub-command."""
     return cluster.paths.argv(cluster.endpoint(node.bind))
+
+
+def listed_by_peer_port(text: str) -> tuple[Member, ...]:
+    """Read a peer port's answer to `/members`; empty if it is no member list."""
+    with suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return listed({"members": [{**member, "ID": member["id"]} for member in json.loads(text)]})
+    return ()

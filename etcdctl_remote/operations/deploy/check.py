@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from datetime import UTC, datetime
 from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
-from ...engine.rollout.trials.connection_faults import wrong_certificates
 from ...engine.session.cache import cache_dir
 from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
 from ...errors import NotOurs, Problem, Unreachable, message_without_host
+from ...observed.certificates.handshake_failures import certificate_causes
+from ...observed.certificates.report_model import Survey
 from ...observed.diagnosis.member_cause import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
 from ...observed.host.findings import Finding, Grade
@@ -53,9 +55,9 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     )
     findings = checks.run(narrowed.cluster, narrowed.certs.prepare(), fleet, scope)
     on_disk = narrowed.observer.certificates()
+    survey = Survey(narrowed.cluster, narrowed.certs.readable(), on_disk, {}, datetime.now(UTC))
     certificate_faults = [
-        Finding(name, "member", Grade.FAIL, why)
-        for name, why in wrong_certificates(narrowed, on_disk).items()
+        Finding(name, "member", Grade.FAIL, why) for name, why in certificate_causes(survey).items()
     ]
     state = narrowed.observer.with_unusable(
         narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE)), on_disk

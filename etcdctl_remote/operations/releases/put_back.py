@@ -66,7 +66,7 @@ def put_back(session: Session, change: ReleaseChange, way_back: Fallback, proble
         raise problem
     if not _tried(host, way_back.new, change.spec(way_back.new, state, way_back.node)):
         raise problem
-    refuse_partitioned(session, change.generation, state)
+    refuse_partitioned(session, state)
     if why := _why_too_late(state, way_back):
         raise Failed(
             f"{way_back.node} did not come back with etcd {way_back.new}, and cannot be rolled back to {way_back.old}: "

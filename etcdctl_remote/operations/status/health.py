@@ -127,6 +127,7 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     port = running.ports.client
     connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
     endpoint = session.cluster.client_url(session.cluster.node(host.name))
+    asked = EndpointHealth(host.name, endpoint, False, asked_at=session.observer.asked_url(host.name))
     began = time.monotonic()
     try:
         with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
@@ -134,11 +135,10 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     except Unreachable:
         raise
     except ERRORS as error:
-        failure = Coded("unhealthy", in_full(host.name, error))
-        return EndpointHealth(host.name, endpoint, False, None, failure), None
+        return replace(asked, error=Coded("unhealthy", in_full(host.name, error))), None
     took = round(1000 * (time.monotonic() - began), 3)
     why = Coded("unhealthy", "a learner serves no reads") if reply.endpoint.learner else ""
-    return EndpointHealth(host.name, endpoint, not why, took, why), reply.endpoint
+    return replace(asked, healthy=not why, took_ms=took, error=why), reply.endpoint
 
 
 def _parse_status(answer: str) -> Endpoint | None:
@@ -161,7 +161,9 @@ def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) ->
         error = etcdctl.error_line(f"{stderr}\n{error}")
     if asked_url not in ("", session.cluster.endpoint(node.bind)):
         endpoint = asked_url
-    return EndpointHealth(node.name, endpoint, healthy, took, error and Coded("unhealthy", error))
+    return EndpointHealth(
+        node.name, endpoint, healthy, took, error and Coded("unhealthy", error), asked_at=asked_url
+    )
 
 
 def _not_asked(session: Session, node: NodeSpec, problem: Problem | None) -> EndpointHealth:

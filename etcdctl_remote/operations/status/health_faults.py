@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from ...desired.inventory.abilities import has_programs
+from ...engine.session.client_urls import doubts_client_urls, try_client_urls
 from ...engine.session.session import Session
+from ...local.background import start_in_background
+from ...observed.connectivity.setup import Side
 from ...observed.diagnosis.split import describe_split, serves_alone
 from ...observed.health import HealthAnswer
+from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 from .former_addresses import address_faults
@@ -29,11 +33,15 @@ class HealthFaults:
 
 def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFaults:
     """Observe the hosts, and test a write through each member that serves reads."""
+    trying_urls = None if has_programs(session.cluster) else start_in_background(try_client_urls, session)
     state = session.observe()
     split = ""
-    if not has_programs(session.cluster):
+    if trying_urls:
         split = describe_split(state)
-        answers = _with_former_addresses(session, state, answers)
+        former = address_faults(session, state, session.observer.certificates())
+        answers = _with_former_addresses(session, former, answers)
+        if doubts_client_urls(state, trying_urls.result()):
+            answers = _with_client_faults(session, state, answers, [fault.node for fault in former])
     faults = {fault.node: fault.advice for fault in write_faults(session, state)}
     for name, host in state.hosts.items():
         if serves_alone(host):
@@ -42,14 +50,14 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
 
 
 def _with_former_addresses(
-    session: Session, state: ClusterState, answers: Mapping[str, HealthAnswer]
+    session: Session, former: Iterable[AddressFault], answers: Mapping[str, HealthAnswer]
 ) -> dict[str, HealthAnswer]:
     """Correct the answers of an attached cluster whose clients use a host's former address.
 
     We ask a member on its loopback and check no name, so we succeed where clients fail.
     """
     corrected = dict(answers)
-    for fault in address_faults(session, state, session.observer.certificates()):
+    for fault in former:
         read, status = corrected[fault.node]
         if fault.failing_url:
             read = replace(read, endpoint=fault.failing_url, healthy=False, error=fault.advice)
@@ -57,4 +65,20 @@ def _with_former_addresses(
             read = replace(read, endpoint=fault.present_url or read.endpoint)
             session.ui.warn(fault.advice)
         corrected[fault.node] = read, status
+    return corrected
+
+
+def _with_client_faults(
+    session: Session, state: ClusterState, answers: Mapping[str, HealthAnswer], explained: Collection[str]
+) -> dict[str, HealthAnswer]:
+    """Fail each member that listens at its advertised URL and lets no client in. Warn of other faults on the way there."""
+    from ...engine.session.connectivity import follow_connections  # noqa: PLC0415 (needed only for a doubt)
+
+    test = follow_connections(session, state, explained, [Side.CLIENT])
+    corrected = dict(answers)
+    for cause in (cause for cause in test.causes if cause.shuts_out and cause.node in answers):
+        read, status = corrected[cause.node]
+        corrected[cause.node] = replace(read, healthy=False, error=test.advice([cause])[0]), status
+    for warning in test.advice([cause for cause in test.causes if not cause.shuts_out]):
+        session.ui.warn(warning)
     return corrected

@@ -13,14 +13,12 @@ from ...engine.rollout import lost_certificates, pending_change
 from ...engine.rollout.checks.host_setup import unguarded
 from ...engine.rollout.checks.member_list import misnamed
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
-from ...engine.rollout.trials.connection_faults import connection_faults
+from ...engine.session.client_urls import try_client_urls
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...local.background import start_in_background
-from ...observed.certificates import attached
 from ...observed.certificates.leaf_checks import parse_bundle
 from ...observed.certificates.on_node import NodeCertificates
-from ...observed.certificates.report_model import Survey
 from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.clients.accounts import auth_is_on
 from ...observed.data.copies import CopyRanking
@@ -37,7 +35,6 @@ from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
 from ...pki.rotation import unfinished_ca_notes
 from ...plan import fault_tolerance
-from ...preflight import client_port
 from ...values.codes import Coded, coded
 from ..backups.baselines import local_baselines, observed_fall, remember_fall
 from ..deploy.former_backups import backups_note
@@ -45,8 +42,8 @@ from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
 from ..unfinished.in_etcd import ask_first_member, has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
+from .connection_faults import ConnectionFaults, Known, connection_faults
 from .during_restore import AUTH_OFF, advise_during_restore
-from .former_addresses import address_faults
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
@@ -67,7 +64,7 @@ def status(session: Session) -> Status:
     reading_pause = start_in_background(has_our_pause, session)
     asking_auth = start_in_background(_auth_is_missing, session)
     reading_baselines = start_in_background(local_baselines, cluster)
-    trying_ports = start_in_background(client_port.find_suspect_ports, cluster, session.fleet)
+    trying_urls = start_in_background(try_client_urls, session)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
     trying_writes = start_in_background(write_faults, session, state)
     reading_logs = start_in_background(read_recent_logs, session, state)
@@ -79,34 +76,36 @@ def status(session: Session) -> Status:
     fall = observed_fall(reading_baselines.result(), state)
     if fall:
         remember_fall(session, "status", reading_baselines.result(), fall)
-    doubt = _judge_data(session, state, revision_fell=bool(fall))
-    state = doubt.state
+    judging_data = start_in_background(_judge_data, session, state, revision_fell=bool(fall))
     pending = pending_change.advice(cluster, state)
-    network = connection_faults(
-        session, state, certificates, expired=any((left or 0) < 0 for left in cert_days.values())
+    unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
+    known = Known(
+        trying_urls.result(),
+        nodes=pending,
+        expired=[name for name, days in cert_days.items() if (days or 0) < 0],
+        revision_fell=bool(fall),
+        restoring=any(change.code == "restore-unfinished" for change in unfinished),
     )
+    network = connection_faults(session, state, certificates, known)
+    doubt = judging_data.result()
+    state = doubt.state
     result = report(
         cluster,
         state,
         cert_days=cert_days,
         served=_formed_record(generation, state),
-        pending=(*pending, *doubt.ahead),
-        explained=network.explained,
+        pending=(*pending, *doubt.ahead, *network.explained),
+        explained=network.wrong_certificates,
     )
-    result = _with_broken_links(result, state, network.explained)
+    result = _with_connection_faults(result, state, network)
     _mention_slow_work(session, state, reading_logs.result())
-    closed_ports = coded(
-        "client-port-closed",
-        client_port.check_client_ports(cluster, session.fleet, state, trying_ports.result()),
-    )
     member_changes = pending_change.unfinished(cluster, state)
     causes = (*network.advice, *member_changes)
-    unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
     urgent = _urgent_changes(state, unfinished)
     advice = result.advice
     if state.has_quorum and asking_auth.result():
         advice += (Coded("auth-off", f"{AUTH_OFF}: run `deploy`"),)
-    if any(change.code == "restore-unfinished" for change in urgent):
+    if known.restoring:
         advice = advise_during_restore(cluster, state, advice)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
         # Otherwise the members that answer show mixed versions themselves.
@@ -114,22 +113,10 @@ def status(session: Session) -> Status:
     result = replace(result, last_change=session.records.last)
     if has_store(cluster):
         learners = (change for change in unfinished if change.code == "learner")
-        advice = (*causes, *(_not_ours(session, state) or advice), *learners, *closed_ports)
+        advice = (*causes, *(_not_ours(session, state) or advice), *learners, *network.last_advice)
         result = replace(result, advice=_with_own_advice(session, generation, state, advice))
     else:
-        certificate_advice = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
-        former_addresses = address_faults(session, state, certificates)
-        result = replace(
-            result,
-            advice=(
-                *(fault.advice for fault in former_addresses),
-                *certificate_advice,
-                *causes,
-                *advice,
-                *closed_ports,
-            ),
-        )
-        result = _put_first(result, (), [fault.node for fault in former_addresses if fault.failing_url])
+        result = replace(result, advice=(*causes, *advice, *network.last_advice))
     if member_changes:
         result = replace(result, advice=tuple(line for line in result.advice if line.code not in IN_PASSING))
     result = _put_first(result, urgent)
@@ -157,12 +144,20 @@ def _auth_is_missing(session: Session) -> bool:
     return bool(session.cluster.auth) and ask_first_member(session, lambda etcd: not auth_is_on(etcd))
 
 
-def _with_broken_links(result: Status, state: ClusterState, failing_nodes: Iterable[str]) -> Status:
-    """Count broken links in the fault tolerance, and mark their ends and the `failing_nodes` as unhealthy."""
+def _with_connection_faults(result: Status, state: ClusterState, network: ConnectionFaults) -> Status:
+    """Count broken links in the fault tolerance, and mark the nodes that fail."""
+    if network.explained:
+        waiting = Coded(
+            "no-quorum", "there is no quorum until that is corrected"
+        )  # scripts look for the code
+        result = replace(
+            result, advice=tuple(waiting if line.code == "no-quorum" else line for line in result.advice)
+        )
+    result = replace(_put_first(result, (), network.unusable), links=network.links)
     if result.tolerates is None:
         return result
     link_ends = (name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second))
-    unhealthy = tuple(dict.fromkeys((*result.unhealthy, *link_ends, *failing_nodes)))
+    unhealthy = tuple(dict.fromkeys((*result.unhealthy, *link_ends, *network.wrong_certificates)))
     return replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
 
 

@@ -64,6 +64,8 @@ sed -n 's/^State:.\(.\).*/\1/p' "/proc/$pid/status" 2>/dev/null
 section data
 data_holds
 disks
+section takes
+stat -c %s -- "$data/member/snap/db" 2>/dev/null
 section unmounted
 unmounted
 if [ -f "$note" ]; then

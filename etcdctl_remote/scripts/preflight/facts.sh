@@ -2,7 +2,7 @@
 # Print what the checks before a deploy need to know of a host, in sections.
 # Arguments: those of `lib/layout.sh`; $1 etcd's user, $2 a pattern for listeners in /proc/net/tcp, $3 names to resolve,
 # $4 needed commands, $5 optional ones, $6 units of firewalls, $7 paths that the sandbox affects, $8 a pattern for its
-# options, $9 `all`, or `network` for only what a test of connections needs. Lists are separated by blanks.
+# options. Lists are separated by blanks.
 # Writes: nothing.
 
 . lib/basics.sh
@@ -211,7 +211,6 @@ optional=$5
 firewalls=$6
 sandboxed=$7
 sandbox_keys=$8
-scope=$9
 ask_systemd 2>/dev/null
 basics
 [ "$pid" = 0 ] || {
@@ -223,12 +222,10 @@ describe_listeners
 describe_addresses
 describe_names
 describe_restrictions
-if [ "$scope" = all ]; then
-  describe_system
-  describe_foreign_files
-  describe_data
-  describe_disks
-  describe_sandbox
-  describe_limits
-fi
+describe_system
+describe_foreign_files
+describe_data
+describe_disks
+describe_sandbox
+describe_limits
 exit 0

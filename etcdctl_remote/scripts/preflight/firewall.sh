@@ -1,8 +1,11 @@
 #!/bin/sh
-# Print the rules of iptables, and the chains of nftables, that may drop or reject packets.
+# Print the active firewall services. Print the rules of iptables, and the chains of nftables, that may drop or reject packets.
 # Arguments: none.
 # Writes: nothing.
 
+for service in ufw firewalld; do
+  ! systemctl is-active -q "$service" 2>/dev/null || echo "service $service"
+done
 for tables in iptables ip6tables; do
   $tables-save 2>/dev/null | sed -n '/^[*]filter/,/^COMMIT/p' | grep -E '^(:|-A )(INPUT|OUTPUT) ' | head -n 300 |
     sed "s/^/$tables /"

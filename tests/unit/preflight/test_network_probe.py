@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from ipaddress import ip_address
 
-from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.connectivity.bash_dial import combine_results
 from etcdctl_remote.observed.connectivity.connections import Connection, Trial, among, split
@@ -15,7 +14,7 @@ from etcdctl_remote.observed.connectivity.sockets import End, Socket, Source, as
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.profiles import Address, Kind
 from etcdctl_remote.preflight.facts import Facts
-from etcdctl_remote.preflight.network_checks import network_findings, open_port
+from etcdctl_remote.preflight.network_checks import network_findings
 from etcdctl_remote.preflight.network_probe import Probe, probe
 from etcdctl_remote.preflight.source_addresses import sources
 from etcdctl_remote.remote.fleet import Fleet
@@ -138,16 +137,6 @@ def test_blocked_port_is_one_finding_that_lists_all_sources() -> None:
     assert "port 2380 of n2 (10.226.82.12)" in bad.message
     assert "n1 (10.226.82.11), n3 (10.226.82.13)" in bad.message
     assert "drops" in bad.message
-
-
-def test_suggested_fix_uses_the_active_firewall() -> None:
-    nodes = [NodeSpec("n1", "h", "10.0.0.1"), NodeSpec("n6", "h", "fd00::1")]
-    ufw = open_port(replace(fresh_facts(), firewalls=frozenset({"ufw"})), nodes, 2380)
-    assert "ufw allow from 10.0.0.1 to any port 2380 proto tcp; ufw allow from fd00::1" in ufw
-    assert "firewall-cmd" not in ufw
-    assert "family=ipv6" in open_port(replace(fresh_facts(), firewalls=frozenset({"firewalld"})), nodes, 2380)
-    unknown = open_port(None, nodes, 2380)
-    assert "open it in the firewall between the hosts" in unknown
 
 
 def test_source_address_missing_from_the_certificate_fails_with_the_fix() -> None:

@@ -39,14 +39,14 @@ SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, auth-off, backup-damaged, backup-differs,
 backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
 certificate-expired, certificate-expiring, client-port-closed,
-cloned-host, corrupt, data-differs,
+client-url-fails, cloned-host, connection-limit, corrupt, data-differs,
 data-lost, destroyed, destroys, disk-unmounted,
 downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, fewer-keys, first-identity,
 frozen, healthy-voter, host-busy, hosts-blank,
 inventory-outdated,
 just-booted, known-bugs, learner, locks-out, log-began-anew, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, newer-data, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
-no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable, not-compared, not-in-inventory,
+no-cause-found, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable, not-compared, not-in-inventory,
 not-in-plan,
 not-managed, other-manager, v2-keys, upgrade-unfinished, v2-clients,
 not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
@@ -59,8 +59,8 @@ unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreach
 wrong-certificate, wrong-data, wrong-name
 """
 CHECKS = """
-access, address, architecture, certificates, client, clock, commands, config, data, disk, facts, fapolicyd, firewall, fsync,
-inventory, latency, limits, member, memory, mounts, names, network, os, owner, package, ports, programs,
+access, address, architecture, certificates, client, clients, clock, commands, config, data, disk, facts, fapolicyd, firewall, fsync,
+inventory, latency, limits, member, memory, mounts, names, network, os, owner, package, peers, ports, programs,
 proxy, release, sandbox, selinux, service, ssh, store, sudo, sudo log, systemd, unit
 """
 CERTIFICATES = """

@@ -23,6 +23,7 @@ from ....observed.certificates.leaf_checks import parse_bundle
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.certificates.report_model import CLIENT_CA, PEER_CA
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS
+from ....observed.host.owners_files import UNREACHABLE, read_files
 from ....pki import chain
 from ....pki.authority import Credential
 from ....pki.inspect import Leaf, is_ca
@@ -30,8 +31,7 @@ from ....remote.host import Command, Host
 from ....remote.runners import StaticPod
 from ....values.secret import Secret
 from ..discovery.certificate_files import key_names
-from ..discovery.files import read_files
-from ..discovery.found import UNREACHABLE, FoundEtcd
+from ..discovery.found import FoundEtcd
 from ..discovery.locate import Located
 
 MEMBER_FILES = {
@@ -76,6 +76,8 @@ class Access:
     lacking: str = ""
     """Why no connection is possible."""
     client_files: BorrowedFiles | None = None
+    trusted: bytes = b""
+    """The CAs whose clients the member accepts."""
 
     def context(self, speaks: str) -> SSLContext:
         if self.lacking:
@@ -109,7 +111,9 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
             key = read_files(host, user, "whole", [key_path], secret=True).get(key_path)
             if key:
                 client = Credential(chain.pem(leaf.certificate for leaf in files[path]), Secret(key))
-                return Access(server, client, client_files=BorrowedFiles(path, key_path, user))
+                return Access(
+                    server, client, client_files=BorrowedFiles(path, key_path, user), trusted=trusted
+                )
     where = "name one as `attach.cert` and `attach.key` in the inventory"
     return Access(lacking=f"no valid client certificate was found on its host: renew it, or {where}")
 
@@ -151,7 +155,9 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
     def described(role: str, path: str) -> OwnersCertificate:
         leaves = parse_bundle(files.get(path))
         if role in (CLIENT_CA, PEER_CA) or not leaves:
-            return OwnersCertificate(role, path, max(leaves, key=lambda each: each.not_after, default=None))
+            return OwnersCertificate(
+                role, path, max(leaves, key=lambda each: each.not_after, default=None), bundle=leaves
+            )
         issuer = next((ca for ca in cas if _issued_alone(leaves, parse_bundle(files.get(ca)))), "")
         signing_key = next((name for name in key_names([issuer]) if name in keys), "")
         signing = _Signing(path, _key_paths(etcd.flags).get(path, ""), issuer, signing_key)
@@ -160,7 +166,9 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         renew = f"sudo kubeadm certs renew {_KUBEADM[role]}" if kubeadm else signing.renewing()
         if etcd.platform and etcd.platform.renew:
             renew = etcd.platform.fill_in(etcd.platform.renew, etcd.data)
-        return OwnersCertificate(role, path, leaves[0], renew=renew, lacks=lacks, extend=extend)
+        return OwnersCertificate(
+            role, path, leaves[0], renew=renew, lacks=lacks, extend=extend, bundle=leaves
+        )
 
     return tuple(described(role, path) for role, path in paths.items())
 

@@ -12,12 +12,12 @@ from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.wire import LINK_SECONDS
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, launch
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS, AddressFault, addresses_in
+from ....observed.host.owners_files import read_files
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState
 from ....remote.host import Host
 from ....remote.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
 from ....values.codes import Coded
-from ..discovery.files import read_files
 from ..discovery.found import FoundEtcd
 from .connections import AttachedConnections
 from .member_update import update_command

@@ -12,9 +12,9 @@ import yaml
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.diagnosis.next_start import Obstacle
 from ....observed.diagnosis.overrides import NEVER
+from ....observed.host.owners_files import read_files
 from ....plan.steps.next_start import TryNextStart
 from ....remote.host import Host
-from ..discovery.files import read_files
 from ..discovery.found import FoundEtcd
 from ..discovery.locate import Located
 

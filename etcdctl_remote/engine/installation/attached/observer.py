@@ -18,6 +18,7 @@ from ....etcd_api.gateway import ERRORS, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.wire import LINK_SECONDS, active_peers
+from ....observed.connectivity.setup import MemberSetup, Subject, names_in_inventory
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.split import without_split
@@ -32,6 +33,7 @@ from ....observed.state import ClusterState, Data, HostState, clock
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod, Unit
 from ...session.observer import MetricsListener, Observer, Placement
+from ..discovery.found import FoundEtcd
 from ..discovery.locate import Located, locate
 from .certificates import MEMBER_FILES, read_certificates, read_other_clients
 from .connections import AttachedConnections, AttachedMember, with_access
@@ -42,6 +44,23 @@ from .owners_only import owners_only
 
 Opened = tuple[HostState, MemberApi | None]
 """A host, with a connection to its member if that has answered."""
+
+
+@dataclass(frozen=True)
+class Outsider:
+    """An etcd with another cluster's data."""
+
+    host: Host
+    etcd: FoundEtcd
+    observed: HostState
+
+
+class OtherCluster(NotOurs):
+    """A host's etcd has another cluster's data. A mistake at its first start may be the cause."""
+
+    def __init__(self, problem: NotOurs, found: Outsider) -> None:
+        super().__init__(problem.message, problem.hint)
+        self.found = found
 
 
 @dataclass(frozen=True)
@@ -116,6 +135,22 @@ class AttachedObserver(Observer):
                 hosts[name] = replace(host, overrides=(*host.overrides, *bad_certificates(member_files)))
         return replace(state, hosts=hosts)
 
+    def member_setup(self, node: str, observed: HostState | None = None) -> MemberSetup | None:
+        member = self.connections.members[node]
+        if member.etcd.remembered:
+            return None
+        setup = _setup(self.cluster, node, member.etcd)
+        return replace(setup, client=member.access.client, client_cas=member.access.trusted)
+
+    def outsiders(self) -> list[Subject]:
+        return [
+            Subject(
+                problem.found.host, _setup(self.cluster, node, problem.found.etcd), problem.found.observed
+            )
+            for node, problem in self.unreachable.items()
+            if isinstance(problem, OtherCluster)
+        ]
+
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]
         return Placement(member.etcd.runner, member.wal, str(member.etcd.pid))
@@ -126,6 +161,9 @@ class AttachedObserver(Observer):
             replace(each, address=address) if each.name == node else each for each in self.cluster.nodes
         )
         return replace(self.cluster, nodes=nodes, ports=replace(self.cluster.ports, client=port))
+
+    def asked_url(self, node: str) -> str:
+        return self.connections.members[node].endpoint.geturl()
 
     def metrics_listener(self, node: str) -> MetricsListener:
         return self.connections.members[node].metrics
@@ -230,6 +268,22 @@ class AttachedObserver(Observer):
             return asking.result().of(observed)
         except ERRORS as error:
             return replace(observed, members_error=in_full(observed.node, error))
+
+
+def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
+    remembered = cluster.attach.members.get(node, MemberPlace()).data_dir
+    own = (str(interface.ip) for interface in etcd.host_network.interfaces if not interface.ip.is_loopback)
+    return MemberSetup(
+        node,
+        etcd.flags,
+        place=etcd.place_of,
+        addresses=names_in_inventory(cluster.node(node)).union(own),
+        runner=etcd.runner,
+        user=etcd.user,
+        pid=etcd.pid,
+        own_network=etcd.own_network,
+        former_data=remembered if remembered and remembered != etcd.data else "",
+    )
 
 
 def _advise(problem: Problem, state: ClusterState) -> str:

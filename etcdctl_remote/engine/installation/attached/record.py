@@ -20,12 +20,12 @@ from ....desired.inventory.model import ClusterSpec, MemberPlace
 from ....desired.inventory.value_checks import NAME
 from ....desired.layout import Layout
 from ....errors import Refused, gather, split_answers
+from ....observed.host.owners_files import read_files
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
 from ...rollout.restore_state import RestoreNote, check_stamp
 from ...session.session import Session
-from ..discovery.files import read_files
 
 Kind = Literal["unfinished", "last"]
 Stamp = Annotated[str, AfterValidator(check_stamp)]

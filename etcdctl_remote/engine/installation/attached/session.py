@@ -24,7 +24,7 @@ from ..discovery.locate import Located, locate
 from ..discovery.root_password import LOST_PASSWORD, root_login
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, examine_identity
-from .observer import AttachedObserver, read_host
+from .observer import AttachedObserver, OtherCluster, Outsider, read_host
 from .owners_only import refuse_shared_hosts, volume_warning
 from .record import RestoreRun, read_restores
 
@@ -105,12 +105,10 @@ def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostSta
     try:
         return read_host(cluster, member, host)
     except NotOurs as problem:
-        if not started_alone(read_host(replace(cluster, cluster_id=None), member, host)):
-            raise
-        reachable = with_access(cluster, host, member)
-        if found := examine_identity(host, reachable):
+        observed = read_host(replace(cluster, cluster_id=None), member, host)
+        if started_alone(observed) and (found := examine_identity(host, with_access(cluster, host, member))):
             raise KeepsFirstIdentity(found, problem.hint) from None
-        raise
+        raise OtherCluster(problem, Outsider(host, member.etcd, observed)) from None
 
 
 def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:

@@ -110,6 +110,15 @@ def from_file(text: str) -> dict[str, str]:
     return _normalize({name: _text(name, value) for name, value in values.items() if value is not None})
 
 
+def key_in_file(flag: str) -> str:
+    """Spell a flag as the key of a config file."""
+    name = next((key for key, known in _ALLOWED.items() if known == flag), flag)
+    key = name.removeprefix("peer-")
+    if name not in _ALLOWED and key not in _IN_SECURITY:
+        return flag
+    return f"{'client' if key == name else 'peer'}-transport-security.{key}"
+
+
 def ignored(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
     """Name the settings that have no effect. As flags in our unit, they would take effect, or make etcd exit."""
     for name in sorted(flags):

@@ -7,12 +7,13 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from ....observed.host.owners_files import UNREACHABLE
 from ....remote.runners import ContainerUnit, Unit
 from ....values import untrusted
 from . import config
 from .containers import FoundContainer, Volumes, container_flags, user_id
 from .engine_command import EngineCommand, read_engine_command
-from .found import UNREACHABLE, FoundEtcd
+from .found import FoundEtcd
 from .platforms import platform_of_container
 from .services import FoundService
 

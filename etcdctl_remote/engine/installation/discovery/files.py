@@ -1,33 +1,15 @@
-"""Read the files of another tool's etcd."""
+"""Read the config file of another tool's etcd."""
 
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Sequence
 from dataclasses import replace
-from typing import Literal
 
-from .... import scripts
 from ....errors import Failed
-from ....remote.host import Command, Host
-from ....values import untrusted
+from ....observed.host.owners_files import UNREACHABLE, read_files
+from ....remote.host import Host
 from . import config
-from .found import UNREACHABLE, FoundEtcd
-
-
-def read_files(
-    host: Host,
-    user: str,
-    part: Literal["whole", "certificates", "exists"],
-    paths: Sequence[str],
-    *,
-    secret: bool = False,
-) -> dict[str, bytes]:
-    """Read files as a user. Those that are missing or closed to that user are left out."""
-    values = (user, part, *paths)
-    command = Command(scripts.load("attach/read"), values, "read etcd's files", writes=False, secret=secret)
-    contents = map(untrusted.decoded, host.run(command).text.split("\n") if paths else ())
-    return {path: content for path, content in zip(paths, contents, strict=False) if content}
+from .found import FoundEtcd
 
 
 def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:

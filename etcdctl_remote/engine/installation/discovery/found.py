@@ -11,9 +11,6 @@ from ....remote.runners import ContainerUnit, Runner
 from . import config
 from .platforms import KnownPlatform
 
-UNREACHABLE = "/proc/0/"
-"""The prefix that `on_host` gives to a file inside a stopped container, which the host cannot read."""
-
 
 @dataclass(frozen=True)
 class FoundEtcd:
@@ -38,6 +35,10 @@ class FoundEtcd:
     """The host's path of its `--config-file`, once `flags` are those of that file."""
     environment_files: Mapping[str, str] = field(default_factory=dict)
     """For each flag that is set in an `EnvironmentFile=`, the path of that file."""
+    variables: Mapping[str, str] = field(default_factory=dict)
+    """For each flag that its unit sets by a variable, the name of that variable."""
+    shadowed: Mapping[str, str] = field(default_factory=dict)
+    """For each flag that its unit also sets as a variable, the `EnvironmentFile=` with that variable, or nothing."""
     missing_files: tuple[str, ...] = ()
     """The `EnvironmentFile=` that its unit names, and that do not exist."""
     unit_files: tuple[str, ...] = ()
@@ -98,6 +99,19 @@ class FoundEtcd:
         if self.config_file:
             return f"{self.config_file} (with a config file, etcd ignores its flags and its environment)"
         return self.environment_files.get(flag) or str(self.runner)
+
+    def place_of(self, flag: str) -> str:
+        """Spell a setting as its owner finds it, with its file. One that is not set belongs beside the others."""
+        if self.config_file:
+            return f"{config.key_in_file(flag)} in {self.config_file}"
+        variable = f"ETCD_{flag.upper().replace('-', '_')}"
+        unit = self.unit_files[0] if len(self.unit_files) == 1 else str(self.runner)
+        if flag in self.shadowed:
+            return f"--{flag} in {unit}, which is also set as {variable} in {self.shadowed[flag] or unit},"
+        like = flag if flag in self.flags else "name"
+        if like not in self.variables:
+            return f"--{flag} in {unit}"
+        return f"{self.variables.get(flag, variable)} in {self.environment_files.get(like, unit)}"
 
     def on_host(self, path: str) -> str:
         """Translate a path that etcd sees into a path on the host.

@@ -64,7 +64,7 @@ def locate(cluster: ClusterSpec, host: Host) -> Located:
     endpoint = urlsplit(cluster.attach.endpoint) if cluster.attach.endpoint else endpoint_of(etcd)
     if not endpoint:
         raise Failed(
-            f"{host.name}: the settings in {etcd.runner} name no http or https URL for clients",
+            f"{host.name}: {etcd.place_of('listen-client-urls')} names no http or https URL for clients",
             "name the URL with --endpoint when you attach, or as `attach.endpoint` in the inventory",
         )
     return Located(etcd, endpoint)

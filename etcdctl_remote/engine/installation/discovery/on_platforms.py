@@ -8,11 +8,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from ....observed.host.owners_files import read_files
 from ....remote.host import Host
 from ....remote.runners import Runner, StaticPod, Unit
 from ....values import untrusted
 from .candidates import UNREADABLE, HostScan
-from .files import read_files
 from .found import FoundEtcd
 from .platforms import KnownPlatform
 from .pods import read_pod

@@ -97,6 +97,14 @@ def _declared(service: FoundService) -> FoundEtcd:
             untrusted.line(path) for path in variable_files if f"file {path}" not in service.facts
         ),
         unit_files=tuple(map(untrusted.clean, unit_files)),
+        variables={
+            flag: untrusted.line(setting.variable) for flag, setting in settings.items() if setting.variable
+        },
+        shadowed={
+            flag: untrusted.line(variable.source.named)
+            for flag, variable in service.start.variables.items()
+            if flag in service.start.flags
+        },
         environment_files={
             flag: untrusted.line(setting.source.named)
             for flag, setting in settings.items()

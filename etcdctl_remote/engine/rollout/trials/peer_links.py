@@ -7,67 +7,71 @@ disconnect it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
+from dataclasses import replace
 
 from ....errors import Refused, unchanged
-from ....observed.host.findings import Finding
+from ....observed.connectivity.setup import Side
 from ....observed.state import ClusterState
-from ....pki.generation import Generation
-from ....pki.profiles import Kind
 from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
-from ....plan.steps.node import RestartByRunner, RestartEtcd, WriteFiles
-from ....preflight import checks
+from ....plan.steps.node import RestartEtcd, WriteFiles
+from ...session.connectivity import follow_connections
 from ...session.session import Session
-from ..lost_certificates import require_certificates
-
-RENEW = " (`rotate-certs` renews expired certificates)"
 
 
-def refuse_partitioned(session: Session, generation: Generation, state: ClusterState) -> None:
+def refuse_partitioned(session: Session, state: ClusterState) -> None:
     """Refuse if an unhealthy member and its peers cannot reach each other. If all members are healthy, test nothing.
 
     `state` must be stable, so that a member that has just restarted is healthy again.
     """
-    names = state.stalled
-    if not names:
+    if not state.stalled:
         return
-    findings = checks.find_blocked_peers(session.cluster, generation, session.fleet, names)
-    refusal = closed_port_refusal(state, findings, session.observe()) if findings else None
+    reasons = broken_connections(session, state, state.stalled, tls=False)
+    refusal = closed_port_refusal(state, reasons, session.observe()) if reasons else None
     if refusal:
         raise refusal
 
 
 def refuse_unreachable_peers(session: Session, state: ClusterState, plan: Plan) -> None:
-    """Refuse a plan that restarts healthy members if they and their peers could not reconnect. Takes about 0.3 s.
+    """Refuse a plan that restarts healthy members if they and their peers could not reconnect.
 
     If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
-    checked the new addresses instead. The test needs our certificates, so another tool's members are left to the gate.
+    checked the new addresses instead.
     """
-    steps = [step for step in plan.steps if not isinstance(step, RestartByRunner)]
-    serving = list(state.serving)
-    restarting = {step.host for step in steps if isinstance(step, RestartEtcd) and step.host in serving}
-    if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in steps):
+    serving = state.serving
+    restarting = {step.host for step in plan.steps if isinstance(step, RestartEtcd) and step.host in serving}
+    if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in plan.steps):
         return
-    writes = [step for step in steps if isinstance(step, WriteFiles)]
+    writes = [step for step in plan.steps if isinstance(step, WriteFiles)]
     keeps_certificates = not any(
         path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step)
     )
-    generation = require_certificates(session)
-    if any((name, kind) not in generation.credentials for name in session.fleet.hosts for kind in Kind):
-        generation = session.certs.prepare(replacing=True)  # the plan issues the missing ones
-    if findings := checks.find_blocked_peers(
-        session.cluster, generation, session.fleet, restarting, serving, leaves=keeps_certificates
-    ):
+    healthy = replace(state, hosts=serving)
+    if reasons := broken_connections(session, healthy, restarting, tls=keeps_certificates):
         raise unchanged(
             Refused(
                 f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
                 "their existing connections still work",
-                f"fix the problem shown for each host{RENEW if any(finding.tls for finding in findings) else ''}, "
-                "then run the task again",
-                _by_node(findings),
+                "fix the problem shown for each host, then run the task again",
+                reasons,
             )
         )
+
+
+def broken_connections(
+    session: Session, state: ClusterState, nodes: Collection[str], *, tls: bool
+) -> dict[str, str]:
+    """Say by host what keeps these nodes and their peers apart, and would still do so after their restart.
+
+    Wrong certificates count only with `tls`. Connections that cannot be tested do not count.
+    """
+    test = follow_connections(session, state, sides=[Side.PEER])
+    in_network = [
+        cause for cause in test.causes if not (cause.tls or cause.restart) and cause.victims & set(nodes)
+    ]
+    in_files = [cause for cause in test.causes if tls and cause.tls and not cause.by_restart]
+    return test.by_node([*in_network, *in_files])
 
 
 def _paths(step: WriteFiles) -> list[str]:
@@ -75,7 +79,7 @@ def _paths(step: WriteFiles) -> list[str]:
 
 
 def closed_port_refusal(
-    before: ClusterState, findings: Iterable[Finding], after: ClusterState
+    before: ClusterState, reasons: Mapping[str, str], after: ClusterState
 ) -> Refused | None:
     """Return a refusal if ports that were closed between two observations disconnect a member.
 
@@ -92,17 +96,9 @@ def closed_port_refusal(
             f"{', '.join(names)} {'is' if singular else 'are'} running but disconnected from "
             f"{'its' if singular else 'their'} peers, and a restart would not fix that",
             "fix the problem shown for each host, then run the task again",
-            _by_node(findings),
+            reasons,
         )
     )
-
-
-def _by_node(findings: Iterable[Finding]) -> dict[str, str]:
-    """Join the messages of each node."""
-    messages: dict[str, str] = {}
-    for finding in findings:
-        messages[finding.node] = "; ".join(filter(None, (messages.get(finding.node), finding.message)))
-    return messages
 
 
 def _stalled_pids(state: ClusterState) -> Mapping[str, int]:

@@ -19,16 +19,17 @@ from ....desired.layout import Layout
 from ....engine.installation.attached import stop_checks
 from ....engine.installation.attached.installation import AttachedInstallation
 from ....engine.installation.discovery import config
-from ....engine.installation.discovery.files import read_files
 from ....engine.installation.discovery.locate import Located
 from ....engine.rollout import membership
 from ....engine.rollout.observe_members import observe_members
 from ....engine.rollout.restart_member import require_runner
+from ....engine.rollout.trials.peer_links import broken_connections
 from ....engine.session.session import Session
 from ....errors import Refused, gather, unchanged
 from ....observed.diagnosis.log_patterns import Topic
 from ....observed.diagnosis.remedies import can_rejoin
 from ....observed.diagnosis.split import lists_only_itself, serves_alone
+from ....observed.host.owners_files import read_files
 from ....observed.member.matching import member_of
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data
@@ -107,6 +108,7 @@ class AttachedHost(MemberHosts):
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
         stop_checks.refuse_bad_certificates(self.installation.observer)
+        self._refuse_rejected(state)
         data_obstacles = stop_checks.obstacles_to_new_data(
             self.located, state.hosts[self.node], self.surroundings
         )
@@ -167,6 +169,14 @@ class AttachedHost(MemberHosts):
 
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         return plan.with_notes(stop_checks.bound_units(self.node, self.surroundings))
+
+    def _refuse_rejected(self, state: ClusterState) -> None:
+        """Refuse if the new member and its peers could not connect. It would stay in the member list as a dead learner."""
+        if reasons := broken_connections(self.installation.session, state, [self.node], tls=True):
+            message = f"{self.node} and the other members could not connect to each other"
+            raise unchanged(
+                Refused(message, "fix the problem shown for each host, then run the task again", reasons)
+            )
 
     def _obstacles_to_join(self, state: ClusterState, change: Replacement) -> Iterator[str]:
         """Say what would keep the new member from joining, once the old one is removed."""

@@ -1,8 +1,15 @@
 """Which chain closes a port, and the line that opens it there."""
 
+from dataclasses import replace
+
 import pytest
 
-from etcdctl_remote.observed.connectivity.firewall import HostRules, opening_commands, read
+from etcdctl_remote.observed.connectivity.firewall import (
+    HostRules,
+    advise_without_rule,
+    opening_commands,
+    read,
+)
 
 N2 = "10.0.0.2"
 N3 = "10.0.0.3"
@@ -49,8 +56,10 @@ def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(there, here, 
 def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
     source = HostRules("n2", N2)
     chains = (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
-    behind = HostRules("n3", N3, frozenset({"ufw"}), said(*chains))
-    before = HostRules("n3", N3, frozenset({"ufw"}), said("-A INPUT -p tcp --dport 2380 -j DROP", *chains))
+    behind = HostRules("n3", N3, replace(said(*chains), services=frozenset({"ufw"})))
+    before = HostRules(
+        "n3", N3, replace(said("-A INPUT -p tcp --dport 2380 -j DROP", *chains), services=frozenset({"ufw"}))
+    )
     assert list(opening_commands(source, behind, 2380)) == []
     assert list(opening_commands(source, before, 2380)) == [("n3", IN)]
 
@@ -74,3 +83,12 @@ def test_nftables_and_ipv6_chains_get_matching_rules():
         ("n3", f"sudo nft insert rule inet filter input ip saddr {N2} ip daddr {N3} tcp dport 2380 accept")
     ]
     assert accept not in str(four)
+
+
+def test_suggested_fix_uses_the_active_firewall() -> None:
+    sources = ["10.0.0.1", "fd00::1"]
+    ufw = advise_without_rule("n2", read(["service ufw"]).services, sources, 2380)
+    assert "ufw allow from 10.0.0.1 to any port 2380 proto tcp; ufw allow from fd00::1" in ufw
+    assert "firewall-cmd" not in ufw
+    assert "family=ipv6" in advise_without_rule("n2", {"firewalld"}, sources, 2380)
+    assert "open it in the firewall between the hosts" in advise_without_rule("n2", (), sources, 2380)

@@ -303,11 +303,11 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
 def test_replacement_is_refused_if_peers_could_not_reconnect(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def cut_off(cluster, generation, fleet, nodes, peers, *, leaves):
-        assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)
+    def cut_off(session, state, nodes, *, tls):
+        assert (set(nodes), tls) == ({"n1", "n2", "n3"}, False)
         raise Refused("would not be able to reconnect to each other after a restart")
 
-    monkeypatch.setattr("etcdctl_remote.preflight.checks.find_blocked_peers", cut_off)
+    monkeypatch.setattr("etcdctl_remote.engine.rollout.trials.peer_links.broken_connections", cut_off)
     deployment = make_deployment()
     before = deployment.held
     with pytest.raises(Refused):

@@ -5,18 +5,15 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.engine.rollout.trials.peer_links import closed_port_refusal, refuse_partitioned
-from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState
 from tests.simulation.fake_hosts import CannedHost, fake_session
-from tests.unit.preflight.host_facts import certificates
 
-CLOSED = [
-    Finding("n1", "network", Grade.FAIL, "port 2380 of n1 cannot be reached from n2"),
-    Finding("n2", "network", Grade.FAIL, "port 2380 of n2 cannot be reached from n1"),
-    Finding("n1", "network", Grade.FAIL, "port 2380 of n1 cannot be reached from n3"),
-]
+CLOSED = {
+    "n1": "port 2380 of n1 cannot be reached from n2 and n3",
+    "n2": "port 2380 of n2 cannot be reached from n1",
+}
 
 
 def cluster(*silent: HostState) -> ClusterState:
@@ -41,8 +38,7 @@ def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> No
     assert refusal is not None
     assert refusal.exit_code == 4
     assert refusal.message.startswith("n1 is running but disconnected from its peers")
-    assert refusal.hosts["n1"].count("port 2380 of n1") == 2
-    assert "from n1" in refusal.hosts["n2"]
+    assert refusal.hosts == CLOSED
 
 
 @pytest.mark.parametrize(
@@ -57,5 +53,5 @@ def test_port_closed_by_a_restart_is_not_taken_for_a_firewall(after: HostState |
 def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
     host = CannedHost("n1")
     for state in (cluster(), cluster(running(pid=0)), cluster(running("deactivating"))):
-        refuse_partitioned(fake_session(host), certificates(), state)
+        refuse_partitioned(fake_session(host), state)
     assert host.asked == []

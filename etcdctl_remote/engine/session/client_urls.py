@@ -1,0 +1,28 @@
+"""The quick test that a healthy cluster gets: does a client on another host get in at each advertised URL?"""
+
+from __future__ import annotations
+
+from ...observed.connectivity import client_check
+from ...observed.connectivity.setup import Url, public, urls_in
+from ...observed.state import ClusterState
+from .session import Session
+
+WorkingUrls = set[tuple[str, Url]]
+"""Nodes, each with a URL at which a client gets in."""
+
+
+def try_client_urls(session: Session) -> WorkingUrls:
+    """Try each URL once. This needs no observation, so it can run beside one."""
+    observer = session.observer
+    setups = {name: setup for name in session.fleet.hosts if (setup := observer.member_setup(name))}
+    return client_check.working_urls(session.fleet, setups)
+
+
+def doubts_client_urls(state: ClusterState, working: WorkingUrls) -> bool:
+    """Whether a member that serves advertises a URL that is not known to work."""
+    return any(
+        (node, url) not in working
+        for member in state.members
+        if (node := state.node_of(member)) in state.serving and not member.listed_as
+        for url in public(urls_in(*member.client_urls))
+    )

@@ -1,0 +1,63 @@
+"""Test the connections of a cluster's members from end to end. The rules are in `observed/connectivity/`. Only reads."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, field, replace
+
+from ...observed.connectivity import wording
+from ...observed.connectivity.cause import Cause
+from ...observed.connectivity.evidence import Evidence
+from ...observed.connectivity.gather import gather
+from ...observed.connectivity.setup import Side, Subject
+from ...observed.connectivity.verdict import find_causes
+from ...observed.diagnosis.remedies import OURS, Wording, wording_of
+from ...observed.state import ClusterState
+from ...values.codes import Coded
+from .session import Session
+
+
+@dataclass(frozen=True)
+class Connectivity:
+    """What a test has seen, and the causes that it has found."""
+
+    evidence: Evidence = field(default_factory=lambda: Evidence({}))
+    causes: tuple[Cause, ...] = ()
+    wording: Wording = OURS
+
+    def advice(self, causes: Collection[Cause] | None = None) -> tuple[Coded, ...]:
+        """Say these causes, or else all, each once."""
+        return tuple(wording.advice(self.evidence, self.causes if causes is None else causes, self.wording))
+
+    def by_node(self, causes: Collection[Cause]) -> dict[str, str]:
+        """Say these causes for each node by itself."""
+        nodes = sorted({cause.node for cause in causes})
+        return {node: "; ".join(self._sentences(node, causes)) for node in nodes}
+
+    def _sentences(self, node: str, causes: Collection[Cause]) -> Iterator[str]:
+        for cause in causes:
+            if cause.node == node:
+                yield wording.sentence(self.evidence, [cause], self.wording).removeprefix(f"{node}: ")
+
+
+def follow_connections(
+    session: Session,
+    state: ClusterState,
+    explained: Collection[str] = (),
+    sides: Collection[Side] = tuple(Side),
+    *,
+    revision_fell: bool = False,
+) -> Connectivity:
+    """Run the whole test. `explained` are the nodes whose trouble has a known cause."""
+    observer = session.observer
+    untested = {name: state.why_unseen(name) for name in state.unreachable}
+    subjects = []
+    for name, observed in state.hosts.items():
+        if setup := observer.member_setup(name, observed):
+            subjects.append(Subject(session.fleet.hosts[name], setup, observed))
+        else:
+            untested[name] = "no etcd with known settings runs there"
+    evidence = gather(session.fleet, subjects, observer.outsiders(), sides)
+    evidence = replace(evidence, untested=untested | dict(evidence.untested), revision_fell=revision_fell)
+    causes = (cause for cause in find_causes(evidence, explained) if cause.side in sides)
+    return Connectivity(evidence, tuple(causes), wording_of(session.cluster, state))

@@ -1,0 +1,106 @@
+"""Make one new connection from a host to a port of etcd, and see how far it gets. Sends no request that changes anything.
+
+Any certificate is accepted at first and judged afterwards, so that a wrong one can be named.
+"""
+
+from __future__ import annotations
+
+import http.client
+import ssl
+import zlib
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import StrEnum
+
+from ...errors import Problem, describe_error
+from ...etcd_api.responses import DIAL_SECONDS, body_of
+from ...etcd_api.stream import AnyStream, stream_over
+from ...pki.authority import Credential
+from ...pki.inspect import Leaf
+from ...remote.host import Host
+from ..certificates.leaf_checks import parse_bundle
+from ..certificates.tls import HTTP1, HTTP2, unverified_context
+from ..certificates.wire import open_tunnel
+from .setup import Side, Url
+
+_MEMBERS = b"GET /members HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
+"""The peer port answers this from memory, also without a quorum."""
+_HTTP2_GREETING = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+"""What a gRPC client sends first: the preface, and an empty SETTINGS frame."""
+_SETTINGS_TYPE = b"\x04"
+"""The fourth byte of a SETTINGS frame, which an HTTP/2 server sends first."""
+
+
+class Outcome(StrEnum):
+    """How far a connection got."""
+
+    OK = "ok"
+    UNTRIED = "not tried"
+    REFUSED = "refused"
+    TIMEOUT = "timeout"
+    """No TCP connection came about."""
+    SILENT = "no answer"
+    """TCP works, and then nothing comes."""
+    REJECTED = "TLS fails"
+    CLOSED = "closed"
+    """The other side closed the connection, or answered with something else."""
+
+
+BLOCKED = (Outcome.REFUSED, Outcome.TIMEOUT)
+
+
+@dataclass(frozen=True)
+class Reply:
+    """What came back."""
+
+    outcome: Outcome
+    detail: str = ""
+    chain: tuple[Leaf, ...] = ()
+    """The certificates that the port showed. In TLS 1.2 a port that rejects us is not seen to show any."""
+    members: str = ""
+    """The JSON of a peer port's member list."""
+
+
+def connect(host: Host, side: Side, url: Url, address: str, own: Credential | None) -> Reply:
+    """Connect to `address` as a peer or a client of `url` would. Never raises."""
+    try:
+        context = unverified_context(own, HTTP1 if side is Side.PEER else HTTP2) if url.has_tls else None
+    except (ssl.SSLError, ValueError) as error:
+        return Reply(Outcome.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
+    try:
+        tunnel = open_tunnel(host, address, url.port)
+    except TimeoutError:
+        return Reply(Outcome.TIMEOUT)
+    except OSError:
+        return Reply(Outcome.REFUSED)
+    except (Problem, EOFError) as error:
+        return Reply(Outcome.UNTRIED, describe_error(error))
+    try:
+        return _exchange(stream_over(tunnel, context, url.host, DIAL_SECONDS), side)
+    except ValueError as error:
+        return Reply(Outcome.UNTRIED, describe_error(error))
+    finally:
+        with suppress(OSError, EOFError):
+            tunnel.close()
+
+
+def _exchange(stream: AnyStream, side: Side) -> Reply:
+    chain: tuple[Leaf, ...] = ()
+    try:
+        stream.handshake()
+        shown = filter(None, stream.chain or (stream.certificate,))
+        chain = parse_bundle("".join(map(ssl.DER_cert_to_PEM_cert, shown)).encode())
+        if side is Side.PEER:
+            stream.send(_MEMBERS)
+            return Reply(Outcome.OK, chain=chain, members=body_of(stream))
+        stream.send(_HTTP2_GREETING)
+        answered = stream.receive()[3:4] == _SETTINGS_TYPE
+        return Reply(Outcome.OK if answered else Outcome.CLOSED, chain=chain)
+    except TimeoutError:
+        return Reply(Outcome.SILENT, chain=chain)
+    except ssl.SSLEOFError:
+        return Reply(Outcome.CLOSED, chain=chain)
+    except ssl.SSLError as error:
+        return Reply(Outcome.REJECTED, describe_error(error), chain)
+    except (OSError, EOFError, http.client.HTTPException, zlib.error):
+        return Reply(Outcome.CLOSED, chain=chain)

@@ -1,0 +1,63 @@
+"""The quick part of the test, for a cluster that looks healthy: one connection to each client URL, from the next host.
+
+It runs no command, except for a name that is not in the inventory. If it finds a doubt, the whole test runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import UTC, datetime
+
+from ...remote.fleet import HOSTS, Fleet
+from ...remote.host import Host
+from ..certificates.leaf_checks import parse_bundle
+from ..certificates.verification import Bundle, anchors, usable_as, valid_for
+from . import routes
+from .attempt import Outcome, connect
+from .setup import MemberSetup, Side, Url, public
+
+
+def working_urls(fleet: Fleet, setups: Mapping[str, MemberSetup]) -> set[tuple[str, Url]]:
+    """Find the nodes and URLs at which a client gets in, and accepts the certificate."""
+    names = list(setups)
+    next_node = dict(zip(names, (*names[1:], *names[:1]), strict=True))
+    paths = {
+        f"{name} {url}": (name, url)
+        for name, setup in setups.items()
+        for url in public(setup.urls(Side.CLIENT.advertise))
+    }
+
+    def works(path: tuple[str, Url]) -> bool:
+        name, url = path
+        return _works(fleet.hosts[next_node[name]], setups[next_node[name]], setups[name], url)
+
+    return {paths[key] for key, answer in fleet.spread(paths, works, HOSTS).items() if answer is True}
+
+
+def _works(host: Host, source: MemberSetup, target: MemberSetup, url: Url) -> bool:
+    address = _address(host, target, url)
+    if not address:
+        return False
+    reply = connect(host, Side.CLIENT, url, address, target.client)
+    if reply.outcome is not Outcome.OK:
+        return False
+    return not url.has_tls or _verifies(reply.chain, url, parse_bundle(source.client_cas))
+
+
+def _address(host: Host, target: MemberSetup, url: Url) -> str:
+    """Return where to connect; empty unless that is the target's host."""
+    if url.is_local:
+        return url.host if host.name == target.node else ""
+    if url.host in target.addresses:
+        return url.host
+    found = () if url.is_address else routes.ask(host, [url.host])[url.host]
+    return next((str(route.address) for route in found if str(route.address) in target.addresses), "")
+
+
+def _verifies(shown: Bundle, url: Url, trusted: Bundle) -> bool:
+    if not shown:
+        return False
+    leaf = shown[0]
+    in_time = leaf.not_before <= datetime.now(UTC) <= leaf.not_after
+    signed = not trusted or bool(anchors(shown, trusted))
+    return in_time and signed and valid_for(leaf, url.host) and usable_as(leaf, "server")

@@ -1,0 +1,55 @@
+"""Find the settings in which one member differs from all the others. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+
+from ...values import untrusted
+from ...values.quantities import enumerated
+from .setup import MemberSetup
+
+_SECRET = ("discovery", "auth-token")
+"""How the names of the flags begin whose value may hold a secret."""
+
+
+def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
+    """Name the flags in which only this member differs. Each member's own name and addresses do not count."""
+    flags = sorted({flag for member in (setup, *others) for flag in member.flags})
+    odd = []
+    for flag in flags:
+        usual = {_comparable(other, flag) for other in others}
+        same_text = all(other.flags.get(flag) == setup.flags.get(flag) for other in others)
+        if len(usual) == 1 and _comparable(setup, flag) not in usual and not same_text:
+            odd.append(flag)
+    return odd
+
+
+def _comparable(setup: MemberSetup, flag: str) -> frozenset[str]:
+    value = setup.flags.get(flag, "")
+    if flag != "initial-cluster":
+        own = sorted({setup.node, *setup.addresses}, key=len, reverse=True)
+        value = re.sub(rf"(?<![A-Za-z0-9])({'|'.join(map(re.escape, own))})(?![A-Za-z0-9])", "\0", value)
+    return frozenset(value.split(","))
+
+
+def describe(setup: MemberSetup, others: Sequence[MemberSetup], flags: Iterable[str]) -> str:
+    """Show the values of these flags, beside those of another member."""
+    parts = []
+    for flag in flags:
+        part = f"{setup.place(flag)} is {value_of(setup, flag)}"
+        if others and flag in odd_flags(setup, others):
+            part += f" on {setup.node}, but {value_of(others[0], flag)} on {others[0].node}"
+        parts.append(part)
+    return "; ".join(parts)
+
+
+def value_of(setup: MemberSetup, flag: str) -> str:
+    """Quote a setting. Backticks would make it look like a command of ours."""
+    if flag not in setup.flags:
+        return "not set"
+    return "set" if flag.startswith(_SECRET) else untrusted.line(setup.flags[flag], 300).replace("`", "'")
+
+
+def places(setup: MemberSetup, flags: Iterable[str]) -> str:
+    return enumerated(map(setup.place, flags))

@@ -1,0 +1,180 @@
+"""All that a test of the connections has seen. The rules read only this. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+from ...pki.inspect import Leaf
+from ...pki.profiles import Address
+from ..diagnosis.log_reader import Complaint
+from ..diagnosis.start_obstacles import RETRY
+from ..member.member_state import Member
+from ..state import Data, HostState
+from .attempt import BLOCKED, Outcome, Reply
+from .firewall import Rules
+from .host_facts import HostFacts
+from .routes import Route
+from .setup import MemberSetup, Side, Url, public, urls_in
+
+SYSTEM_CAS = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt")
+"""Where Go finds the CAs that it trusts if etcd's settings name none."""
+
+
+@dataclass(frozen=True)
+class MemberFacts:
+    """One member with its host."""
+
+    setup: MemberSetup
+    observed: HostState
+    host: HostFacts
+    bundles: Mapping[str, tuple[Leaf, ...]] = field(default_factory=dict)
+    """The certificates in each file that could be read, by path."""
+    key_fits: Mapping[str, bool | None] = field(default_factory=dict)
+    """By the flag of each key that was read: whether it is its certificate's. None if it is no usable key."""
+    stored: tuple[Member, ...] = ()
+    """The member list in its data; empty if it could not be asked."""
+    complaints: tuple[Complaint, ...] = ()
+    """The recent warnings and errors in its log, the most frequent first."""
+
+    @property
+    def node(self) -> str:
+        return self.setup.node
+
+    @property
+    def has_data(self) -> bool:
+        return self.observed.data is Data.MEMBER
+
+    @property
+    def exits(self) -> bool:
+        """Whether its last start has failed, and no later one has got further."""
+        unit = self.observed.unit
+        failure = self.observed.failure
+        got_further = self.observed.health.ok or (unit.running and (unit.age or 0) > RETRY and self.has_data)
+        return failure is not None and failure.ended and not got_further
+
+    @property
+    def runs(self) -> bool:
+        return self.observed.unit.running and not (self.exits or self.observed.unit.frozen)
+
+    def certificates(self, flag: str) -> tuple[Leaf, ...]:
+        return self.bundles.get(self.setup.flags.get(flag, ""), ())
+
+    def trusted(self, side: Side) -> tuple[Leaf, ...]:
+        """Return the CAs by which it verifies others on this port; none if they are unknown."""
+        flag = side.flag("trusted-ca-file")
+        if flag in self.setup.flags:
+            return self.certificates(flag)
+        return tuple(ca for path in SYSTEM_CAS for ca in self.bundles.get(path, ()))
+
+    def entry_in(self, members: tuple[Member, ...]) -> Member | None:
+        """Find this member in a member list: by its ID, its peer URL or its name."""
+        advertised = set(self.setup.urls(Side.PEER.advertise))
+        matches = (
+            *(entry for entry in members if entry.id == self.observed.data_member_id),
+            *(entry for entry in members if advertised.intersection(urls_in(*entry.peer_urls))),
+            *(entry for entry in members if entry.name == self.setup.flags.get("name")),
+        )
+        return next(iter(matches), None)
+
+
+@dataclass(frozen=True)
+class Path:
+    """A connection that a member, or a client on its host, makes."""
+
+    source: str
+    target: str
+    side: Side
+    url: Url
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """A path, and how far a new connection got on it."""
+
+    path: Path
+    route: Route | None
+    """None if the URL's name does not resolve, or was not looked up."""
+    reply: Reply
+    unresolved: bool = False
+    anonymous: bool = False
+    """Whether it had TLS, and we had no certificate to show."""
+
+    @property
+    def address(self) -> Address | None:
+        return self.route.address if self.route else None
+
+    @property
+    def outcome(self) -> Outcome:
+        """How far it got. Without a certificate, a rejection proves nothing."""
+        inconclusive = self.anonymous and self.reply.outcome in (Outcome.REJECTED, Outcome.CLOSED)
+        return Outcome.UNTRIED if inconclusive else self.reply.outcome
+
+    @property
+    def result(self) -> str:
+        return f"{self.outcome} ({self.reply.detail})" if self.reply.detail else str(self.outcome)
+
+    @property
+    def is_blocked(self) -> bool:
+        return self.reply.outcome in BLOCKED
+
+    @property
+    def is_from_client_elsewhere(self) -> bool:
+        return self.path.side is Side.CLIENT and self.path.source != self.path.target
+
+    @property
+    def works(self) -> bool:
+        return self.reply.outcome is Outcome.OK
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """The members, and the connections between them."""
+
+    members: Mapping[str, MemberFacts]
+    attempts: tuple[Attempt, ...] = ()
+    rules: Mapping[str, Rules] = field(default_factory=dict)
+    """The firewalls at both ends of each blocked connection."""
+    outsiders: tuple[MemberFacts, ...] = ()
+    """The etcd on each host of the inventory whose data is another cluster's. No connection to or from it is tried."""
+    untested: Mapping[str, str] = field(default_factory=dict)
+    """Why a node is not among the members."""
+    revision_fell: bool = False
+
+    def others(self, member: MemberFacts) -> list[MemberFacts]:
+        return [other for other in self.members.values() if other.node != member.node]
+
+    @property
+    def stored(self) -> tuple[Member, ...]:
+        """The member list that most members have."""
+        lists = [member.stored for member in self.members.values() if member.stored]
+        return max(lists, key=lists.count, default=())
+
+    def owner_of(self, address: Address) -> str:
+        """Name the node whose host has this address; empty if none has."""
+        return next((name for name, member in self.members.items() if address in member.host.addresses), "")
+
+    def peer_urls(self, source: MemberFacts, target: MemberFacts) -> tuple[Url, ...]:
+        """Return the URLs at which one member knows another. Its settings count only until it has data."""
+        if not source.has_data and (listed := source.setup.founders.get(target.setup.flags.get("name", ""))):
+            return tuple(sorted(listed))
+        entry = target.entry_in(source.stored or self.stored)
+        return urls_in(*entry.peer_urls) if entry else target.setup.urls(Side.PEER.advertise)
+
+    def client_urls(self, member: MemberFacts) -> tuple[Url, ...]:
+        """Return the URLs that a member gives to clients on other hosts."""
+        entry = member.entry_in(member.stored)
+        published = urls_in(*entry.client_urls) if entry and member.observed.health.ok else ()
+        return public(published or member.setup.urls(Side.CLIENT.advertise))
+
+    def paths(self) -> Iterator[Path]:
+        """List the connections to every running member: from each peer, and from a client on each host."""
+        for target in self.members.values():
+            if not target.runs:
+                continue
+            for source in self.others(target):
+                for url in self.peer_urls(source, target):
+                    yield Path(source.node, target.node, Side.PEER, url)
+            for source in self.members.values():
+                for url in self.client_urls(target):
+                    yield Path(source.node, target.node, Side.CLIENT, url)

@@ -1,0 +1,66 @@
+"""Blame a firewall for the connections that do not reach a listener, and say how to open it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ...values.codes import Coded
+from ...values.quantities import enumerated
+from .attempt import Outcome
+from .cause import Cause
+from .firewall import SAVE, HostRules, Rules, advise_without_rule, opening_commands
+from .path_rules import Hop
+from .setup import Side
+
+
+def firewall_causes(blocked: Sequence[Hop], side: Side) -> Iterator[Cause]:
+    """Yield a cause for each host whose rules may block these connections. Without such a rule, it is the target's."""
+    hops: dict[str, list[Hop]] = {}
+    commands: dict[str, dict[str, None]] = {}
+    for hop in blocked:
+        found = list(opening_commands(*_ends(hop), hop.url.port))
+        for node, command in found:
+            commands.setdefault(node, {})[command] = None
+        for node in dict.fromkeys(node for node, _ in found) or [hop.target.node]:
+            hops.setdefault(node, []).append(hop)
+    for node, own in sorted(hops.items()):
+        if node in commands:
+            fix = f"on {node}, run `{'; '.join(commands[node])}`; {SAVE}"
+        else:
+            sources = [_ends(hop)[0].address for hop in own]
+            fix = advise_without_rule(node, _ends(own[0])[1].rules.services, sources, own[0].url.port)
+        problem = f"{node}: {_describe(own)}"
+        symptom = (
+            Coded("no-peer-link", problem) if side is Side.PEER else Coded("client-port-closed", problem)
+        )
+        yield Cause(node, f"firewall {side}", symptom, fix, side=side, victims=_victims(own, side))
+
+
+def _ends(hop: Hop) -> tuple[HostRules, HostRules]:
+    route = hop.attempt.route
+    source = (route and route.source) or min(hop.source.host.addresses, key=str, default="")
+    ends = ((hop.source.node, source), (hop.target.node, route.address if route else ""))
+    first, second = (
+        HostRules(node, str(address), hop.evidence.rules.get(node, Rules())) for node, address in ends
+    )
+    return first, second
+
+
+def _describe(hops: Sequence[Hop]) -> str:
+    sources: dict[tuple[int, str], list[str]] = {}
+    for hop in hops:
+        sources.setdefault((hop.url.port, hop.target.node), []).append(hop.source.node)
+    ways = (
+        f"port {port} of {target} cannot be reached from {enumerated(nodes)}"
+        for (port, target), nodes in sources.items()
+    )
+    drops = any(hop.attempt.reply.outcome is Outcome.TIMEOUT for hop in hops)
+    effect = "drops the packets" if drops else "rejects the connection"
+    return f"{'; '.join(ways)}. etcd listens there, so a firewall {effect}"
+
+
+def _victims(hops: Sequence[Hop], side: Side) -> frozenset[str]:
+    """A closed client port makes a member look ill only if its own host cannot reach it either."""
+    if side is Side.CLIENT:
+        return frozenset(hop.target.node for hop in hops if hop.source is hop.target)
+    return frozenset(member.node for hop in hops for member in (hop.source, hop.target))

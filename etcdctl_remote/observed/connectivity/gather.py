@@ -1,0 +1,237 @@
+"""Gather the evidence: read every member's host, then try each connection. Only reads, and listens on no port.
+
+Connections go only to the inventory's hosts. The keys of an attached member are read into memory, to connect as it does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, replace
+
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+from ...errors import Problem, message_without_host, split_answers
+from ...local.background import start_in_background
+from ...pki import chain
+from ...pki.authority import Credential
+from ...pki.inspect import Leaf
+from ...remote.fleet import HOSTS, Fleet
+from ...remote.host import Host
+from ...values.secret import Secret
+from ..certificates.leaf_checks import parse_bundle
+from ..diagnosis import log_reader
+from ..host.owners_files import UNREACHABLE, read_files
+from ..member import etcdctl
+from ..member.member_state import Member
+from ..state import HostState
+from . import bash_dial, firewall, host_facts, routes
+from .attempt import Outcome, Reply, connect
+from .connections import MAX_HOSTS_FOR_ALL_PAIRS, WITNESSES, Connection
+from .evidence import SYSTEM_CAS, Attempt, Evidence, MemberFacts, Path
+from .routes import Route, Routes
+from .setup import MemberSetup, Side, Subject
+from .sockets import as_address
+from .tls_files import key_flags, peer_client_flag, tls_flags
+
+LOG_LINES = 400
+
+
+@dataclass(frozen=True)
+class _Reading:
+    """A member, and the certificate with which it connects to its peers, if we have its key."""
+
+    facts: MemberFacts
+    peer: Credential | None
+
+
+def gather(
+    fleet: Fleet, members: Sequence[Subject], outsiders: Sequence[Subject], sides: Collection[Side]
+) -> Evidence:
+    """Test the connections on these `sides`. A host that fails is named among the untested."""
+    subjects = {subject.host.name: subject for subject in (*members, *outsiders)}
+    readings, failed = split_answers(fleet.spread(subjects, _read, HOSTS), "test the connections")
+    facts = {name: reading.facts for name, reading in readings.items()}
+    outside = tuple(facts.pop(subject.host.name) for subject in outsiders if subject.host.name in facts)
+    untested = {name: message_without_host(name, problem) for name, problem in failed.items()}
+    evidence = Evidence(facts, outsiders=outside, untested=untested)
+    paths = [path for path in _sampled(evidence) if path.side in sides]
+    attempts = _with_kernel_reasons(fleet, _try_all(fleet, evidence, readings, paths))
+    blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
+    ends = [end for path in blocked for end in (path.source, path.target)]
+    return replace(evidence, attempts=attempts, rules=firewall.read_rules(fleet, ends) if ends else {})
+
+
+def _sampled(evidence: Evidence) -> Iterator[Path]:
+    """List all paths, or in a very large cluster those from a few neighbours: their number grows with the square."""
+    position = {name: number for number, name in enumerate(evidence.members)}
+    for path in evidence.paths():
+        distance = (position[path.target] - position[path.source]) % len(position)
+        if len(position) <= MAX_HOSTS_FOR_ALL_PAIRS or distance <= WITNESSES:
+            yield path
+
+
+# -- one host --------------------------------------------------------------------------------
+
+
+def _read(subject: Subject) -> _Reading:
+    host = subject.host
+    observed = subject.observed
+    setup = replace(subject.setup, pid=subject.setup.pid or observed.unit.pid)
+    paths = {
+        flag: setup.flags[flag] for flag in tls_flags(setup) if not setup.flags[flag].startswith(UNREACHABLE)
+    }
+    key_paths = {flag: paths[flag] for flag in key_flags(setup).values() if flag in paths}
+    bundle_paths = {path for flag, path in paths.items() if flag not in key_paths}
+    if any(setup.has_tls(side) and side.flag("trusted-ca-file") not in setup.flags for side in Side):
+        bundle_paths.update(SYSTEM_CAS)
+    asking = start_in_background(host_facts.ask, host, setup, sorted(set(paths.values())))
+    reading_log = start_in_background(_read_complaints, host, setup, observed)
+    reading_keys = start_in_background(_read_keys, host, setup, key_paths)
+    files = read_files(host, setup.user, "certificates", sorted(bundle_paths))
+    bundles = {path: parse_bundle(pem) for path, pem in files.items()}
+    facts = MemberFacts(setup, observed, asking.result(), bundles, complaints=reading_log.result())
+    keys = reading_keys.result()
+    key_fits = {
+        key_flag: _fits(facts.certificates(flag)[0], keys[key_flag])
+        for flag, key_flag in key_flags(setup).items()
+        if facts.certificates(flag) and key_flag in keys
+    }
+    facts = replace(facts, key_fits=key_fits)
+    peer = _peer_credential(facts, keys)
+    stored = observed.members or observed.own_members or _ask_own_port(host, facts, peer)
+    return _Reading(replace(facts, stored=stored), peer)
+
+
+def _read_complaints(host: Host, setup: MemberSetup, observed: HostState) -> tuple[log_reader.Complaint, ...]:
+    """Read the log of an unhealthy member, before our own connections leave lines in it."""
+    if not observed.health.ok:
+        with suppress(Problem):
+            return log_reader.complaints(setup.runner.log(host, LOG_LINES), observed.clock)
+    return ()
+
+
+def _read_keys(host: Host, setup: MemberSetup, paths: Mapping[str, str]) -> dict[str, Secret]:
+    """Read keys by their flags. None is read if sudo would record it."""
+    if paths and not setup.managed:
+        with suppress(Problem):
+            files = read_files(host, setup.user, "whole", sorted(set(paths.values())), secret=True)
+            return {flag: Secret(files.get(path, b"")) for flag, path in paths.items()}
+    return {}
+
+
+def _fits(leaf: Leaf, key: Secret) -> bool | None:
+    """Whether a key is the certificate's; None if it is no key. Unlike our own, it may be of any type."""
+    with suppress(ValueError, TypeError, UnsupportedAlgorithm):
+        private = load_pem_private_key(key.reveal, None, unsafe_skip_rsa_key_validation=True)
+        return private.public_key() == leaf.certificate.public_key()
+    return None
+
+
+def _peer_credential(member: MemberFacts, keys: Mapping[str, Secret]) -> Credential | None:
+    flag = peer_client_flag(member.setup)
+    leaves = member.certificates(flag)
+    if stored := member.setup.stored_peer:
+        return stored if leaves[:1] == parse_bundle(stored.certificate_pem)[:1] else None
+    key_flag = key_flags(member.setup).get(flag, "")
+    if not member.key_fits.get(key_flag):
+        return None
+    return Credential(chain.pem(leaf.certificate for leaf in leaves), keys[key_flag])
+
+
+def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
+    """Ask a member that is not ready for its member list. etcd checks our source address, so the loopback comes last."""
+    urls = member.setup.urls(Side.PEER.listen)
+    if not (urls and member.runs) or member.setup.own_network:
+        return ()
+    url = min(urls, key=lambda url: url.is_local)
+    own = sorted(map(str, member.host.addresses), key=lambda address: address not in member.setup.addresses)
+    address = next(iter(own), "") if url.is_everywhere else url.host
+    if address not in (*own, "127.0.0.1", "localhost", "::1"):
+        return ()
+    return etcdctl.listed_by_peer_port(connect(host, Side.PEER, url, address, peer).members)
+
+
+# -- the connections -------------------------------------------------------------------------
+
+
+def _try_all(
+    fleet: Fleet, evidence: Evidence, readings: Mapping[str, _Reading], paths: Sequence[Path]
+) -> tuple[Attempt, ...]:
+    names: dict[str, set[str]] = {}
+    for path in paths:
+        names.setdefault(path.source, set()).add(path.url.host)
+    looking_up = {
+        source: start_in_background(routes.ask, fleet.hosts[source], sorted(hosts))
+        for source, hosts in names.items()
+    }
+
+    def try_one(path: Path) -> Attempt:
+        try:
+            known = looking_up[path.source].result()
+        except Problem as problem:
+            return Attempt(path, None, Reply(Outcome.UNTRIED, message_without_host(path.source, problem)))
+        return _try(fleet.hosts[path.source], evidence, path, known, readings[path.source].peer)
+
+    answers = fleet.spread({str(number): path for number, path in enumerate(paths)}, try_one, HOSTS)
+    attempts, _ = split_answers(answers, "test the connections")
+    return tuple(attempts.values())
+
+
+def _try(host: Host, evidence: Evidence, path: Path, known: Routes, peer: Credential | None) -> Attempt:
+    source = evidence.members[path.source]
+    target = evidence.members[path.target]
+    route = _route_to(target, known[path.url.host])
+    if source.setup.own_network or target.setup.own_network:
+        if route is None or route.address not in target.host.addresses:
+            return Attempt(path, None, Reply(Outcome.UNTRIED, "a container has its own names and addresses"))
+    elif route is None:
+        return Attempt(path, None, Reply(Outcome.UNTRIED, "the name does not resolve"), unresolved=True)
+    if not _leads_to(target, path, route):
+        return Attempt(path, route, Reply(Outcome.UNTRIED, f"{route.address} is no address of {path.target}"))
+    own = peer if path.side is Side.PEER else target.setup.client
+    reply = connect(host, path.side, path.url, str(route.address), own)
+    return Attempt(path, route, reply, anonymous=path.url.has_tls and own is None)
+
+
+def _route_to(target: MemberFacts, choices: Sequence[Route]) -> Route | None:
+    """Choose among the addresses of a name. Go tries all of them, so one of the target's is enough."""
+    return min(choices, key=lambda route: route.address not in target.host.addresses, default=None)
+
+
+def _leads_to(target: MemberFacts, path: Path, route: Route) -> bool:
+    """Whether an address is the target's. Behind NAT, only the inventory says so."""
+    if route.address.is_loopback or route.address.is_unspecified:
+        return path.source == path.target
+    in_inventory = path.url.host in target.setup.addresses or route.address in map(
+        as_address, target.setup.addresses
+    )
+    return in_inventory or route.address in target.host.addresses
+
+
+def _with_kernel_reasons(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[Attempt, ...]:
+    """Have the hosts repeat the connections that failed before any answer.
+
+    SSH does not tell why a connection failed. Through a relay it does not even tell whether there was one.
+    """
+    unclear = (Outcome.REFUSED, Outcome.SILENT, Outcome.CLOSED)
+    repeated = {
+        attempt.path: Connection(
+            path.source, path.target, path.side, str(attempt.route.address), path.url.port
+        )
+        for attempt in attempts
+        for path in [attempt.path]
+        if attempt.route and attempt.reply.outcome in unclear and not attempt.reply.chain
+    }
+    with ExitStack() as stack:
+        results = bash_dial.dial(fleet, fleet.hosts, list(repeated.values()), stack)
+
+    def corrected(attempt: Attempt) -> Attempt:
+        if connection := repeated.get(attempt.path):
+            trial = bash_dial.trial_from_bash(connection, results.get(connection))
+            if outcome := {"refused": Outcome.REFUSED, "lost": Outcome.TIMEOUT}.get(trial.outcome):
+                return replace(attempt, reply=Reply(outcome, trial.reason.lower()))
+        return attempt
+
+    return tuple(map(corrected, attempts))

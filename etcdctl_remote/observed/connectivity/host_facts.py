@@ -1,0 +1,129 @@
+"""What a member's host says of its addresses, listeners, limits and files. Only reads."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from ... import scripts
+from ...pki.profiles import Address
+from ...remote.host import Command, Host
+from ...values import untrusted
+from ..diagnosis.next_start import Limit, read_next_start
+from ..host.addresses import HostNetwork, read_network
+from .setup import MemberSetup
+from .sockets import as_address
+
+_LISTENER = re.compile(r"LISTEN +\d+ +\d+ +\[?([^\]\s%]+)\S*:(\d{1,5}) +\S+ *(?:users:\(\(\"([^\"]*)\")?")
+_CONNECTIONS = re.compile(r" *(\d{1,9}) (\d{1,5}) \[?([^\]\s]+)\]?")
+_ETCD = ("etcd", "k3s", "exe")
+"""How the name of a process that is etcd begins."""
+
+
+@dataclass(frozen=True)
+class Listener:
+    """A listening socket."""
+
+    address: Address | None
+    """None if it listens on all addresses."""
+    port: int
+    process: str = ""
+
+    @property
+    def is_etcd(self) -> bool:
+        return self.process.startswith(_ETCD)
+
+    def takes(self, address: Address | None, port: int) -> bool:
+        return port == self.port and self.address in (None, address)
+
+
+@dataclass(frozen=True)
+class FileState:
+    """Whether etcd's user can read a file, and when it last changed."""
+
+    access: Literal["readable", "denied", "missing"]
+    changed: float = 0.0
+
+
+@dataclass(frozen=True)
+class HostFacts:
+    """The answer of `connectivity/host.sh`."""
+
+    network: HostNetwork = field(default_factory=HostNetwork)
+    listeners: tuple[Listener, ...] | None = None
+    """None if the host cannot tell."""
+    connections: Mapping[int, Counter[str]] = field(default_factory=dict)
+    """By local port: how many connections each address holds."""
+    open_files: int = 0
+    file_limit: int = 0
+    """How many files etcd's process may have open; 0 if unknown."""
+    limits: Mapping[str, Limit] = field(default_factory=dict)
+    proxies: Mapping[str, str] = field(default_factory=dict)
+    """The variables about proxies in etcd's environment, without users and passwords."""
+    proxy_file: str = ""
+    former_log: bool = False
+    """Whether the data directory in the inventory has a log, although the settings name another directory."""
+    files: Mapping[str, FileState] = field(default_factory=dict)
+
+    @property
+    def addresses(self) -> frozenset[Address]:
+        """Its addresses that another host could connect to."""
+        own = (interface.ip for interface in self.network.interfaces)
+        return frozenset(address for address in own if not (address.is_loopback or address.is_link_local))
+
+
+def ask(host: Host, setup: MemberSetup, paths: Sequence[str]) -> HostFacts:
+    values = (setup.user, str(setup.pid), setup.runner.service, setup.former_data, *paths)
+    command = Command(
+        scripts.load("connectivity/host"), values, "look at etcd's ports", writes=False, timeout=15
+    )
+    return parse(host.run(command).text, paths)
+
+
+def parse(output: str, paths: Sequence[str]) -> HostFacts:
+    """Read the script's output. What is not understood is left out."""
+    sections = scripts.sections(output)
+    numbers = [int(line) for line in sections.get("files", ()) if re.fullmatch("[0-9]{1,12}", line)]
+    open_files, file_limit = numbers if len(numbers) == 2 else (0, 0)
+    proxies = (untrusted.name_and_value(untrusted.line(line)) for line in sections.get("proxies", ()))
+    return HostFacts(
+        network=read_network(sections.get("network", ())),
+        listeners=tuple(_listeners(sections["listeners"])) if "listeners" in sections else None,
+        connections=_connections(sections.get("connections", ())),
+        open_files=open_files,
+        file_limit=file_limit,
+        limits=read_next_start(sections.get("limits", ())).limits,
+        proxies={name: value for name, value in proxies if value},
+        proxy_file=untrusted.line("".join(sections.get("proxy-files", ())[-1:])),
+        former_log=bool(sections.get("former-log")),
+        files=dict(_files(paths, sections.get("states", ()))),
+    )
+
+
+def _listeners(lines: Sequence[str]) -> Iterator[Listener]:
+    for match in filter(None, map(_LISTENER.match, lines)):
+        address = as_address(match[1])
+        everywhere = address is None or address.is_unspecified
+        yield Listener(None if everywhere else address, int(match[2]), untrusted.line(match[3] or "", 40))
+
+
+def _connections(lines: Sequence[str]) -> dict[int, Counter[str]]:
+    by_port: dict[int, Counter[str]] = {}
+    for match in filter(None, map(_CONNECTIONS.fullmatch, lines)):
+        if address := as_address(match[3]):
+            by_port.setdefault(int(match[2]), Counter())[str(address)] += int(match[1])
+    return by_port
+
+
+def _files(paths: Sequence[str], lines: Sequence[str]) -> Iterator[tuple[str, FileState]]:
+    for path, line in zip(paths, lines, strict=False):
+        match line.split():
+            case ["readable", changed]:
+                yield path, FileState("readable", untrusted.seconds(changed) or 0.0)
+            case ["denied"]:
+                yield path, FileState("denied")
+            case ["missing"]:
+                yield path, FileState("missing")

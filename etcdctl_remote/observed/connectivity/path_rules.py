@@ -1,0 +1,250 @@
+"""Rules about one connection: its name, its address, the listener, the way there, and the answer. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from ...values.codes import Coded
+from ...values.quantities import enumerated
+from . import differences, tls_rules
+from .attempt import Outcome
+from .cause import DEPLOY, Cause
+from .evidence import Attempt, Evidence, MemberFacts
+from .host_facts import Listener
+from .routes import proxy_variable
+from .setup import Side, Url
+from .sockets import as_address
+
+RESERVED_FILES = 150
+"""etcd keeps so many of its file descriptors for itself, and accepts no more clients than the rest allows."""
+
+
+@dataclass(frozen=True)
+class Hop:
+    """An attempt, with the members at its ends."""
+
+    evidence: Evidence
+    attempt: Attempt
+
+    @property
+    def source(self) -> MemberFacts:
+        return self.evidence.members[self.attempt.path.source]
+
+    @property
+    def target(self) -> MemberFacts:
+        return self.evidence.members[self.attempt.path.target]
+
+    @property
+    def side(self) -> Side:
+        return self.attempt.path.side
+
+    @property
+    def url(self) -> Url:
+        return self.attempt.path.url
+
+    @property
+    def listener(self) -> Listener | None:
+        """The socket that takes this connection on the target's host."""
+        address = self.attempt.address
+        listeners = self.target.host.listeners or ()
+        return next((each for each in listeners if each.takes(address, self.url.port)), None)
+
+    @property
+    def known_at(self) -> str:
+        """Say where the URL comes from."""
+        target = self.target
+        if self.side is Side.CLIENT:
+            return (
+                f"{target.node} advertises {self.url} to clients ({target.setup.place(self.side.advertise)})"
+            )
+        if self.url in target.setup.urls(self.side.advertise):
+            return f"{target.node} is known to its peers at {self.url}"
+        founders = self.source.setup.place("initial-cluster")
+        return f"{self.source.node} knows {target.node} at {self.url}, from {founders} or a member change"
+
+    def cause(self, node: str, topic: str, problem: str, fix: str) -> Cause:
+        if self.side is Side.CLIENT:
+            return Cause(node, topic, Coded("client-url-fails", problem), fix, side=self.side)
+        victims = frozenset({self.source.node, self.target.node})
+        return Cause(node, topic, Coded("no-peer-link", problem), fix, victims=victims)
+
+
+def first_fault(hop: Hop) -> Cause | None:
+    """Follow a connection that has failed, and return the first thing that is wrong. Firewalls are judged later."""
+    rules: tuple[Callable[[Hop], Cause | None], ...] = (_name, _address, _listener, _route, _answer)
+    return next(filter(None, (rule(hop) for rule in rules)), None)
+
+
+def _name(hop: Hop) -> Cause | None:
+    name = hop.url.host
+    route = hop.attempt.route
+    source = hop.source.node
+    setting = hop.target.setup.place(hop.side.advertise)
+    if hop.attempt.unresolved:
+        fix = f"correct DNS or /etc/hosts. If the name is wrong, {_correct_url(hop)}"
+        return hop.cause(source, "names", f"{source} cannot resolve {name}: {hop.known_at}", fix)
+    if route is None or hop.url.is_address or hop.url.is_local or route.address in hop.target.host.addresses:
+        return None
+    line = f" (line {route.hosts_line} of /etc/hosts)" if route.hosts_line else ""
+    problem = f"{name} resolves to {route.address} on {source}{line}, but {hop.target.node} has {_addresses(hop.target)}"
+    fix = f"correct DNS or /etc/hosts, or else {setting}. Behind NAT, open etcd's ports on the way"
+    return hop.cause(source, "names", f"{problem}{_untried(hop)}", fix)
+
+
+def _address(hop: Hop) -> Cause | None:
+    """Blame a URL that does not lead to the member's host."""
+    route = hop.attempt.route
+    target = hop.target
+    if route is None or not target.host.addresses or route.address in target.host.addresses:
+        return None
+    if hop.url.is_local and hop.source is target:
+        return None
+    fix = _correct_url(hop)
+    if hop.url.is_local:
+        problem = f"{hop.known_at}, which leads every other host to itself"
+    elif owner := hop.evidence.owner_of(route.address):
+        problem = f"{hop.known_at}, which is an address of {owner}"
+    else:
+        problem = f"{hop.known_at}, but its host has {_addresses(target)}{_untried(hop)}"
+        fix = f"unless NAT or a load balancer forwards that address, {fix}"
+    wrong_at_source = hop.side is Side.PEER and hop.url not in target.setup.urls(hop.side.advertise)
+    cause = hop.cause(hop.source.node if wrong_at_source else target.node, hop.side.advertise, problem, fix)
+    return replace(cause, restart=hop.side is Side.CLIENT, ours=DEPLOY if hop.side is Side.CLIENT else "")
+
+
+def _addresses(member: MemberFacts) -> str:
+    return enumerated(sorted(map(str, member.host.addresses))[:4])
+
+
+def _untried(hop: Hop) -> str:
+    return ", so it was not tried" if hop.attempt.reply.outcome is Outcome.UNTRIED else ""
+
+
+def _correct_url(hop: Hop) -> str:
+    setup = hop.target.setup
+    if hop.side is Side.CLIENT:
+        return f"correct {setup.place(hop.side.advertise)}"
+    settings = differences.places(setup, (hop.side.advertise, "initial-cluster"))
+    if any(member.started for member in hop.evidence.stored):
+        return f"correct {settings}, and the member list with etcdctl's `member update`"
+    return f"correct {settings}. That is not enough where etcd has made data: stop it, and move its member/ aside"
+
+
+def _listener(hop: Hop) -> Cause | None:
+    """Blame the listen URLs, if etcd has opened its ports and this is not among them."""
+    target = hop.target
+    setup = target.setup
+    listeners = target.host.listeners or ()
+    if hop.attempt.route is None or setup.own_network or not any(each.is_etcd for each in listeners):
+        return None
+    wanted = [url for url in setup.urls(hop.side.listen) if _covers(url, hop)]
+    if wanted and hop.listener and hop.listener.is_etcd:
+        return None
+    place = setup.place(hop.side.listen)
+    if wanted:
+        problem = f"{hop.known_at}, but does not listen there, although {place} says so now"
+        fix = "check that setting"
+    else:
+        actual = enumerated(setup.urls(hop.side.listen))
+        problem = f"{hop.known_at}, but listens only on {actual}"
+        fix = f"correct {place}" if hop.side is Side.PEER else f"correct {place}, or the advertised URL"
+    return replace(hop.cause(target.node, hop.side.listen, problem, fix), restart=True, ours=DEPLOY)
+
+
+def _covers(listening: Url, hop: Hop) -> bool:
+    address = hop.attempt.address
+    same_place = (
+        listening.is_everywhere or as_address(listening.host) == address or listening.host == hop.url.host
+    )
+    return same_place and (listening.scheme, listening.port) == (hop.url.scheme, hop.url.port)
+
+
+def _route(hop: Hop) -> Cause | None:
+    route = hop.attempt.route
+    if route is None or route.exists:
+        return None
+    problem = f"{hop.source.node} has no route to {route.address}, the address of {hop.target.node}"
+    return hop.cause(
+        hop.source.node, "routes", problem, f'see "ip route get {route.address}" there, and add one'
+    )
+
+
+def _answer(hop: Hop) -> Cause | None:
+    """Explain a connection that reaches etcd, and gets no answer."""
+    if hop.attempt.outcome in (Outcome.REJECTED, Outcome.CLOSED) and hop.url.has_tls:
+        return tls_rules.rejection(hop.evidence, hop.attempt)
+    if hop.attempt.reply.outcome is not Outcome.SILENT or not hop.target.stored:
+        return None
+    target = hop.target.node
+    from_own_host = (
+        each for each in hop.evidence.attempts if each.path == replace(hop.attempt.path, source=target)
+    )
+    if hop.side is Side.PEER or any(each.works for each in from_own_host):
+        problem = (
+            f"{hop.url} of {target} takes connections from {hop.source.node}, but no answer arrives there, "
+            "although etcd answers on its own host"
+        )
+        return hop.cause(target, "mtu", problem, "compare the MTU of the hosts and of the way between them")
+    if not hop.target.observed.health.serves_reads:
+        return None  # etcd serves no client before it is ready
+    problem = f"{hop.known_at} and listens there, but does not answer, although it serves at another URL"
+    cause = hop.cause(target, "no answer", problem, f"see `logs --node {target}`. If it stays so")
+    return replace(cause, shuts_out=True, restart=True)
+
+
+def is_blocked(hop: Hop) -> bool:
+    """Whether only a firewall is left to blame: something listens, and the connection does not get there."""
+    return hop.attempt.is_blocked and hop.listener is not None
+
+
+def proxy(hop: Hop) -> Cause | None:
+    """Blame a proxy, if the straight way works and one of the members is not healthy."""
+    source = hop.source
+    variable = proxy_variable(source.host.proxies, hop.url)
+    if (
+        hop.side is Side.CLIENT
+        or not variable
+        or (source.observed.health.ok and hop.target.observed.health.ok)
+    ):
+        return None
+    place = source.host.proxy_file or "its environment, or systemd's"
+    problem = (
+        f"{source.node} sends its connections to peers to the proxy {source.host.proxies[variable]}, which was not "
+        f"tried: {variable} is set in {place}. Without the proxy they work"
+    )
+    fix = f"remove {variable}, or add the members' addresses to NO_PROXY"
+    return replace(hop.cause(source.node, variable, problem.replace("`", "'"), fix), restart=True)
+
+
+def no_room(member: MemberFacts) -> Cause | None:
+    """Blame the limit on open files, if the connections have used it up. etcd counts them for each listener."""
+    host = member.host
+    if not (host.file_limit and member.runs):
+        return None
+    holders: Counter[str] = Counter()
+    for port in {url.port for url in member.setup.urls(Side.CLIENT.listen)}:
+        holders += host.connections.get(port, Counter())
+    room = host.file_limit - RESERVED_FILES
+    if min(holders.total(), host.open_files) < room and host.open_files < host.file_limit:
+        return None
+    limit = host.limits.get("LimitNOFILE")
+    source = (
+        f"{limit.setting} in {limit.file}"
+        if limit
+        else f"its limit of {host.file_limit} open files (LimitNOFILE)"
+    )
+    most = enumerated(f"{address} holds {count}" for address, count in holders.most_common(2))
+    problem = f"{member.node} takes no more connections: {source} leaves room for {max(room, 0)} of clients"
+    return Cause(
+        member.node,
+        "LimitNOFILE",
+        Coded("connection-limit", f"{problem}, and {most}" if most else problem),
+        "restart an application that leaks connections. If they are all needed, raise LimitNOFILE",
+        ours="restart an application that leaks connections, or raise `service.LimitNOFILE` and run `deploy`",
+        restart=True,
+        side=Side.CLIENT,
+        victims=frozenset({member.node}),
+        shuts_out=True,
+    )

@@ -1,0 +1,89 @@
+"""How a host would get to a URL: by its names, its routes and etcd's proxy variables. Only reads."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from ... import scripts
+from ...pki.profiles import Address
+from ...remote.host import Command, Host
+from ...values import untrusted
+from .setup import Url
+from .sockets import as_address
+
+
+@dataclass(frozen=True)
+class Route:
+    """One address that a name leads to."""
+
+    address: Address
+    source: Address | None = None
+    """The address from which the host connects there; None if unknown."""
+    exists: bool = True
+    hosts_line: str = ""
+    """The number of the line in /etc/hosts that gives this address for the name."""
+
+
+Routes = Mapping[str, tuple[Route, ...]]
+"""By name. A name that does not resolve has no route."""
+
+
+def ask(host: Host, names: Collection[str]) -> Routes:
+    command = Command(
+        scripts.load("connectivity/routes"),
+        tuple(names),
+        "look up routes",
+        root=False,
+        writes=False,
+        timeout=10,
+    )
+    return parse(host.run(command).text, names)
+
+
+def parse(output: str, names: Collection[str]) -> Routes:
+    sections = scripts.sections(output)
+    return {
+        name: tuple(_routes(name, sections.get("routes", ()), sections.get("hosts", ()))) for name in names
+    }
+
+
+def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iterator[Route]:
+    for line in lines:
+        asked, text, source, *_ = *line.split(), "", "", ""
+        if asked == name and (address := as_address(text)):
+            number = _hosts_line(name, address, hosts_lines)
+            yield Route(address, as_address(source), exists=source != "none", hosts_line=number)
+
+
+def _hosts_line(name: str, address: Address, lines: Sequence[str]) -> str:
+    for line in lines:
+        number, entry = untrusted.name_and_value(line, ":")
+        first, *names = entry.partition("#")[0].lower().split() or [""]
+        if number.isdecimal() and as_address(first) == address and name in names:
+            return number
+    return ""
+
+
+def proxy_variable(environment: Mapping[str, str], url: Url) -> str:
+    """Name the variable that sends a connection to a proxy, by the rules of Go; empty if it goes straight."""
+    variables = (f"{url.scheme.upper()}_PROXY", f"{url.scheme}_proxy")
+    exceptions = environment.get("NO_PROXY") or environment.get("no_proxy", "")
+    if url.is_local or any(_excepts(entry.strip().lower(), url) for entry in exceptions.split(",")):
+        return ""
+    return next((variable for variable in variables if variable in environment), "")
+
+
+def _excepts(entry: str, url: Url) -> bool:
+    """Whether an entry of NO_PROXY covers a URL."""
+    entry = entry.removesuffix(f":{url.port}").strip("[]")
+    if entry == "*":
+        return True
+    if address := as_address(url.host):
+        with suppress(ValueError):
+            return address in ipaddress.ip_network(entry, strict=False)
+        return False
+    domain = entry.removeprefix("*").removeprefix(".")
+    return bool(domain) and (url.host == entry or url.host.endswith(f".{domain}"))

@@ -1,0 +1,154 @@
+"""How one member is set up, as its installation tells it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from urllib.parse import urlsplit
+
+from ...desired.inventory.model import NodeSpec
+from ...desired.inventory.model import url as spelled_url
+from ...pki.authority import Credential
+from ...remote.host import Host
+from ...remote.runners import OUR_UNIT, Runner
+from ...values import untrusted
+from ..state import HostState
+from .sockets import as_address
+
+
+@dataclass(frozen=True, order=True)
+class Url:
+    """An http or https URL of a member."""
+
+    scheme: str
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return spelled_url(self.host, self.port, plain=not self.has_tls)
+
+    @property
+    def has_tls(self) -> bool:
+        return self.scheme == "https"
+
+    @property
+    def is_address(self) -> bool:
+        return as_address(self.host) is not None
+
+    @property
+    def is_everywhere(self) -> bool:
+        """Whether it is 0.0.0.0 or `::`. A listener there takes all addresses; a connection there stays on its own host."""
+        address = as_address(self.host)
+        return address is not None and address.is_unspecified
+
+    @property
+    def is_local(self) -> bool:
+        """Whether a connection to it stays on the host that makes it."""
+        address = as_address(self.host)
+        return self.host == "localhost" or self.is_everywhere or (address is not None and address.is_loopback)
+
+
+def urls_in(*texts: str) -> tuple[Url, ...]:
+    """Read lists of URLs. Unix sockets and what is not valid are left out."""
+    entries = (entry.strip().rstrip("/") for text in texts for entry in text.split(","))
+    parts = (urlsplit(untrusted.url(entry)) for entry in entries)
+    return tuple(
+        Url(part.scheme, part.hostname, part.port)
+        for part in parts
+        if part.scheme in ("http", "https") and part.hostname and part.port
+    )
+
+
+def public(urls: tuple[Url, ...]) -> tuple[Url, ...]:
+    """Select the URLs that are meant for other hosts. Those on the loopback count only if there is no other."""
+    return tuple(url for url in urls if not url.is_local) or urls
+
+
+def names_in_inventory(node: NodeSpec) -> frozenset[str]:
+    """Collect the names and addresses that the inventory has for a node's host."""
+    names = (node.host, node.address, node.advertise, node.dns_name, *node.names)
+    return frozenset(name.lower() for name in names if name)
+
+
+class Side(StrEnum):
+    """One of a member's two ports."""
+
+    PEER = "peer"
+    CLIENT = "client"
+
+    @property
+    def listen(self) -> str:
+        return f"listen-{self}-urls"
+
+    @property
+    def advertise(self) -> str:
+        return "initial-advertise-peer-urls" if self is Side.PEER else "advertise-client-urls"
+
+    def flag(self, name: str) -> str:
+        """Return this side's name of a TLS flag, such as `cert-file`."""
+        return f"peer-{name}" if self is Side.PEER else name
+
+
+_DEFAULTS = {
+    **dict.fromkeys((Side.PEER.listen, Side.PEER.advertise), "http://localhost:2380"),
+    **dict.fromkeys((Side.CLIENT.listen, Side.CLIENT.advertise), "http://localhost:2379"),
+}
+
+
+@dataclass(frozen=True)
+class MemberSetup:
+    """A member's settings, where they stand, and the certificates with which we may ask it."""
+
+    node: str
+    flags: Mapping[str, str]
+    """By etcd's names. Paths are the host's."""
+    place: Callable[[str], str] = field(compare=False, repr=False)
+    """Spells a flag as the operator finds it, such as `ETCD_NAME in /etc/default/etcd`."""
+    addresses: frozenset[str] = frozenset()
+    """The names and addresses that the inventory has for its host, and those that the host is known to have."""
+    runner: Runner = OUR_UNIT
+    user: str = "0"
+    pid: int = 0
+    own_network: bool = False
+    """Whether it runs in a container that has other addresses and names than its host."""
+    former_data: str = ""
+    """The data directory in the inventory, if its settings name another."""
+    client: Credential | None = None
+    """A certificate that its client port should accept."""
+    client_cas: bytes = b""
+    stored_peer: Credential | None = None
+    """Its peer certificate in our store."""
+    managed: bool = False
+    """Whether we have installed it. Its keys then never leave its host."""
+
+    def urls(self, flag: str) -> tuple[Url, ...]:
+        return urls_in(self.flags.get(flag, _DEFAULTS.get(flag, "")))
+
+    def is_on(self, flag: str) -> bool:
+        return self.flags.get(flag) == "true"
+
+    def has_tls(self, side: Side) -> bool:
+        return any(url.has_tls for url in self.urls(side.listen))
+
+    @property
+    def founders(self) -> dict[str, set[Url]]:
+        """The peer URLs of each name in `initial-cluster`."""
+        by_name: dict[str, set[Url]] = {}
+        for entry in filter(None, self.flags.get("initial-cluster", "").split(",")):
+            name, url = untrusted.name_and_value(entry.strip())
+            by_name.setdefault(name, set()).update(urls_in(url))
+        return by_name
+
+    def file(self, flag: str) -> str:
+        """Name a file together with the setting that chooses it."""
+        return self.flags[flag] if self.managed else f"{self.flags[flag]} ({self.place(flag)})"
+
+
+@dataclass(frozen=True)
+class Subject:
+    """A member to test."""
+
+    host: Host
+    setup: MemberSetup
+    observed: HostState

@@ -1,0 +1,231 @@
+"""Rules about a member that does not start, or has started as another cluster. Pure.
+
+etcd names what it rejects. So one rule finds the settings that its last words mention, or in which the member differs
+from the others, and says where they stand.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from ...desired.etcd import settings
+from ...remote.runners import Stoppable
+from ...values.codes import Coded
+from ...values.quantities import enumerated
+from ..diagnosis.first_identity import FirstIdentity
+from ..diagnosis.log_patterns import Topic
+from ..diagnosis.start_obstacles import LEAST
+from . import differences
+from .cause import DATA_DIR, DEPLOY, IDENTITY, Cause
+from .evidence import Evidence, MemberFacts
+from .setup import MemberSetup, Side, urls_in
+from .sockets import as_address
+
+_FOUNDING = ("initial-cluster", "initial-cluster-token", Side.PEER.advertise)
+"""The settings from which etcd derives its IDs."""
+_PARAPHRASES = {
+    "initial-cluster-state": "cannot fetch cluster info",
+    "initial-cluster": "member count is unequal|validating peerURLs",
+    "max-request-bytes": "request is too large",
+    "auto-compaction-retention": "CompactionRetention",
+    "cipher-suites": "cipher suite",
+}
+"""What etcd logs about a setting without naming it or its value."""
+_LIMITS = {
+    "LimitNOFILE": "too many open files|file descriptor limit",
+    "MemoryMax": "OOM|oom-kill|status=9/KILL|out of memory",
+    "TasksMax": "new OS thread|pthread_create|Resource temporarily unavailable",
+}
+"""What is logged when a limit of the unit is reached."""
+
+
+def start_cause(evidence: Evidence, member: MemberFacts) -> Cause | None:
+    """Explain why a member exits, or has lost sight of its data."""
+    if cause := _moved_data(evidence, member):
+        return cause
+    if not member.exits:
+        return None
+    return _limit(member) or _taken_port(member) or _first_start(member) or _mentioned(evidence, member)
+
+
+def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> Cause:
+    symptom = Coded("unhealthy", f"{member.node} does not start: {problem}")
+    return Cause(member.node, topic, symptom, fix, DEPLOY, restart=True, victims=frozenset({member.node}))
+
+
+def _moved_data(evidence: Evidence, member: MemberFacts) -> Cause | None:
+    setup = member.setup
+    if not member.host.former_log or (member.has_data and not evidence.revision_fell):
+        return None
+    place = setup.place("data-dir")
+    problem = (
+        f"{member.node} has its data in {setup.former_data}, but {place} leads to {setup.flags['data-dir']}"
+    )
+    fix = f"delete nothing, and set {place} to {setup.former_data} again"
+    if member.runs:
+        fix = f"{setup.runner.advise_stop(member.node) if isinstance(setup.runner, Stoppable) else 'stop etcd'}, {fix}"
+    victims = frozenset({member.node})
+    return Cause(member.node, DATA_DIR, Coded("wrong-data", problem), fix, restart=True, victims=victims)
+
+
+def _last_words(member: MemberFacts) -> str:
+    failure = member.observed.failure
+    return " ".join(failure.lines) if failure else ""
+
+
+def _limit(member: MemberFacts) -> Cause | None:
+    logged = " ".join((_last_words(member), *(complaint.text for complaint in member.complaints)))
+    for name, limit in member.host.limits.items():
+        least, resource = LEAST[name]
+        if limit.size < least or re.search(_LIMITS[name], logged):
+            problem = f"{limit.file} sets {limit.setting}, and etcd needs more {resource}"
+            return _cause(member, name, problem, f"raise or remove {name} there")
+    return None
+
+
+def _taken_port(member: MemberFacts) -> Cause | None:
+    setup = member.setup
+    others = [listener for listener in member.host.listeners or () if not listener.is_etcd]
+    for flag in (Side.PEER.listen, Side.CLIENT.listen, "listen-metrics-urls"):
+        for url in () if setup.own_network else setup.urls(flag):
+            for listener in others:
+                if listener.takes(listener.address if url.is_everywhere else as_address(url.host), url.port):
+                    process = f"the process {listener.process}" if listener.process else "another process"
+                    problem = f"{process} listens on port {url.port} already"
+                    return _cause(member, flag, problem, f"stop that process, or correct {setup.place(flag)}")
+    return None
+
+
+def _first_start(member: MemberFacts) -> Cause | None:
+    """Without data, a member must find its own name with its own peer URLs in `initial-cluster`."""
+    setup = member.setup
+    founders = setup.founders
+    advertised = set(setup.urls(Side.PEER.advertise))
+    listed = founders.get(setup.flags.get("name", "default"), set())
+    rejected = re.search("initial.cluster", _last_words(member))
+    if member.has_data or not (founders and rejected) or listed == advertised:
+        return None
+    own = {*setup.addresses, *map(str, member.host.addresses)}
+    if advertised in founders.values() and not any(url.host in own for url in listed):
+        suspects = ["name"] if any(url.host in own for url in advertised) else [Side.PEER.advertise]
+    else:
+        suspects = [Side.PEER.advertise, "initial-cluster"] if listed else ["name", "initial-cluster"]
+    values = differences.describe(setup, (), ("name", Side.PEER.advertise, "initial-cluster"))
+    problem = f"the list of members does not have its name with its peer URL: {values}"
+    return _cause(member, " ".join(suspects), problem, f"correct {' or '.join(map(setup.place, suspects))}")
+
+
+def _mentioned(evidence: Evidence, member: MemberFacts) -> Cause | None:
+    others = [other.setup for other in evidence.others(member)]
+    odd = differences.odd_flags(member.setup, others)
+    named = mentioned_flags(member.setup, _last_words(member))
+    failure = member.observed.failure
+    if failure is None or failure.kind not in (None, Topic.SETTINGS, Topic.SETUP, Topic.PEERS):
+        return None
+    suspects = (
+        [flag for flag in named if flag in odd] or named or ([] if failure.kind is Topic.PEERS else odd)
+    )
+    if not suspects:
+        return None
+    values = differences.describe(member.setup, others, suspects)
+    quoted = " ".join(f'"{line}"' for line in failure.lines)
+    link = "This concerns its settings" if named else "It differs from the others"
+    fix = f"correct {' or '.join(map(member.setup.place, suspects))}"
+    if not named:
+        fix = f"if that is a mistake, {fix}"
+    elif failure.kind is not Topic.SETTINGS:
+        fix = f"mend what the message names, or {fix}"
+    return _cause(member, " ".join(suspects), f"etcd logs {quoted}. {link}: {values}", fix)
+
+
+def mentioned_flags(setup: MemberSetup, text: str) -> list[str]:
+    """Find the flags that a message mentions: by their name, their variable, their value, or a paraphrase."""
+    by_name = [flag for flag in settings.flags() if re.search(_spellings(flag, setup), text)]
+    by_value = [
+        flag for flag, value in setup.flags.items() if any(_has_word(text, part) for part in _parts(value))
+    ]
+    return by_name or by_value
+
+
+def _spellings(flag: str, setup: MemberSetup) -> str:
+    """Build the pattern for a flag's name. A plain word, such as `name`, counts only with its dashes."""
+    names = [f"--?{flag}", f"ETCD_{flag.upper().replace('-', '_')}"]
+    if "-" in flag and flag in setup.flags:
+        names.append(f"{flag}(?!=)")  # with `=`, it is a field that every such line has
+    pattern = rf"(?<![\w-])(?:{'|'.join(names)})(?![\w-])"
+    return f"{pattern}|{_PARAPHRASES[flag]}" if flag in _PARAPHRASES and flag in setup.flags else pattern
+
+
+def _parts(value: str) -> list[str]:
+    """List how a message may spell a value: as a path, as a host with its port, or in quotes."""
+    if urls := urls_in(value):
+        return [str(url).partition("//")[2] for url in urls]
+    return [value] if "/" in value else [f'"{value}"']
+
+
+def _has_word(text: str, word: str) -> bool:
+    return re.search(rf"(?<![\w.-]){re.escape(word)}(?![\w-])", text) is not None
+
+
+def stalled_cause(evidence: Evidence, member: MemberFacts) -> Cause | None:
+    """Explain a member that runs and connects, but logs errors about one of its settings."""
+    if not member.runs or member.observed.health.ok:
+        return None
+    for complaint in member.complaints:
+        flags = [flag for flag, words in _PARAPHRASES.items() if re.search(words, complaint.text)]
+        if flags := [flag for flag in flags if flag in member.setup.flags]:
+            values = differences.describe(
+                member.setup, [other.setup for other in evidence.others(member)], flags
+            )
+            symptom = Coded("unhealthy", f"{member.node} does not serve: etcd logs {complaint}, and {values}")
+            fix = f"correct {differences.places(member.setup, flags)}"
+            return Cause(member.node, flags[0], symptom, fix, restart=True, victims=frozenset({member.node}))
+    return None
+
+
+def other_clusters(evidence: Evidence) -> Iterator[Cause]:
+    """Find the members whose first start made another cluster, and that have never started in this one."""
+    clusters: dict[int, list[MemberFacts]] = {}
+    for member in (*evidence.members.values(), *evidence.outsiders):
+        if member.observed.written_by:
+            clusters.setdefault(member.observed.written_by[0], []).append(member)
+    ours = max(
+        clusters.values(), key=lambda group: (group[0].node in evidence.members, len(group)), default=[]
+    )
+    listed = next((member.stored for member in ours if member.stored), ())
+    for member in (member for group in clusters.values() if group is not ours for member in group):
+        entry = member.entry_in(listed)
+        if entry and not entry.started and not member.setup.managed:
+            yield _other_cluster(member, [other.setup for other in ours])
+
+
+def _other_cluster(member: MemberFacts, others: Sequence[MemberSetup]) -> Cause:
+    setup = member.setup
+    problem = f"{setup.node} has begun another cluster than {enumerated(other.node for other in others)}"
+    fix = _advise_new_start(member)
+    if odd := [flag for flag in differences.odd_flags(setup, others) if flag in _FOUNDING]:
+        problem += f": {differences.describe(setup, others, odd)}"
+        fix = (
+            f"correct {differences.places(setup, odd)}. That is not enough, because its data keeps the identity of its "
+            f"first start. Afterwards, {fix}"
+        )
+    else:
+        problem += (
+            ": its settings agree now, but its data keeps the identity of a first start with other settings"
+        )
+    return Cause(setup.node, IDENTITY, Coded("first-identity", problem), fix, victims=frozenset({setup.node}))
+
+
+def _advise_new_start(member: MemberFacts) -> str:
+    """Give the command only if the other cluster has never had a leader, and so has no keys."""
+    flags = member.setup.flags
+    if not member.stored or any(entry.started for entry in member.stored):
+        return (
+            "find out whether clients have written to it: `attach` with only that host writes an inventory for that. "
+            f"If its keys are not needed, stop it, move {flags['data-dir']}/member aside, and start it again"
+        )
+    data = FirstIdentity(
+        member.node, flags["name"], member.setup.runner, flags["data-dir"], flags.get("wal-dir", ""), 0
+    )
+    return data.advise_moving()

@@ -1,0 +1,90 @@
+"""Rules about the certificate files that a member's settings name: etcd must be able to load them. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...values.codes import Coded
+from .cause import DEPLOY, Cause
+from .evidence import MemberFacts
+from .setup import MemberSetup, Side
+
+_PAIRS = {"cert-file": "key-file", "client-cert-file": "client-key-file"}
+
+
+def _in_use(setup: MemberSetup) -> Iterator[Side]:
+    return (side for side in Side if setup.has_tls(side))
+
+
+def key_flags(setup: MemberSetup) -> dict[str, str]:
+    """Map the flag of each certificate that a port with TLS may use to that of its key."""
+    return {side.flag(flag): side.flag(key) for side in _in_use(setup) for flag, key in _PAIRS.items()}
+
+
+def tls_flags(setup: MemberSetup) -> list[str]:
+    """List the set flags that name a certificate, a key or a CA of a port with TLS."""
+    pairs = key_flags(setup)
+    authorities = (side.flag("trusted-ca-file") for side in _in_use(setup))
+    return [flag for flag in (*pairs, *pairs.values(), *authorities) if flag in setup.flags]
+
+
+def peer_client_flag(setup: MemberSetup) -> str:
+    """Name the flag of the certificate that a member shows when it connects to a peer."""
+    return "peer-client-cert-file" if "peer-client-cert-file" in setup.flags else "peer-cert-file"
+
+
+def unloadable_files(member: MemberFacts) -> Iterator[Cause]:
+    """Find the files that etcd cannot load. Even a running etcd reads certificate and key at each handshake."""
+    setup = member.setup
+    for side in _in_use(setup):
+        for flag in map(side.flag, ("cert-file", "key-file")):
+            if flag not in setup.flags and not setup.is_on(side.flag("auto-tls")):
+                problem = f"{setup.place(side.listen)} has an https URL, but {setup.place(flag)} is not set"
+                yield _cause(member, flag, problem, f"set {setup.place(flag)}", restart=True)
+                break
+    for flag in tls_flags(setup):
+        if fault := _file_fault(member, flag):
+            problem, fix = fault
+            yield _cause(member, flag, f"{setup.file(flag)} {problem}", fix, restart=not member.runs)
+
+
+def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
+    """Say what is wrong with one file, and what helps."""
+    setup = member.setup
+    path = setup.flags[flag]
+    state = member.host.files.get(path)
+    certificate = next((name for name, key in key_flags(setup).items() if key == flag), None)
+    if state is None:
+        return None
+    if state.access == "missing":
+        return "does not exist", "put that file back, or correct the setting"
+    if state.access == "denied":
+        return "cannot be read by etcd's user", "give that user access to the file and to its folders"
+    if certificate is None:
+        return (
+            None if member.certificates(flag) else ("holds no valid certificate", "put the right file back")
+        )
+    if member.key_fits.get(flag, True) is None:
+        return "holds no key that etcd can use without a password", "put the right file back"
+    if member.key_fits.get(flag) is False:
+        return (
+            f"is not the key of {setup.file(certificate)}",
+            "put back a certificate and a key that belong together",
+        )
+    return None
+
+
+def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: bool) -> Cause:
+    side = Side.PEER if flag.startswith("peer-") else Side.CLIENT
+    return Cause(
+        member.node,
+        member.setup.flags.get(flag, flag),
+        Coded("needs-repair", f"{member.node}: {problem}"),
+        fix,
+        ours=DEPLOY,
+        restart=restart,
+        side=side if member.runs else Side.PEER,
+        victims=frozenset({member.node}),
+        shuts_out=side is Side.CLIENT and not flag.endswith("ca-file"),
+        tls=True,
+    )

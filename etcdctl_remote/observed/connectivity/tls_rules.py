@@ -1,0 +1,299 @@
+"""Rules about TLS: each member's certificates must pass the checks of its peers, and those of its clients. Pure.
+
+Most are decided by the files, so they also hold for a member that is stopped. `rejection` explains the rest.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from ...desired.etcd.settings import SKIP_SAN
+from ...pki.profiles import Usage
+from ...values import untrusted
+from ...values.codes import Coded
+from ...values.quantities import enumerated
+from ..certificates.verification import Bundle, anchors, has_namesake, usable_as, usual_bundle, valid_for
+from . import differences
+from .attempt import Outcome
+from .cause import DEPLOY, ROTATE, Cause
+from .evidence import Attempt, Evidence, MemberFacts
+from .setup import Side, Url
+from .sockets import admitted
+from .tls_files import peer_client_flag
+
+_RESTRICTIONS = {
+    Side.PEER: ("peer-cert-allowed-cn", "peer-cert-allowed-hostname", "peer-crl-file"),
+    Side.CLIENT: ("client-cert-allowed-hostname", "client-crl-file"),
+}
+_PROTOCOL = ("cipher-suites", "tls-min-version", "tls-max-version")
+
+
+@dataclass(frozen=True)
+class _Check:
+    """One member's certificate, as another member or a client on its host checks it."""
+
+    owner: MemberFacts
+    flag: str
+    side: Side
+    usage: Usage
+    verifier: MemberFacts
+    urls: Sequence[Url] = ()
+    """The URLs for which it must be valid."""
+
+    @property
+    def shown(self) -> Bundle:
+        return self.owner.certificates(self.flag)
+
+    @property
+    def who(self) -> str:
+        return "its peers" if self.side is Side.PEER else "clients"
+
+    def cause(self, problem: Coded, fix: str) -> Cause:
+        """Blame the certificate."""
+        symptom = Coded(problem.code, f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
+        path = self.owner.setup.flags[self.flag]
+        victims = frozenset({self.owner.node})
+        return Cause(self.owner.node, path, symptom, fix, ROTATE, side=self.side, victims=victims, tls=True)
+
+
+def certificate_causes(evidence: Evidence) -> Iterator[Cause]:
+    """Check every certificate as each party does that gets to see it, and yield the first fault of each check."""
+    for member in evidence.members.values():
+        yield from _odd_authorities(evidence, member)
+    for check in _checks(evidence):
+        if check.shown and (cause := _trust(evidence, check) or _dates(check) or _purpose(check)):
+            yield cause
+
+
+def _checks(evidence: Evidence) -> Iterator[_Check]:
+    for owner in evidence.members.values():
+        for other in evidence.others(owner):
+            if not (owner.setup.has_tls(Side.PEER) and other.setup.has_tls(Side.PEER)):
+                continue
+            if "peer-cert-file" in other.setup.flags:  # with `peer-auto-tls`, a member verifies nobody
+                yield _Check(
+                    owner, "peer-cert-file", Side.PEER, "server", other, evidence.peer_urls(other, owner)
+                )
+            if _asks_for_certificates(other, Side.PEER):
+                yield _Check(owner, peer_client_flag(owner.setup), Side.PEER, "client", other)
+        if urls := [url for url in evidence.client_urls(owner) if url.has_tls]:
+            for host in evidence.others(owner) or [owner]:
+                yield _Check(owner, "cert-file", Side.CLIENT, "server", host, urls)
+
+
+def _asks_for_certificates(member: MemberFacts, side: Side) -> bool:
+    return side.flag("trusted-ca-file") in member.setup.flags or member.setup.is_on(
+        side.flag("client-cert-auth")
+    )
+
+
+def _usual_cas(evidence: Evidence, side: Side) -> Bundle:
+    flag = side.flag("trusted-ca-file")
+    return usual_bundle(member.certificates(flag) for member in evidence.members.values())
+
+
+def _is_odd(evidence: Evidence, member: MemberFacts, side: Side) -> bool:
+    """Whether a member trusts none of the CAs that most members trust."""
+    usual = _usual_cas(evidence, side)
+    own = member.trusted(side)
+    in_use = member.setup.has_tls(side) and _asks_for_certificates(member, side)
+    return bool(in_use and usual and own) and not any(anchors([ca], own) for ca in usual)
+
+
+def _odd_authorities(evidence: Evidence, member: MemberFacts) -> Iterator[Cause]:
+    """Find a member with another CA than the others, unless it accepts their certificates all the same."""
+    for side in Side:
+        flag = side.flag("trusted-ca-file")
+        theirs = [other.certificates(side.flag("cert-file")) for other in evidence.others(member)]
+        if not _is_odd(evidence, member, side) or all(
+            anchors(shown, member.trusted(side)) for shown in theirs if shown
+        ):
+            continue
+        if flag not in member.setup.flags:
+            yield _without_ca(member, side)
+            continue
+        usual = _usual_cas(evidence, side)
+        models = [other.node for other in evidence.others(member) if not _is_odd(evidence, other, side)]
+        problem = f"{member.node} has another CA than the other members: {member.setup.file(flag)} holds "
+        problem += _named(member.trusted(side))
+        if has_namesake(usual, member.trusted(side)):
+            problem += ", with the same name as theirs but another key"
+        fix = f"copy that file from {min(models, default='another member')}"
+        own = member.certificates(side.flag("cert-file"))
+        if own and not anchors(own, usual):
+            fix += f", and replace {member.node}'s certificates by ones from that CA"
+        yield _ca_cause(member, side, Coded("wrong-certificate", problem), fix)
+
+
+def _without_ca(member: MemberFacts, side: Side) -> Cause:
+    place = member.setup.place(side.flag("trusted-ca-file"))
+    problem = f"{member.node} trusts only the system's CAs, which have not signed the cluster's certificates"
+    return _ca_cause(
+        member, side, Coded("wrong-certificate", f"{problem}: {place} is not set"), f"set {place}"
+    )
+
+
+def _ca_cause(member: MemberFacts, side: Side, symptom: Coded, fix: str) -> Cause:
+    flag = side.flag("trusted-ca-file")
+    return Cause(
+        member.node,
+        member.setup.flags.get(flag, flag),
+        symptom,
+        fix,
+        DEPLOY,
+        restart=True,
+        side=side,
+        victims=frozenset({member.node}),
+        tls=True,
+    )
+
+
+def _named(cas: Bundle) -> str:
+    return enumerated(_quoted(ca.subject) for ca in cas[:3])
+
+
+def _quoted(name: str) -> str:
+    return '"{}"'.format(untrusted.line(name, 80).replace("`", "'"))
+
+
+def _trust(evidence: Evidence, check: _Check) -> Cause | None:
+    """Blame a certificate that its verifier's CAs have not signed. An odd CA at either end has its own cause."""
+    verifier = check.verifier
+    side = check.side
+    trusted = verifier.trusted(side)
+    flag = side.flag("trusted-ca-file")
+    if not trusted or anchors(check.shown, trusted):
+        return None
+    if _is_odd(evidence, verifier, side) or (
+        _is_odd(evidence, check.owner, side) and anchors(check.shown, check.owner.trusted(side))
+    ):
+        return None
+    if flag not in verifier.setup.flags:
+        # Clients have CAs of their own. Only a member that asks for their certificates needs one.
+        return (
+            _without_ca(verifier, side)
+            if side is Side.PEER or _asks_for_certificates(verifier, side)
+            else None
+        )
+    problem = f"is signed by {_quoted(check.shown[-1].issuer)}, "
+    if has_namesake(check.shown, trusted):
+        problem += f"but the CA of that name in {verifier.setup.file(flag)} has another key"
+    else:
+        problem += f"which is not in {verifier.setup.file(flag)}"
+    who = "its peers" if side is Side.PEER else "clients with that CA"
+    fix = "replace the certificate by one from that CA. If the CA's file is the wrong one, correct that and restart etcd"
+    return check.cause(Coded("wrong-certificate", f"{problem}, so {who} reject it"), fix)
+
+
+def _dates(check: _Check) -> Cause | None:
+    """Judge the dates of a chain and of its CA, by the verifier's clock."""
+    verifier = check.verifier
+    now = datetime.fromtimestamp(verifier.observed.clock, UTC)
+    clock = f"the clock of {verifier.node} shows {now:%Y-%m-%d %H:%M} UTC"
+    fix = "renew it. If that time is wrong, set the clock instead"
+    start = check.shown[0].not_before
+    if now < start:
+        problem = f"is valid only from {start:%Y-%m-%d %H:%M} UTC, and {clock}"
+        return check.cause(Coded("wrong-certificate", problem), fix)
+    if (end := check.shown[0].not_after) < now:
+        return check.cause(
+            Coded("certificate-expired", f"expired on {end:%Y-%m-%d %H:%M} UTC, and {clock}"), fix
+        )
+    flag = check.side.flag("trusted-ca-file")
+    cas = anchors(check.shown, verifier.certificates(flag))
+    if cas and (end := max(ca.not_after for ca in cas)) < now:
+        problem = (
+            f"{verifier.node}: the CA in {verifier.setup.file(flag)} expired on {end:%Y-%m-%d %H:%M} UTC"
+        )
+        return _ca_cause(verifier, check.side, Coded("certificate-expired", f"{problem}, and {clock}"), fix)
+    return None
+
+
+def _purpose(check: _Check) -> Cause | None:
+    """Judge the usages and the names."""
+    leaf = check.shown[0]
+    if not usable_as(leaf, check.usage):
+        problem = f"may not be used as a {check.usage} certificate, so {check.who} reject it"
+        usages = "serverAuth and clientAuth" if check.side is Side.PEER else "serverAuth"
+        return check.cause(Coded("wrong-certificate", problem), f"issue it again with the usages {usages}")
+    reachable = [url for url in check.urls if _is_at(check.owner, url)]
+    if lacking := [url.host for url in reachable if url.has_tls and not valid_for(leaf, url.host)]:
+        names = untrusted.line(enumerated(sorted(leaf.names)), 300).replace("`", "'") or "no address or name"
+        problem = f"lacks {enumerated(lacking)}, so {check.who} reject it. It is valid for {names}"
+        return check.cause(
+            Coded("wrong-certificate", problem), "issue it again with its member's own addresses"
+        )
+    return None
+
+
+def _is_at(member: MemberFacts, url: Url) -> bool:
+    """Whether a URL leads to the member. If it does not, the URL is wrong, and not the certificate."""
+    own = {*member.setup.addresses, *map(str, member.host.addresses)}
+    return url.host in own or not (url.is_local or url.is_address)
+
+
+def rejection(evidence: Evidence, attempt: Attempt) -> Cause | None:
+    """Explain a connection that the target has ended, although the files allow it."""
+    path = attempt.path
+    source = evidence.members[path.source]
+    target = evidence.members[path.target]
+    restrictions = [flag for flag in _RESTRICTIONS[path.side] if flag in target.setup.flags]
+    if cause := _source_address(source, target, attempt):
+        return cause
+    ca_flag = path.side.flag("trusted-ca-file")
+    if not restrictions and _changed_since_start(target, ca_flag):
+        problem = f"{target.node} has started before {target.setup.file(ca_flag)} changed, and still trusts the old CA"
+        cause = _ca_cause(target, path.side, Coded("wrong-certificate", problem), "check that file")
+        return replace(cause, ours="", by_restart=True)
+    suspects = restrictions or [flag for flag in _PROTOCOL if flag in target.setup.flags]
+    if not suspects:
+        return None
+    whose = f"{source.node}'s peer certificate" if path.side is Side.PEER else "its own client certificate"
+    settings = differences.describe(
+        target.setup, [other.setup for other in evidence.others(target)], suspects
+    )
+    return Cause(
+        target.node,
+        " ".join(suspects),
+        Coded(
+            "wrong-certificate", f"{target.node} rejects a connection with {whose} at {path.url}: {settings}"
+        ),
+        f"correct {differences.places(target.setup, suspects)}, or the certificates",
+        restart=True,
+        by_restart=True,
+        side=path.side,
+        victims=frozenset({target.node}),
+        tls=True,
+    )
+
+
+def _source_address(source: MemberFacts, target: MemberFacts, attempt: Attempt) -> Cause | None:
+    """etcd closes a peer's connection if its certificate does not name the address that it comes from."""
+    check = _Check(source, peer_client_flag(source.setup), Side.PEER, "client", target)
+    address = attempt.route and attempt.route.source
+    closed = attempt.path.side is Side.PEER and attempt.reply.outcome is Outcome.CLOSED
+    if not (closed and address and check.shown) or any(map(target.setup.is_on, SKIP_SAN)):
+        return None
+    if admitted(address, check.shown[0].names):
+        if "peer-crl-file" in target.setup.flags:
+            return None  # etcd closes the connection of a revoked certificate in the same way
+        problem = (
+            f"names {address}, but {target.node} closes the connection. Behind NAT it sees another address"
+        )
+        cause = check.cause(
+            Coded("wrong-certificate", problem), f"add the address in {target.node}'s log to it"
+        )
+    else:
+        problem = (
+            f"lacks {address}, from which {source.node} connects to its peers, so they close the connection"
+        )
+        cause = check.cause(Coded("wrong-certificate", problem), "issue it again with that address")
+    return replace(cause, ours="add that address to the node's `names` in the inventory, then run `deploy`")
+
+
+def _changed_since_start(member: MemberFacts, flag: str) -> bool:
+    file = member.host.files.get(member.setup.flags.get(flag, ""))
+    age = member.observed.unit.age
+    return file is not None and age is not None and file.changed > member.observed.clock - age

@@ -1,0 +1,108 @@
+"""Apply the rules in the order of a connection, and keep each cause without its consequences. Pure.
+
+1. The member starts with its settings and its files: `tls_files`, `start_rules`.
+2. It listens where it is advertised, and has room for connections: `path_rules`.
+3. Each peer gets there, by its names, routes and environment: `path_rules`, `firewall_rules`.
+4. TLS succeeds in both directions: `tls_rules`.
+5. The members are one cluster: `start_rules`. `status` then tests a write.
+6. A client on another host gets in at each advertised URL: the same rules as for a peer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import replace
+
+from . import path_rules, start_rules, tls_files, tls_rules
+from .cause import Cause
+from .evidence import Evidence
+from .firewall_rules import firewall_causes
+from .path_rules import Hop
+from .setup import Side
+
+
+def find_causes(evidence: Evidence, explained: Collection[str] = ()) -> list[Cause]:
+    """List the causes, those between the members first. The `explained` nodes have a known cause, and are left out."""
+    members = [member for member in evidence.members.values() if member.node not in explained]
+    own = [cause for member in members for cause in tls_files.unloadable_files(member)]
+    own += filter(None, map(path_rules.no_room, members))
+    settled = {*explained, *_nodes(own, Side.PEER)}
+    own += filter(
+        None, (start_rules.start_cause(evidence, each) for each in members if each.node not in settled)
+    )
+    own += (cause for cause in start_rules.other_clusters(evidence) if cause.node not in explained)
+    certificates = [cause for cause in tls_rules.certificate_causes(evidence) if cause.node not in explained]
+    causes = list(own)
+    for side in Side:
+        settled = (
+            {*explained, *_nodes(causes, Side.PEER, side)}
+            if side is Side.CLIENT
+            else {*explained, *_nodes(own, side)}
+        )
+        of_side = [cause for cause in certificates if cause.side is side]
+        causes += _follow(evidence, side, settled, of_side)
+    victims = {*explained, *(node for cause in causes for node in cause.victims)}
+    causes += filter(
+        None, (start_rules.stalled_cause(evidence, each) for each in members if each.node not in victims)
+    )
+    return sorted(_distinct(causes), key=lambda cause: cause.side is Side.CLIENT)
+
+
+def _nodes(causes: Iterable[Cause], *sides: Side) -> set[str]:
+    return {cause.node for cause in causes if cause.side in sides}
+
+
+def _follow(
+    evidence: Evidence, side: Side, settled: Collection[str], certificates: list[Cause]
+) -> list[Cause]:
+    """Judge the connections of one side. A wrong certificate explains a failed handshake, unless its URL is wrong."""
+    causes = []
+    blocked = []
+    with_wrong_certificate = _nodes(certificates, side)
+    for hop in _hops(evidence, side, settled):
+        ends = {hop.source.node, hop.target.node} if side is Side.PEER else {hop.target.node}
+        cause = path_rules.proxy(hop) if hop.attempt.works else path_rules.first_fault(hop)
+        is_consequence = cause is not None and cause.tls and bool(ends & with_wrong_certificate)
+        from_own_host = hop.source is hop.target and len(evidence.members) > 1
+        if cause and not (is_consequence or from_own_host):
+            causes.append(cause)
+        elif not cause and path_rules.is_blocked(hop):
+            blocked.append(hop)
+    misplaced = {cause.node for cause in causes if cause.topic == side.advertise}
+    kept = [
+        _with_peers(evidence, cause) for cause in certificates if cause.node not in {*settled, *misplaced}
+    ]
+    return [*causes, *firewall_causes(blocked, side), *kept]
+
+
+def _with_peers(evidence: Evidence, cause: Cause) -> Cause:
+    """A member that rejects its peers' certificates, or whose own they reject, may leave them without a quorum."""
+    has_quorum = any(member.observed.health.serves_reads for member in evidence.members.values())
+    if cause.side is Side.CLIENT or has_quorum:
+        return cause
+    return replace(cause, victims=frozenset(name for name, member in evidence.members.items() if member.runs))
+
+
+def _hops(evidence: Evidence, side: Side, settled: Collection[str]) -> Iterator[Hop]:
+    """List the connections to judge. A client URL works if one other host gets in: a firewall may admit only some."""
+    attempts = [attempt for attempt in evidence.attempts if attempt.path.side is side]
+    from_others = [attempt for attempt in attempts if attempt.path.source != attempt.path.target] or attempts
+    reached = {(attempt.path.target, attempt.path.url) for attempt in from_others if attempt.works}
+    for attempt in sorted(attempts, key=lambda attempt: attempt not in from_others):
+        path = attempt.path
+        if path.target in settled:
+            continue
+        if side is Side.CLIENT and (path.target, path.url) in reached:
+            continue
+        if side is Side.PEER and path.source in settled:
+            continue
+        yield Hop(evidence, attempt)
+
+
+def _distinct(causes: Iterable[Cause]) -> list[Cause]:
+    """Keep the first cause for each node and topic, with the victims of all."""
+    first: dict[tuple[str, str], Cause] = {}
+    for cause in causes:
+        kept = first.setdefault((cause.node, cause.topic), cause)
+        first[cause.node, cause.topic] = replace(kept, victims=kept.victims | cause.victims)
+    return list(first.values())

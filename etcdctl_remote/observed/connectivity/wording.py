@@ -1,0 +1,107 @@
+"""Put the result of a test of the connections into sentences. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from ...values.codes import Coded
+from ...values.quantities import counted, enumerated
+from ..diagnosis.remedies import Remedy, Wording
+from . import differences
+from .attempt import Outcome
+from .cause import DATA_DIR, Cause
+from .evidence import Evidence
+from .setup import Side
+
+QUOTED = 3
+"""How many different errors of a member are quoted."""
+
+
+def advice(evidence: Evidence, causes: Iterable[Cause], wording: Wording) -> Iterator[Coded]:
+    """Say each cause once, for all the nodes that have it."""
+    groups: dict[tuple[str, str, str], list[Cause]] = {}
+    for cause in causes:
+        groups.setdefault((cause.symptom.code, cause.topic, cause.fix), []).append(cause)
+    first_closed = next((key for key in groups if key[0] == "client-port-closed"), None)
+    for key, group in groups.items():
+        if key == first_closed:
+            yield _closed_ports(evidence)
+        yield sentence(evidence, group, wording)
+
+
+def sentence(evidence: Evidence, group: Sequence[Cause], wording: Wording) -> Coded:
+    """Say a cause as the first of these nodes has it, and its fix."""
+    first, *rest = group
+    also = f" It is the same on {enumerated(cause.node for cause in rest)}." if rest else ""
+    fix = _describe_fix(evidence, group, wording)
+    return Coded(first.symptom.code, f"{first.symptom}.{also} {fix[0].upper()}{fix[1:]}")
+
+
+def _closed_ports(evidence: Evidence) -> Coded:
+    failed = [each.path for each in evidence.attempts if each.path.side is Side.CLIENT and each.is_blocked]
+    reached = {each.path.target for each in evidence.attempts if each.works and each.is_from_client_elsewhere}
+    closed = [path for path in failed if path.target not in reached] or failed
+    targets = ", ".join(dict.fromkeys(path.target for path in closed))
+    return Coded(
+        "client-port-closed",
+        f"no other host of the cluster reaches port {closed[0].url.port} of {targets}, so clients may not reach it "
+        "either. Open it for their addresses too",
+    )
+
+
+def _describe_fix(evidence: Evidence, group: Sequence[Cause], wording: Wording) -> str:
+    """Say what to change, and which task makes etcd notice it."""
+    first = group[0]
+    members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
+    if first.ours and any(member.setup.managed for member in members):
+        return first.ours
+    if not first.restart:
+        return first.fix
+    remedy = (
+        Remedy.RESTART if all(member.runs and first.topic != DATA_DIR for member in members) else Remedy.START
+    )
+    if len(group) > 1 and remedy is Remedy.RESTART:
+        remedy = Remedy.RESTART_ALL
+    return f"{first.fix}, then {wording.say(remedy, first.node if len(group) == 1 else '')}"
+
+
+def without_cause(evidence: Evidence, nodes: Collection[str]) -> Coded:
+    """Say what was tested and what could not be, and what these unhealthy nodes show."""
+    lines = [f"no cause was found for {enumerated(nodes)}. Tested: {_describe_tested(evidence)}"]
+    if gaps := list(_describe_untested(evidence)):
+        lines.append(f"Not tested: {'; '.join(gaps)}")
+    for member in (evidence.members[name] for name in nodes if name in evidence.members):
+        others = [other.setup for other in evidence.others(member)]
+        if odd := differences.odd_flags(member.setup, others):
+            lines.append(
+                f"{member.node} differs from the others: {differences.describe(member.setup, others, odd)}"
+            )
+        lines += [f"{member.node} logged {complaint}" for complaint in member.complaints[:QUOTED]]
+        if not member.complaints:
+            lines.append(f"{member.node} has logged no error lately")
+    return Coded("no-cause-found", ". ".join(lines))
+
+
+def _describe_tested(evidence: Evidence) -> str:
+    def working(side: Side) -> str:
+        attempts = [each for each in evidence.attempts if each.path.side is side]
+        tried = [each for each in attempts if each.outcome is not Outcome.UNTRIED]
+        return f"{sum(each.works for each in tried)} of {counted(len(tried), f'new {side} connection')}"
+
+    files = f"the settings, ports and certificates of {enumerated(evidence.members) or 'no member'}"
+    return f"{files}; {working(Side.PEER)} and {working(Side.CLIENT)} work"
+
+
+def _describe_untested(evidence: Evidence) -> Iterator[str]:
+    yield from (f"{node}, because {why}" for node, why in evidence.untested.items())
+    reasons: dict[str, list[str]] = {}
+    for attempt in evidence.attempts:
+        if attempt.reply.outcome is Outcome.UNTRIED:
+            reasons.setdefault(attempt.reply.detail, []).append(str(attempt.path.url))
+    yield from (f"{enumerated(urls)}, because {why}" for why, urls in reasons.items())
+    if keyless := [
+        each.path.source for each in evidence.attempts if each.anonymous and each.path.side is Side.PEER
+    ]:
+        yield f"TLS from {enumerated(keyless)} to the peers, because its key was not available"
+    if blind := [name for name, member in evidence.members.items() if member.host.listeners is None]:
+        yield f"the listeners on {enumerated(blind)}, because ss is not installed"

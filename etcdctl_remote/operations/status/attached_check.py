@@ -1,0 +1,70 @@
+"""`check` on an attached cluster: the test of its connections, as findings. It changes nothing, and listens on no port."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.connectivity import Connectivity, follow_connections
+from ...engine.session.session import Session
+from ...observed.connectivity import wording
+from ...observed.connectivity.cause import Cause
+from ...observed.connectivity.setup import Side
+from ...observed.diagnosis.member_cause import describe_cause, nodes_with_own_cause
+from ...observed.host.findings import Finding, Grade
+from ...observed.state import ClusterState
+
+_CHECKS = {Side.PEER: "peers", Side.CLIENT: "clients"}
+
+
+def check_attached(session: Session) -> tuple[Finding, ...]:
+    session.require_a_host()
+    state = session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
+    test = follow_connections(session, state, nodes_with_own_cause(session.cluster, state))
+    found = [_finding(test, cause) for cause in test.causes]
+    explained = {node for cause in test.causes for node in cause.victims}
+    found += _member_findings(session, state, test, explained)
+    return (*found, *_connection_findings(test, explained | {cause.node for cause in test.causes}))
+
+
+def _finding(test: Connectivity, cause: Cause) -> Finding:
+    """A fault on the clients' side may be on purpose, unless the member listens and lets nobody in."""
+    grade = Grade.FAIL if cause.side is Side.PEER or cause.shuts_out else Grade.WARN
+    return Finding(cause.node, _CHECKS[cause.side], grade, test.by_node([cause])[cause.node])
+
+
+def _member_findings(
+    session: Session, state: ClusterState, test: Connectivity, explained: set[str]
+) -> Iterator[Finding]:
+    for name, why in state.unreachable.items():
+        if name not in explained:
+            yield Finding(name, "owner" if name in state.foreign_hosts else "ssh", Grade.FAIL, why)
+    for name, host in state.hosts.items():
+        if name in explained and not host.health.ok:
+            yield Finding(name, "member", Grade.FAIL, "it does not serve, for a cause that is named here")
+        elif cause := describe_cause(session.cluster, state, name):
+            yield Finding(name, "member", Grade.FAIL, f"{name} {cause}")
+        elif host.health.ok:
+            yield Finding(name, "member", Grade.PASS, "it serves")
+        elif not host.unit.running:
+            yield Finding(name, "member", Grade.FAIL, "etcd does not run: see `status`")
+        else:
+            yield Finding(name, "member", Grade.FAIL, wording.without_cause(test.evidence, [name]))
+
+
+def _connection_findings(test: Connectivity, with_cause: set[str]) -> Iterator[Finding]:
+    """Say for each member without a cause who gets in, and who was not seen to."""
+    for name in (name for name in test.evidence.members if name not in with_cause):
+        for side, check in _CHECKS.items():
+            attempts = [
+                each for each in test.evidence.attempts if (each.path.target, each.path.side) == (name, side)
+            ]
+            if attempts:
+                failed = [each for each in attempts if not each.works and each.path.source not in with_cause]
+                shown = failed or [each for each in attempts if each.works]
+                message = "; ".join(
+                    f"{each.path.url} from {each.path.source}: {each.result}" for each in shown
+                )
+                yield Finding(
+                    name, check, Grade.WARN if failed or not shown else Grade.PASS, message or "not reached"
+                )

@@ -1,0 +1,91 @@
+"""What the test of the connections adds to `status`: its causes, and the nodes whose trouble they explain. Only observes."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ...desired.inventory.model import ClusterSpec
+from ...engine.session.connectivity import Connectivity, follow_connections
+from ...engine.session.session import Session
+from ...observed.connectivity.attempt import Outcome
+from ...observed.connectivity.cause import DATA_DIR, IDENTITY, Cause
+from ...observed.connectivity.evidence import Evidence
+from ...observed.connectivity.setup import Side
+from ...observed.connectivity.wording import without_cause
+from ...observed.diagnosis.member_cause import nodes_with_own_cause
+from ...observed.state import ClusterState, quorum
+from ...plan import fault_tolerance
+from ...values.codes import Coded
+from .connection_faults import ConnectionFaults, Known
+
+
+def find_connection_causes(session: Session, state: ClusterState, known: Known) -> ConnectionFaults:
+    elsewhere = {*known.nodes, *nodes_with_own_cause(session.cluster, state)}
+    test = follow_connections(session, state, elsewhere, revision_fell=known.revision_fell)
+    causes = [cause for cause in test.causes if not (known.restoring and cause.topic in (IDENTITY, DATA_DIR))]
+    new = [
+        cause
+        for cause in causes
+        if not (cause.symptom.code == "certificate-expired" and cause.node in known.expired)
+    ]
+    victims = {node for cause in new for node in cause.victims if _is_unhealthy(state, node)}
+    if victims and not state.has_quorum:
+        victims.update(state.stalled)  # they wait for a quorum
+    urgent = [cause for cause in new if cause.side is Side.PEER or cause.shuts_out or cause.victims & victims]
+    leftovers = _without_cause(session.cluster, state, test, {*victims, *elsewhere, *known.expired})
+    lost_data = {
+        node for node in victims if _may_have_lost_data(session.cluster, test.evidence, causes, node)
+    }
+    return ConnectionFaults(
+        advice=test.advice(urgent),
+        last_advice=(*leftovers, *test.advice([cause for cause in new if cause not in urgent])),
+        explained=frozenset(victims - elsewhere - lost_data),
+        unusable=tuple(cause.node for cause in causes if cause.shuts_out),
+        files=frozenset((cause.node, cause.topic) for cause in new),
+        links=_links(test.evidence),
+    )
+
+
+def _is_unhealthy(state: ClusterState, node: str) -> bool:
+    return node not in state.hosts or not state.hosts[node].health.ok
+
+
+def _may_have_lost_data(
+    cluster: ClusterSpec, evidence: Evidence, causes: Collection[Cause], node: str
+) -> bool:
+    """Whether a node without data may have been a member. That must be said too, whatever else is wrong there."""
+    member = evidence.members.get(node)
+    if (
+        member is None
+        or member.has_data
+        or any((cause.node, cause.topic) == (node, DATA_DIR) for cause in causes)
+    ):
+        return False
+    entry = member.entry_in(evidence.stored)
+    return entry.started if entry else cluster.cluster_id is not None
+
+
+def _without_cause(
+    cluster: ClusterSpec, state: ClusterState, test: Connectivity, explained: Collection[str]
+) -> list[Coded]:
+    """Report the members and links that fail although enough members run, and nothing was found."""
+    if explained or any(cause.side is Side.PEER for cause in test.causes):
+        return []
+    running = sum(host.unit.running for host in state.hosts.values())
+    enough = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
+    if state.stalled and enough:
+        return [without_cause(test.evidence, state.stalled)]
+    if cut := fault_tolerance.broken_links(state):
+        ends = sorted({name for link in cut for name in (link.first, link.second)})
+        return [Coded("no-peer-link", fault_tolerance.describe(state)), without_cause(test.evidence, ends)]
+    return []
+
+
+def _links(evidence: Evidence) -> dict[tuple[str, str], str]:
+    """Take the best outcome for each pair: a member may have several peer URLs."""
+    to_peers = [attempt for attempt in evidence.attempts if attempt.path.side is Side.PEER]
+    links = {
+        (attempt.path.source, attempt.path.target): attempt.outcome
+        for attempt in sorted(to_peers, key=lambda attempt: attempt.works)
+    }
+    return {} if set(links.values()) <= {Outcome.OK, Outcome.UNTRIED} else dict(links)

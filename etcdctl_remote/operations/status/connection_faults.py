@@ -1,0 +1,87 @@
+"""What `status` says of certificates, addresses and connections. Only observes.
+
+A cluster that looks healthy gets one connection to each client URL. The whole test is loaded only if there is a doubt.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+
+from ...desired.inventory.abilities import has_store
+from ...engine.session.client_urls import WorkingUrls, doubts_client_urls
+from ...engine.session.session import Session
+from ...observed.certificates import attached
+from ...observed.certificates.handshake_failures import certificate_causes, uncertified_addresses
+from ...observed.certificates.on_node import NodeCertificates
+from ...observed.certificates.report_model import Survey
+from ...observed.state import ClusterState
+from ...plan import fault_tolerance
+from ...values.codes import Coded
+from .former_addresses import address_faults
+
+
+@dataclass(frozen=True)
+class ConnectionFaults:
+    """The advice, and what it means for the rest of the report."""
+
+    advice: tuple[Coded, ...] = ()
+    """The causes. They come before their consequences."""
+    last_advice: tuple[Coded, ...] = ()
+    """The warnings about clients, or what was tested in vain."""
+    explained: frozenset[str] = frozenset()
+    """The unhealthy nodes that need no other advice."""
+    wrong_certificates: tuple[str, ...] = ()
+    """The nodes whose certificates are not those of our store."""
+    unusable: tuple[str, ...] = ()
+    """The nodes that clients cannot use, whatever they answer us."""
+    files: frozenset[tuple[str, str]] = frozenset()
+    """The nodes and paths of the files that the test has blamed."""
+    links: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """How far each member gets to each other one; empty if all get through."""
+
+
+@dataclass(frozen=True)
+class Known:
+    """What `status` has found in other ways."""
+
+    working_urls: WorkingUrls
+    nodes: Collection[str] = ()
+    """The nodes with a known cause, or in the middle of a change."""
+    expired: Collection[str] = ()
+    """The nodes that are told to renew a certificate."""
+    revision_fell: bool = False
+    restoring: bool = False
+    """Whether a restore is unfinished. The members then have different data on purpose."""
+
+
+def connection_faults(
+    session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], known: Known
+) -> ConnectionFaults:
+    survey = Survey(session.cluster, session.certs.readable(), on_disk, {}, datetime.now(UTC))
+    if any(host.copy_of for host in state.hosts.values()):
+        return ConnectionFaults()  # the copy and its original disturb each other
+    if has_store(session.cluster):
+        wrong = dict(uncertified_addresses(session.cluster, state, on_disk)) if survey.generation else {}
+        wrong |= certificate_causes(survey)
+        tested = _test(session, state, replace(known, nodes={*known.nodes, *wrong}))
+        advice = (*dict.fromkeys(wrong.values()), *tested.advice)
+        return replace(tested, advice=advice, wrong_certificates=tuple(wrong))
+    former = address_faults(session, state, on_disk)
+    tested = _test(session, state, replace(known, nodes={*known.nodes, *(fault.node for fault in former)}))
+    return replace(
+        tested,
+        advice=(*(fault.advice for fault in former), *attached.advice(survey, tested.files), *tested.advice),
+        unusable=(*(fault.node for fault in former if fault.failing_url), *tested.unusable),
+    )
+
+
+def _test(session: Session, state: ClusterState, known: Known) -> ConnectionFaults:
+    unhealthy = any(host.installed and not host.health.ok for host in state.hosts.values())
+    broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or known.revision_fell
+    if not (broken or doubts_client_urls(state, known.working_urls)):
+        return ConnectionFaults()
+    from .connection_causes import find_connection_causes  # noqa: PLC0415 (a healthy cluster needs none of this)
+
+    return find_connection_causes(session, state, known)

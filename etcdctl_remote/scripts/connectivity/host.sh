@@ -1,0 +1,69 @@
+#!/bin/sh
+# Print what decides whether others can connect to a member: addresses, listeners, limits, proxies and files.
+# Arguments: $1 etcd's user; $2 its process id, or 0; $3 its unit, or nothing; $4 the data directory that it had before,
+# or nothing; then its certificates and keys.
+# Writes: nothing.
+
+. lib/as_user.sh
+. lib/section.sh
+
+# One line for each local port and remote address, with the number of their connections.
+count_connections() {
+  ss -Htn state established | sed -nE 's/^ *[0-9]+ +[0-9]+ +[^ ]+:([0-9]+) +([^ ]+):[0-9]+ *$/\1 \2/p' |
+    sort | uniq -c | sort -rn | head -n 200
+}
+
+# The user and the password in a proxy's URL stay on the host.
+describe_process() {
+  section files
+  find "/proc/$pid/fd" -mindepth 1 | wc -l
+  sed -n 's/^Max open files  *\([0-9]*\).*/\1/p' "/proc/$pid/limits"
+  section proxies
+  tr '\0' '\n' <"/proc/$pid/environ" | grep -iE '^(https?|no)_proxy=' | sed 's/=.*@/=/'
+}
+
+describe_unit() {
+  unit_files=$(systemctl show -p FragmentPath -p DropInPaths -p EnvironmentFiles --value -- "$service" | sed 's/ (ignore_errors=.*//')
+  [ -n "$unit_files" ] || return 0
+  section limits
+  # shellcheck disable=SC2086 # a list
+  grep -HE '^(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax) *=' $unit_files | sed 's/:/|/; s/^/limit=/'
+  section proxy-files
+  # shellcheck disable=SC2086 # a list
+  grep -liE '^[^#]*https?_proxy=' $unit_files
+}
+
+describe_file() {
+  if as_user "$user" test -r "$1"; then
+    echo "readable $(stat -L -c %Y -- "$1")"
+  elif [ -e "$1" ]; then
+    echo denied
+  else
+    echo missing
+  fi
+}
+
+exec 2>/dev/null
+user=$1
+pid=$2
+service=$3
+former_data=$4
+shift 4
+section network
+ip -o addr show
+cat /proc/sys/net/ipv[46]/ip_nonlocal_bind
+if command -v ss >/dev/null; then
+  section listeners
+  ss -Hltnp
+  section connections
+  count_connections
+fi
+[ ! -d "/proc/$pid" ] || describe_process
+[ -z "$service" ] || describe_unit
+section former-log
+[ -z "$former_data" ] || find "$former_data/member/wal" -name '*.wal' -printf 'yes\n' -quit
+section states
+for file; do
+  describe_file "$file"
+done
+exit 0

@@ -1,0 +1,142 @@
+"""The evidence of a hand-made TLS cluster of three that works, and ways to spoil it."""
+
+from __future__ import annotations
+
+import ipaddress
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from etcdctl_remote.observed.connectivity import wording
+from etcdctl_remote.observed.connectivity.attempt import Outcome, Reply
+from etcdctl_remote.observed.connectivity.evidence import Attempt, Evidence, MemberFacts
+from etcdctl_remote.observed.connectivity.host_facts import FileState, HostFacts, Listener
+from etcdctl_remote.observed.connectivity.routes import Route
+from etcdctl_remote.observed.connectivity.setup import MemberSetup, Side
+from etcdctl_remote.observed.connectivity.sockets import as_address
+from etcdctl_remote.observed.connectivity.verdict import find_causes
+from etcdctl_remote.observed.diagnosis.log_reader import Failure
+from etcdctl_remote.observed.diagnosis.remedies import AttachedWording
+from etcdctl_remote.observed.host.addresses import HostNetwork
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.pki import chain
+from etcdctl_remote.pki.inspect import read_leaf
+from tests.unit.observed.host_states import LIST, NAMES, serving_host
+
+NOW = datetime(2027, 1, 1, tzinfo=UTC)
+SERVER = ExtendedKeyUsageOID.SERVER_AUTH
+CLIENT = ExtendedKeyUsageOID.CLIENT_AUTH
+
+
+def address_of(node):
+    return f"10.0.0.1{node[1]}"
+
+
+def issue(name, addresses=(), by=None, usages=(SERVER, CLIENT), days=365):
+    """Return a certificate and its key. Without `by` it is a CA."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
+    issuer, signing_key = (by[0].certificate.subject, by[1]) if by else (subject, key)
+    builder = x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number())
+    builder = builder.not_valid_before(NOW - timedelta(days=9)).not_valid_after(NOW + timedelta(days=days))
+    if by:
+        builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
+    if addresses:
+        names = [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]
+        builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
+    return read_leaf(chain.pem([builder.sign(signing_key, hashes.SHA256())])), key
+
+
+CA = issue("the CA")
+
+
+def _member(node):
+    address = address_of(node)
+    flags = {
+        "name": node,
+        "data-dir": "/data",
+        "initial-cluster": ",".join(f"{name}=https://{address_of(name)}:2380" for name in NAMES),
+    }
+    for side, port, stem in ((Side.PEER, 2380, "peer"), (Side.CLIENT, 2379, "server")):
+        flags |= dict.fromkeys((side.listen, side.advertise), f"https://{address}:{port}")
+        files = {"cert-file": f"/{stem}.pem", "key-file": f"/{stem}.key", "trusted-ca-file": "/ca.pem"}
+        flags |= {side.flag(name): path for name, path in files.items()}
+    leaf, _ = issue(node, [address], CA)
+    host = HostFacts(
+        network=HostNetwork((ipaddress.ip_interface(f"{address}/24"),)),
+        files={path: FileState("readable") for flag, path in flags.items() if flag.endswith("-file")},
+    )
+    observed = replace(serving_host(node), clock=NOW.timestamp(), written_by=(0xC1, 1))
+    setup = MemberSetup(node, flags, lambda flag: f"--{flag} in the unit", frozenset({address}))
+    bundles = {"/ca.pem": (CA[0],), "/peer.pem": (leaf,), "/server.pem": (leaf,)}
+    return MemberFacts(setup, observed, host, bundles, stored=LIST)
+
+
+class Cluster:
+    """The members, which a test changes, and the replies that differ from what their listeners would give."""
+
+    def __init__(self):
+        self.members = {node: _member(node) for node in NAMES}
+        self.replies = {}
+        self.routes = {}
+        self.rules = {}
+
+    def change(self, node, **fields):
+        self.members[node] = replace(self.members[node], **fields)
+
+    def set(self, node, flag, value):
+        setup = self.members[node].setup
+        flags = {name: text for name, text in {**setup.flags, flag: value}.items() if text is not None}
+        self.change(node, setup=replace(setup, flags=flags))
+
+    def put(self, node, path, *issued):
+        self.change(node, bundles={**self.members[node].bundles, path: tuple(leaf for leaf, _ in issued)})
+
+    def on_host(self, node, **facts):
+        self.change(node, host=replace(self.members[node].host, **facts))
+
+    def observe(self, node, **state):
+        self.change(node, observed=replace(self.members[node].observed, **state))
+
+    def stall(self, *nodes):
+        for node in nodes:
+            self.observe(node, endpoint=None, members=None)
+
+    def crash(self, node, line, kind=None):
+        self.stall(node)
+        self.observe(
+            node,
+            unit=UnitState("activating", "auto-restart"),
+            failure=Failure((line,), kind=kind, ended=True),
+        )
+
+    def evidence(self):
+        members = {node: self._listening(member) for node, member in self.members.items()}
+        evidence = Evidence(members, rules=self.rules)
+        return replace(evidence, attempts=tuple(self._attempt(members, path) for path in evidence.paths()))
+
+    def advice(self):
+        evidence = self.evidence()
+        hosts = tuple(member.observed for member in evidence.members.values())
+        return list(wording.advice(evidence, find_causes(evidence), AttachedWording(hosts)))
+
+    def _listening(self, member):
+        urls = [url for side in Side for url in member.setup.urls(side.listen)] if member.runs else []
+        own = (Listener(as_address(url.host) or as_address("127.0.0.1"), url.port, "etcd") for url in urls)
+        return replace(member, host=replace(member.host, listeners=(*own, *(member.host.listeners or ()))))
+
+    def _attempt(self, members, path):
+        direct = Route(as_address(path.url.host), as_address(address_of(path.source)))
+        route = self.routes.get((path.source, path.url.host), direct)
+        if route is None:
+            return Attempt(path, None, Reply(Outcome.UNTRIED), unresolved=True)
+        target = members[path.target]
+        if route.address not in target.host.addresses:
+            return Attempt(path, route, Reply(Outcome.UNTRIED))
+        listens = any(listener.takes(route.address, path.url.port) for listener in target.host.listeners)
+        outcome = Outcome.OK if listens else Outcome.REFUSED
+        return Attempt(path, route, Reply(self.replies.get((path.source, path.target, path.side), outcome)))

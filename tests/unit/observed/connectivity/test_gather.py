@@ -1,0 +1,91 @@
+"""The scripts of the test and their readers, and where a connection may go."""
+
+from __future__ import annotations
+
+import os
+import socket
+import subprocess
+
+import pytest
+
+from etcdctl_remote.observed.connectivity import host_facts, routes
+from etcdctl_remote.observed.connectivity.setup import Url
+from etcdctl_remote.observed.connectivity.sockets import as_address
+from tests.shells import runs
+from tests.unit.scripts.programs import Programs
+
+
+@pytest.fixture
+def host(tmp_path):
+    return Programs(tmp_path)
+
+
+@runs("connectivity/host")
+def test_host_script_shows_listeners_files_and_a_proxy_without_its_password(host, tmp_path):
+    unit = tmp_path / "etcd.service"
+    unit.write_text("[Service]\nLimitNOFILE=1024\nEnvironment=HTTPS_PROXY=x\n")
+    host.add("systemctl", f"echo {unit}")
+    paths = [str(unit), str(tmp_path / "gone")]
+    environment = {"HTTPS_PROXY": "http://me:p@ss@proxy.test:3128", "TOKEN": "secret"}
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection(server.getsockname()),
+        subprocess.Popen(
+            ["/bin/cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment
+        ) as process,
+    ):
+        port = server.getsockname()[1]
+        _, output, _ = host.run("connectivity/host", os.getuid(), process.pid, "etcd.service", "", *paths)
+    facts = host_facts.parse(output, paths)
+    assert facts.proxies == {"HTTPS_PROXY": "proxy.test:3128"}
+    assert "secret" not in output
+    assert facts.proxy_file == str(unit)
+    assert facts.limits["LimitNOFILE"].file == str(unit)
+    assert 0 < facts.open_files < facts.file_limit
+    assert [file.access for file in facts.files.values()] == ["readable", "missing"]
+    assert any(listener.takes(as_address("127.0.0.1"), port) for listener in facts.listeners)
+    assert facts.connections[port] == {"127.0.0.1": 1}
+
+
+@pytest.mark.parametrize(
+    "local", ["*:2380", "0.0.0.0:2380", "[::]:2380", "[::ffff:10.0.0.1]:2380", "10.0.0.1%eth0:2380"]
+)
+def test_every_spelling_of_a_listener_is_read(local):
+    output = f'@@listeners\nLISTEN 0 4096 {local} *:* users:(("etcd",pid=7,fd=3))\n'
+    (listener,) = host_facts.parse(output, ()).listeners
+    assert listener.is_etcd
+    assert listener.takes(as_address("10.0.0.1"), 2380)
+
+
+@runs("connectivity/routes")
+def test_routes_script_shows_addresses_sources_and_missing_routes(host):
+    host.add("getent", '[ "$3" = known.test ] || exit 2; printf "10.0.0.2 STREAM\\n10.0.0.2 DGRAM\\n"')
+    host.add(
+        "ip",
+        '[ "$4" = 10.0.0.2 ] && echo "$4 dev eth0 src 10.0.0.1 uid 0" || echo "RTNETLINK answers: no" >&2',
+    )
+    names = ["known.test", "unknown.test", "10.9.0.1"]
+    assert routes.parse(host.run("connectivity/routes", *names)[1], names) == {
+        "known.test": (routes.Route(as_address("10.0.0.2"), as_address("10.0.0.1")),),
+        "unknown.test": (),
+        "10.9.0.1": (routes.Route(as_address("10.9.0.1"), exists=False),),
+    }
+
+
+@pytest.mark.parametrize(
+    ("host_name", "exceptions", "straight"),
+    [
+        ("a.corp.test", "corp.test", True),
+        ("a.corp.test", "x, .corp.test", True),
+        ("corp.test", ".corp.test", False),
+        ("acorp.test", "corp.test", False),
+        ("10.0.0.1", "10.0.0.1:2380", True),
+        ("10.0.0.1", "10.0.0.*", False),
+        ("10.0.0.1", "*", True),
+        ("127.0.0.1", "", True),
+    ],
+)
+def test_no_proxy_is_read_as_go_reads_it(host_name, exceptions, straight):
+    environment = {"HTTPS_PROXY": "proxy.test", "no_proxy": exceptions}
+    variable = routes.proxy_variable(environment, Url("https", host_name, 2380))
+    assert variable == ("" if straight else "HTTPS_PROXY")

@@ -1,0 +1,254 @@
+"""Each mistake is named once, with its host and its setting or file, and its consequences are left out."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from itertools import permutations
+
+import pytest
+
+from etcdctl_remote.observed.connectivity import firewall, wording
+from etcdctl_remote.observed.connectivity.attempt import Outcome
+from etcdctl_remote.observed.connectivity.host_facts import FileState, Listener
+from etcdctl_remote.observed.connectivity.routes import Route
+from etcdctl_remote.observed.connectivity.setup import Side
+from etcdctl_remote.observed.connectivity.sockets import as_address
+from etcdctl_remote.observed.diagnosis.log_patterns import Topic
+from etcdctl_remote.observed.diagnosis.log_reader import Complaint
+from etcdctl_remote.observed.diagnosis.next_start import Limit
+from etcdctl_remote.observed.state import Data
+from tests.unit.observed.host_states import LIST, NAMES, member
+
+from .evidence_builder import CA, CLIENT, Cluster, address_of, issue
+
+UNSTARTED = tuple(member(name, started=False) for name in NAMES)
+
+
+@pytest.fixture
+def cluster():
+    return Cluster()
+
+
+def only(cluster, *words):
+    (line,) = cluster.advice()
+    assert [word for word in words if word not in line] == [], line
+    return line
+
+
+def test_a_working_cluster_has_no_cause(cluster):
+    assert cluster.advice() == []
+
+
+def test_the_same_wrong_listener_on_all_members_is_one_cause_and_no_firewall(cluster):
+    cluster.stall(*NAMES)
+    for node in NAMES:
+        cluster.set(node, "listen-peer-urls", "https://127.0.0.1:2380")
+    assert cluster.advice() == [
+        "n1 is known to its peers at https://10.0.0.11:2380, but listens only on https://127.0.0.1:2380. It is the "
+        "same on n2 and n3. Correct --listen-peer-urls in the unit, then run `restart`"
+    ]
+
+
+def test_a_firewall_is_blamed_where_its_rule_is_if_something_listens(cluster):
+    cluster.rules["n2"] = firewall.read(["iptables -A OUTPUT -p tcp --dport 2380 -j DROP"])
+    cluster.replies["n2", "n1", Side.PEER] = Outcome.TIMEOUT
+    command = "`sudo iptables -I OUTPUT -s 10.0.0.12 -d 10.0.0.11 -p tcp --dport 2380 -j ACCEPT`"
+    assert only(cluster, "port 2380 of n1 cannot be reached from n2", "drops", command).startswith("n2: ")
+
+
+def test_a_client_port_is_closed_only_if_no_other_host_gets_in(cluster):
+    cluster.replies["n1", "n3", Side.CLIENT] = Outcome.REFUSED
+    assert cluster.advice() == []
+    cluster.replies["n2", "n3", Side.CLIENT] = Outcome.REFUSED
+    summary, fix = cluster.advice()
+    assert (summary.code, fix.code) == ("client-port-closed", "client-port-closed")
+    assert "port 2379 of n3," in summary
+
+
+def test_a_stopped_member_is_no_cause_of_the_connections_to_it(cluster):
+    cluster.stall("n2")
+    cluster.observe("n2", unit=replace(cluster.members["n2"].observed.unit, pid=0))
+    assert cluster.advice() == []
+
+
+@pytest.mark.parametrize(
+    ("url", "words"),
+    [
+        ("https://10.0.0.99:2379", "so it was not tried"),
+        ("https://10.0.0.13:2379", "an address of n3"),
+        ("https://127.0.0.1:2379", "leads every other host to itself"),
+        ("https://10.0.0.12:2399", "listens only on https://10.0.0.12:2379"),
+    ],
+)
+def test_a_wrong_client_url_is_blamed_and_not_the_certificate(cluster, url, words):
+    cluster.set("n2", "advertise-client-urls", url)
+    cluster.change("n2", stored=())
+    only(cluster, "n2 advertises", "--advertise-client-urls", words)
+
+
+@pytest.mark.parametrize(
+    ("route", "words"),
+    [
+        (None, "n1 cannot resolve two.test"),
+        (
+            Route(as_address("127.0.1.1"), hosts_line="2"),
+            "resolves to 127.0.1.1 on n1 (line 2 of /etc/hosts)",
+        ),
+    ],
+)
+def test_a_name_is_blamed_on_the_host_where_it_leads_astray(cluster, route, words):
+    named = tuple(
+        replace(each, peer_urls=("http://two.test:2380",)) if each.name == "n2" else each for each in LIST
+    )
+    cluster.change("n1", stored=named)
+    cluster.routes["n1", "two.test"] = route
+    only(cluster, words)
+
+
+@pytest.mark.parametrize(
+    ("path", "flag"), [("/peer.pem", "--peer-cert-file"), ("/server.pem", "--cert-file")]
+)
+@pytest.mark.parametrize(
+    ("addresses", "options", "words"),
+    [
+        (["10.0.0.12"], {"by": issue("another CA")}, '"another CA", which is not in /ca.pem'),
+        (["10.0.0.12"], {"by": issue("the CA")}, "has another key"),
+        (["10.0.0.12"], {"by": CA, "days": -1}, "expired on 2026-12-31"),
+        (["10.0.0.12"], {"by": CA, "usages": [CLIENT]}, "may not be used as a server certificate"),
+        (["10.0.0.13"], {"by": CA}, "lacks 10.0.0.12"),
+    ],
+)
+def test_a_wrong_certificate_explains_its_failed_handshakes(cluster, path, flag, addresses, options, words):
+    cluster.put("n2", path, issue("n2", addresses, **options))
+    if path == "/peer.pem":
+        cluster.replies |= {("n2", other, Side.PEER): Outcome.CLOSED for other in ("n1", "n3")}
+    only(cluster, f"n2: {path} ({flag} in the unit)", words)
+
+
+def test_a_rebuilt_host_with_a_new_ca_of_the_old_name_is_one_cause(cluster):
+    namesake = issue("the CA")
+    cluster.put("n3", "/ca.pem", namesake)
+    for path in ("/peer.pem", "/server.pem"):
+        cluster.put("n3", path, issue("n3", [address_of("n3")], namesake))
+    cluster.replies |= {
+        (*pair, Side.PEER): Outcome.REJECTED for pair in permutations(NAMES, 2) if "n3" in pair
+    }
+    only(cluster, "n3 has another CA", "/ca.pem", "same name", "replace n3's certificates")
+
+
+def test_a_second_ca_beside_the_usual_one_is_no_fault(cluster):
+    cluster.put("n3", "/ca.pem", CA, issue("the next CA"))
+    assert cluster.advice() == []
+
+
+def test_a_peer_that_connects_from_another_address_is_closed_out(cluster):
+    for other in ("n1", "n3"):
+        cluster.routes["n2", address_of(other)] = Route(as_address(address_of(other)), as_address("10.9.0.2"))
+        cluster.replies["n2", other, Side.PEER] = Outcome.CLOSED
+    only(cluster, "n2: /peer.pem", "lacks 10.9.0.2")
+
+
+def test_a_rejection_of_good_certificates_names_the_restriction(cluster):
+    cluster.set("n2", "peer-cert-allowed-cn", "etcd")
+    cluster.replies["n1", "n2", Side.PEER] = Outcome.REJECTED
+    only(cluster, "n2 rejects", "--peer-cert-allowed-cn in the unit is etcd on n2, but not set on n1")
+
+
+@pytest.mark.parametrize(("exceptions", "blamed"), [("", True), ("10.0.0.0/24", False), ("10.0.0.11", True)])
+def test_a_proxy_is_blamed_unless_all_peers_are_excepted(cluster, exceptions, blamed):
+    cluster.stall("n2")
+    cluster.on_host("n2", proxies={"https_proxy": "proxy.test:3128", "NO_PROXY": exceptions})
+    assert ["https_proxy" in line for line in cluster.advice()] == [True] * blamed
+
+
+def test_leaked_connections_name_the_limit_and_who_holds_them(cluster):
+    limits = {"LimitNOFILE": Limit("/etc/x.conf", "LimitNOFILE=1024", 1024)}
+    cluster.on_host(
+        "n1", file_limit=1024, open_files=900, limits=limits, connections={2379: Counter({"10.0.0.7": 873})}
+    )
+    assert cluster.advice() == []
+    cluster.on_host("n1", connections={2379: Counter({"10.0.0.7": 1000})})
+    cluster.replies |= {(source, "n1", Side.CLIENT): Outcome.SILENT for source in NAMES}
+    only(cluster, "LimitNOFILE=1024 in /etc/x.conf", "10.0.0.7 holds 1000")
+
+
+def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
+    cluster.crash("n2", "fatal: discovery failed: tls: private key does not match public key")
+    cluster.change("n2", key_fits={"peer-key-file": False})
+    only(cluster, "/peer.key (--peer-key-file in the unit) is not the key of /peer.pem", "run `start`")
+    cluster.on_host("n2", files={"/peer.key": FileState("denied")})
+    only(cluster, "cannot be read by etcd's user")
+
+
+@pytest.mark.parametrize(
+    ("flag", "value", "line"),
+    [
+        (
+            "election-timeout",
+            "9",
+            "--election-timeout[9ms] should be at least as 5 times as --heartbeat-interval",
+        ),
+        (
+            "listen-metrics-urls",
+            "http://10.0.0.9:1",
+            "listen tcp 10.0.0.9:1: bind: cannot assign requested address",
+        ),
+        ("log-level", "loud", 'panic: unrecognized level: "loud"'),
+        ("max-wals", "1", "something that no rule has seen"),
+    ],
+)
+def test_an_exit_names_the_setting_that_the_log_mentions_or_that_differs(cluster, flag, value, line):
+    cluster.set("n2", flag, value)
+    cluster.crash("n2", line)
+    only(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
+
+
+@pytest.mark.parametrize("kind", [Topic.DATA, Topic.OWN])
+def test_a_harmless_difference_is_not_blamed_for_an_exit_with_a_known_cause(cluster, kind):
+    cluster.set("n2", "max-wals", "1")
+    cluster.crash("n2", "data-dir used by this member must be removed", kind)
+    assert cluster.advice() == []
+
+
+def test_a_taken_port_names_the_process(cluster):
+    cluster.crash("n2", "bind: address already in use")
+    cluster.on_host("n2", listeners=(Listener(None, 2380, "nginx"),))
+    only(cluster, "the process nginx listens on port 2380")
+
+
+def test_another_members_name_at_the_first_start_blames_the_name(cluster):
+    cluster.set("n2", "name", "n1")
+    cluster.crash("n2", "--initial-cluster has n1=https://10.0.0.11:2380 but missing from", Topic.SETUP)
+    cluster.observe("n2", data=Data.EMPTY, written_by=None)
+    only(cluster, "Correct --name in the unit, then")
+
+
+@pytest.mark.parametrize(("own_list", "has_command"), [(UNSTARTED, True), (LIST, False), ((), False)])
+def test_data_of_another_cluster_is_moved_aside_by_a_command_only_if_it_never_served(
+    cluster, own_list, has_command
+):
+    for node in ("n1", "n2"):
+        cluster.change(node, stored=(*LIST[:2], UNSTARTED[2]))
+    cluster.set("n3", "initial-cluster-token", "other")
+    cluster.observe("n3", written_by=(0xC2, 1))
+    cluster.change("n3", stored=own_list)
+    line = only(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
+    assert ("`sudo sh -c" in line) == has_command
+
+
+def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
+    cluster.observe("n3", written_by=(0xC2, 1))
+    assert cluster.advice() == []
+
+
+def test_without_a_cause_the_tests_the_differences_and_the_errors_are_shown(cluster):
+    cluster.stall("n2")
+    cluster.set("n2", "heartbeat-interval", "1")
+    cluster.change("n2", complaints=(Complaint("warn: dropped a message", 12),))
+    assert cluster.advice() == []
+    said = wording.without_cause(replace(cluster.evidence(), untested={"n4": "it is unreachable"}), ["n2"])
+    assert "6 of 6 new peer connections and 9 of 9 new client connections work" in said
+    assert "Not tested: n4, because it is unreachable" in said
+    assert "--heartbeat-interval in the unit is 1 on n2" in said
+    assert said.endswith('n2 logged "warn: dropped a message" (12 times)')
