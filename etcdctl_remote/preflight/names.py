@@ -1,12 +1,14 @@
 """Check that each host resolves the advertised names, and not to its own loopback.
 
-A name that leads to another machine is found by the network probe.
+A name that leads to another machine, or to another address of the member's host, is found by the network probe.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from urllib.parse import urlsplit
 
+from ..desired.host import listeners
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.connectivity.connections import Connection
 from ..observed.connectivity.sockets import as_address
@@ -34,6 +36,34 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
         elif not problems:
             text = "; ".join(f"{name} resolves to {_listed(resolved)}" for name, resolved in by_name.items())
             yield Finding(host, NAMES, Grade.PASS, text)
+
+
+def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
+    """Explain a failed connection that went to an address of the right host, at which etcd does not listen."""
+    if not {conn.source, conn.target} <= facts.keys():
+        return None
+    node = cluster.node(conn.target)
+    dialled = addresses([conn.host, *facts[conn.source].names.get(conn.host, ())])
+    of_host = addresses(text.partition("/")[0] for _, text in facts[node.name].addresses)
+    other = frozenset(address for address in dialled & of_host if not address.is_loopback)
+    urls = listeners.peer_urls if conn.kind == "peer" else listeners.client_urls
+    listening = addresses(urlsplit(url).hostname or "" for url in urls(cluster, node))
+    if not other or dialled & (listening | addresses([node.bind])):
+        return None
+    if any(address.is_unspecified for address in listening):
+        return None
+    key = f"nodes.{node.name}"
+    if as_address(conn.host):
+        seen = f"{key}.advertise is {conn.host}"
+        alternative = f"remove {key}.advertise"
+    else:
+        seen = f"{key}.advertise is {conn.host}, which resolves to {_listed(other)}"
+        alternative = f"make that name resolve to {node.bind} on all hosts"
+    text = (
+        f"{seen}, another address of this host. Members and clients connect there, but etcd listens on {node.bind} "
+        f"({key}.address): set {key}.address to {min(map(str, other))}, or {alternative}"
+    )
+    return Finding(node.name, "address", Grade.FAIL, text)
 
 
 def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:

@@ -13,7 +13,7 @@ from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from .facts import Facts
-from .names import explain_by_name
+from .names import explain_by_address, explain_by_name
 from .network_probe import Probe
 
 CHECK = "network"
@@ -72,15 +72,15 @@ def _pass_finding(node: str, probe: Probe) -> Finding:
 def blocked_findings(
     cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]
 ) -> Iterator[Finding]:
-    """Report blocked connections: first those that a wrong name explains, then the others, grouped by port."""
+    """Report blocked connections: first those that a wrong address or name explains, then the others, grouped by port."""
     groups: dict[tuple[str, int, str, str], list[Connection]] = {}
     failed = {
-        trial: explain_by_name(cluster, facts, trial.conn)
+        trial: explain_by_address(cluster, facts, trial.conn) or explain_by_name(cluster, facts, trial.conn)
         for trial in trials
         if trial.outcome in ("refused", "lost")
     }
     yield from dict.fromkeys(filter(None, failed.values()))
-    unexplained = [trial for trial, name_finding in failed.items() if not name_finding]
+    unexplained = [trial for trial, explanation in failed.items() if not explanation]
     commands = _commands(cluster, facts, [trial.conn for trial in unexplained])
     for trial in unexplained:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)

@@ -7,6 +7,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from ipaddress import ip_address
 
+import pytest
+
+from etcdctl_remote.desired.inventory.model import ListenSpec
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.connectivity.bash_dial import combine_results
 from etcdctl_remote.observed.connectivity.connections import Connection, Trial, among, split
@@ -14,7 +17,7 @@ from etcdctl_remote.observed.connectivity.sockets import End, Socket, Source, as
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.profiles import Address, Kind
 from etcdctl_remote.preflight.facts import Facts
-from etcdctl_remote.preflight.network_checks import network_findings
+from etcdctl_remote.preflight.network_checks import blocked_findings, network_findings
 from etcdctl_remote.preflight.network_probe import Probe, probe
 from etcdctl_remote.preflight.source_addresses import sources
 from etcdctl_remote.remote.fleet import Fleet
@@ -254,3 +257,28 @@ def test_unreadable_socket_table_gives_a_warning() -> None:
     unread = [f for f in findings([], unread={"n2": "the table is gone"}) if f.result is Grade.WARN]
     assert [f.node for f in unread] == ["n2"]
     assert "cannot be checked: the table is gone" in unread[0].message
+
+
+def refused_at(advertise, **changes):
+    """Judge the refused connections to n2, whose host has a second address."""
+    one, two, three = cluster().nodes
+    wish = replace(cluster(), nodes=(one, replace(two, advertise=advertise), three), **changes)
+    facts = {name: replace(each, names={"n2.example": ("192.0.2.2",)}) for name, each in FACTS.items()}
+    facts["n2"] = replace(facts["n2"], addresses=(*facts["n2"].addresses, ("eth1", "192.0.2.2/24")))
+    trials = [Trial(w, "refused", "Connection refused") for w in among(wish, facts) if w.host == advertise]
+    return list(blocked_findings(wish, facts, trials))
+
+
+@pytest.mark.parametrize("advertise", ["192.0.2.2", "n2.example"])
+def test_advertising_the_hosts_other_address_is_said_once_and_blames_no_firewall(advertise):
+    (one,) = refused_at(advertise)
+    assert (one.node, one.result) == ("n2", Grade.FAIL)
+    assert one.message.startswith(f"nodes.n2.advertise is {advertise}")
+    assert "listens on 10.226.82.12 (nodes.n2.address): set nodes.n2.address to 192.0.2.2" in one.message
+    assert "firewall" not in one.message
+
+
+def test_advertise_is_not_blamed_behind_nat_or_where_etcd_listens_everywhere():
+    everywhere = ListenSpec(client=("0.0.0.0",), peer=("0.0.0.0",))  # noqa: S104
+    for found in (refused_at("192.0.2.99"), refused_at("192.0.2.2", listen=everywhere)):
+        assert {one.check for one in found} == {"network"}
