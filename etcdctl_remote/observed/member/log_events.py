@@ -1,4 +1,4 @@
-"""What a member's journal says of elections, restarts and slow work. The host filters it."""
+"""What a member's journal says of elections, restarts, slow work and rejected clients. The host filters it."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from ...remote.host import Command, Host
 from ...remote.runners import OUR_UNIT, Runner, Unit
 from ...values import untrusted
 from ..diagnosis import log_reader
+from . import plain_log
 from .log_entry import LogEntry
 
 SECONDS = 5
@@ -38,6 +39,8 @@ class EventKind(enum.Enum):
     STEPPED_DOWN = " stepped down to follower"
     PEER_LOST = "peer became inactive"
     PEER_BACK = "peer became active"
+    REJECTED = "rejected connection"
+    """Only for a certificate that etcd does not accept, and not on the peer port if etcd names the port."""
     SERVER_STARTS = "starting an etcd server"
     SIGNAL = "received signal; shutting down"
     PLAIN_SIGNAL = " signal, shutting down..."
@@ -52,6 +55,13 @@ SLOW = (EventKind.LATE_HEARTBEAT, EventKind.SLOW_SYNC, EventKind.SLOW_APPLY)
 SIGNALS = (EventKind.SIGNAL, EventKind.PLAIN_SIGNAL)
 _PLAIN_SIGNAL = re.compile(rf"(pkg/osutil: )?received \w+{re.escape(EventKind.PLAIN_SIGNAL.value)}")
 _OF_SYSTEMD = (EventKind.STARTING, EventKind.STOPPING, EventKind.EXITED, EventKind.OUT_OF_MEMORY)
+BAD_CERTIFICATE = "certificate: x509: "
+"""What precedes the reason in the error of a rejected connection."""
+_TEXTS = (
+    f"{EventKind.REJECTED.value}&{BAD_CERTIFICATE}",  # a load balancer's checks are rejected too, all day long
+    *(kind.value for kind in EventKind if kind is not EventKind.REJECTED),
+    *plain_log.TEXTS,
+)
 
 
 @dataclass(frozen=True)
@@ -92,7 +102,7 @@ def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
         lines = list(filter(None, map(log_reader.parse, runner.log(host, LINES, since=since))))
         events = filter(None, (_event_at(line.at, line.text, systemd=False) for line in lines))
         return Log(tuple(events), lines[0].at if len(lines) == LINES else 0.0)
-    words = (str(since), str(SECONDS), "|".join(kind.value for kind in EventKind), runner.name)
+    words = (str(since), str(SECONDS), "|".join(_TEXTS), runner.name)
     command = Command(
         scripts.load("diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
     )
@@ -117,10 +127,16 @@ def _event(line: str) -> LogEvent | None:
 
 def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
     """Recognise an event by its message alone, because the fields may hold a client's keys."""
-    entry = LogEntry.read(text)
+    entry = plain_log.structured(LogEntry.read(text))
     if _PLAIN_SIGNAL.fullmatch(entry.text):
         return LogEvent(at, EventKind.PLAIN_SIGNAL)
+    if EventKind.REJECTED.value in entry.text and not _may_reject_clients_certificate(entry):
+        return None
     for kind in EventKind:
         if kind.value in entry.text and (systemd if kind in _OF_SYSTEMD else entry.fields):
             return LogEvent(at, kind, untrusted.line(entry.text, 200), entry.fields)
     return None
+
+
+def _may_reject_clients_certificate(entry: LogEntry) -> bool:
+    return BAD_CERTIFICATE in str(entry.fields.get("error")) and "peer endpoint" not in entry.text

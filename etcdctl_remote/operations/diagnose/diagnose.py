@@ -187,8 +187,8 @@ def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:
     """Describe the evidence that is missing or incomplete for this member."""
     settings = evidence.cluster.node(member.node).settings
     host = member.host
-    if only_files(settings) or (evidence.cluster.version.line == "3.4" and settings.get("logger") != "zap"):
-        yield "etcd's log: it is read only from the journal, with `logger: zap`"
+    if only_files(settings):
+        yield "etcd's log: it is read only from the journal, and `log-outputs` names only files"
     elif member.log.complete_since == math.inf:
         yield "etcd's log: `journalctl` gave no line in time"
     elif before := member.log.complete_since:

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from ...desired.inventory.abilities import allows
 from ...observed.data import wal_size
 from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.member import rejected_clients
 from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
 from ...values import untrusted
@@ -184,6 +185,17 @@ def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
         )
 
 
+def client_rejected(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    """Find clients with a bad certificate. For them the cluster is down, however healthy it is."""
+    groups = rejected_clients.repeated(rejected_clients.rejections(evidence.cluster, member.node, member.log))
+    if groups:
+        latest_first = sorted(groups, key=lambda group: -group[-1].at)
+        last = latest_first[0][-1].at
+        described = "; ".join(map(rejected_clients.describe, latest_first[: rejected_clients.SHOWN]))
+        lasts = evidence.now - last < rejected_clients.RECENT
+        yield Sign(f"it {described}", rejected_clients.FIX, None if lasts else last)
+
+
 def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Find a large write-ahead log.
 
@@ -279,6 +291,7 @@ RULES = (
     Rule("bad-link", "a slow or lossy link", bad_link, (*_STARVED, "paused")),
     Rule("many-watches", "very many watches", many_watches),
     Rule("large-log", "a large write-ahead log", large_log),
+    Rule("client-rejected", "a client with a bad certificate", client_rejected),
 )
 
 

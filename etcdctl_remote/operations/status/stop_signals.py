@@ -60,10 +60,11 @@ def _examine(session: Session, observed: HostState, log: Log) -> ToldToStop | No
     if told_to_stop(evidence) is None:
         return None
     booted_at = 0.0 if observed.booted is None else observed.clock - observed.booted
-    return told_to_stop(replace(evidence, excused_until=max(booted_at, _last_task(host) + TASK_DELAY)))
+    return told_to_stop(replace(evidence, excused_until=max(booted_at, last_task(host) + TASK_DELAY)))
 
 
-def _last_task(host: Host) -> float:
+def last_task(host: Host) -> float:
+    """Return when a task last began to write on a host, by that host's clock; 0 if none has since its boot."""
     files = (busy_file(Layout.LOCK),)
     read = Command(
         scripts.load("diagnose/last_task"), files, "read when a task last ran", writes=False, timeout=10

@@ -3,6 +3,7 @@
 # Arguments: $1 how many seconds back, $2 the seconds that this may take, $3 the texts, with | between them, $4 the unit.
 # Writes: nothing.
 #
+# A text may have two parts with & between them, and a line must then contain both.
 # Of each text, three lines in a second and a thousand in all are kept. The last line says whether time ran out.
 # shellcheck disable=SC2016 # awk's variables
 
@@ -12,7 +13,14 @@ command -v awk >/dev/null || {
 }
 { timeout "$2" nice journalctl -q --no-pager --all -r -u "${4:-etcd.service}" -o short-unix --since="-$1s" || echo cut; } |
   awk -v texts="$3" '
-    BEGIN { count = split(texts, text, "|") }
+    BEGIN {
+      count = split(texts, text, "|")
+      for (i = 1; i <= count; i++) {
+        last = split(text[i], parts, "&")
+        text[i] = parts[1]
+        also[i] = parts[last]
+      }
+    }
     /cut$/ {
       cut = 1
       next
@@ -22,7 +30,7 @@ command -v awk >/dev/null || {
       oldest = $1
       second = substr($1, 1, index($1, "."))
       for (i = 1; i <= count; i++) {
-        if (!index($0, text[i])) continue
+        if (!index($0, text[i]) || !index($0, also[i])) continue
         if (last_second[i] != second) in_second[i] = 0
         last_second[i] = second
         if (++in_second[i] <= 3 && ++in_all[i] <= 1000) print substr($0, 1, 3000)

@@ -39,7 +39,7 @@ SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, auth-off, backup-damaged, backup-differs,
 backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
 certificate-expired, certificate-expiring, client-port-closed,
-client-url-fails, cloned-host, connection-limit, corrupt, data-differs,
+client-rejected, client-url-fails, cloned-host, connection-limit, corrupt, data-differs,
 data-lost, destroyed, destroys, disk-unmounted,
 downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, fewer-keys, first-identity,
 frozen, healthy-voter, host-busy, hosts-blank,

@@ -1,0 +1,53 @@
+"""Read the messages of etcd 3.4's default logger as if they were the JSON of its later versions. Pure."""
+
+from __future__ import annotations
+
+import re
+
+from .log_entry import LogEntry
+
+_PACKAGE = re.compile(r"\A(embed|etcdserver|rafthttp|wal): ")
+"""Missing where etcd writes to the journal itself."""
+_RAFT = re.compile(r"raft[0-9/]{10} [0-9:]{8} INFO: (.*)")
+_QUOTED = r'(?:[^"\\]|\\.)*'
+_MESSAGES = {
+    "slow fdatasync": r"sync duration of (?P<took>\S+), expected less than \S+",
+    "leader failed to send out heartbeat on time": (
+        r"failed to send out heartbeat on time \(exceeded the \S+ timeout for (?P<took>[^ ,]+), to \w+\)"
+    ),
+    "apply request took too long": (
+        rf'(?:read-only \w+ )?request "(?P<request>{_QUOTED})" with result "(?P<response>{_QUOTED})" '
+        r"took too long \((?P<took>\S+)\) to execute"
+    ),
+    # The line that calls a peer inactive follows this one, and has no error.
+    "peer became inactive": r"failed to read (?P<peer_id>\w+) on stream [\w ]+ \((?P<error>.*)\)",
+    "peer became active": r"peer (?P<peer_id>\w+) became active",
+    "rejected connection": rf'rejected connection from "(?P<remote_addr>[^"]*)" \(error "(?P<error>{_QUOTED})", .*',
+}
+"""The pattern of each message, by its later text. The groups are its later fields."""
+TEXTS = (
+    "sync duration of ",
+    "failed to send out heartbeat on time",
+    " took too long (",
+    "failed to read & on stream ",
+    " became active",
+)
+"""What `diagnose/log.sh` finds these messages by, unless the later text finds them too."""
+
+
+def structured(entry: LogEntry) -> LogEntry:
+    """Give a plain message its later text and fields. Any other entry is returned as it is."""
+    if entry.fields:
+        return entry
+    if raft := _RAFT.fullmatch(entry.text):
+        return LogEntry(entry.level, raft[1], {"logger": "raft"})
+    text = _PACKAGE.sub("", entry.text.rstrip())
+    for message, pattern in _MESSAGES.items():
+        if match := re.fullmatch(pattern, text):
+            fields = {name.replace("_", "-"): _unquoted(value) for name, value in match.groupdict().items()}
+            return LogEntry(entry.level, message, fields)
+    return entry
+
+
+def _unquoted(text: str) -> str:
+    return re.sub(r'\\(["\\])', r"\1", text)
