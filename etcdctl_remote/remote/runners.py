@@ -36,6 +36,11 @@ class Runner(ABC):
         return ""
 
     @property
+    def reloads(self) -> bool:
+        """Whether a start first has systemd read the edited files of its unit."""
+        return False
+
+    @property
     def key(self) -> str:
         """Its name in `--run-by` and in the inventory."""
         return self.service
@@ -74,6 +79,8 @@ class Unit(Stoppable):
     """A systemd service."""
 
     name: str
+    edited: bool = field(default=False, compare=False)
+    """Whether the member's next settings were read from files that systemd has not loaded yet."""
 
     def __str__(self) -> str:
         return self.name
@@ -81,6 +88,10 @@ class Unit(Stoppable):
     @property
     def service(self) -> str:
         return self.name
+
+    @property
+    def reloads(self) -> bool:
+        return self.edited
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         return host.lines(units.journal(lines, self.name, follow=follow, since=since))
@@ -95,10 +106,11 @@ class Unit(Stoppable):
         return units.stop_or_kill(self.name) if kill else units.stop(self.name)
 
     def start_command(self) -> Command:
-        return units.start(self.name)
+        return units.start(self.name, reload=self.edited)
 
     def restart_command(self, pid: int) -> Command:
-        return Command(scripts.load("attach/restart_unit"), (self.name,), f"restart {self}")
+        words = (self.name, "reload") if self.edited else (self.name,)
+        return Command(scripts.load("attach/restart_unit"), words, f"restart {self}")
 
 
 OUR_UNIT = Unit(units.UNIT)
@@ -242,6 +254,10 @@ class ContainerUnit(Stoppable):
     @property
     def service(self) -> str:
         return self.unit.name
+
+    @property
+    def reloads(self) -> bool:
+        return self.unit.edited
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         source = Container(self.engine, self.container) if self.engine_has_log else self.unit

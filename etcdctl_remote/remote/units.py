@@ -18,9 +18,10 @@ WITHOUT = "without "
 FIX = "fix it under `service` in the inventory (or in the drop-in file, if systemd names one)"
 
 
-def start(unit: str = UNIT) -> Command:
+def start(unit: str = UNIT, *, reload: bool = False) -> Command:
     """Start a unit without waiting for it: the first member becomes ready only once there is a quorum."""
-    return Command(scripts.load("systemd/start"), (unit,), about=f"start {unit}")
+    words = (unit, "reload") if reload else (unit,)
+    return Command(scripts.load("systemd/start"), words, about=f"start {unit}")
 
 
 def await_start() -> Command:

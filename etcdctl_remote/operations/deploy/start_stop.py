@@ -20,7 +20,7 @@ from ...local.installed import page
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member_cause import describe_cause, find_cause, unhealthy_notes
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import Remedy, runner_on, wording_of
 from ...observed.diagnosis.start_obstacles import (
     damaged_database,
     describe_masked,
@@ -113,7 +113,7 @@ def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation
     still_voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
     _refuse_too_few(cluster, state, len(startable) + len(still_voting), left_out)
     _refuse_old_addresses(cluster, state)
-    down = [name for name in startable if not state.hosts[name].unit.running]
+    down = [name for name in startable if _needs_start(state.hosts[name])]
     steps = start_steps(cluster, state, down, generation)
     absent = tuple(sorted(left_out.keys() - still_voting))
     stage = Stage("Start all members", steps, until=conditions.all_serve(startable), deadline=DEADLINE)
@@ -132,6 +132,12 @@ def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
     return Plan(title, stages, (*notes, *unhealthy), left_out=absent, incomplete=incomplete)
+
+
+def _needs_start(host: HostState) -> bool:
+    """Whether etcd is down, or is about to crash again with a unit that has since been edited."""
+    keeps_crashing = host.unit.crashes > 0 and not host.health.ok
+    return not host.unit.running or (keeps_crashing and runner_on(host).reloads)
 
 
 def _still_votes(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:

@@ -52,6 +52,8 @@ class TryNextStart:
     config_file: str = ""
     config: str = field(default="", repr=False)
     """The content of `config_file`, with one setting a line."""
+    reloads: bool = False
+    """Whether systemd will load the unit's edited files before the member starts."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -65,7 +67,7 @@ class TryNextStart:
             self._files(), (folder,), (), secrets.token_hex(6), trial
         )
         result = host.run(replace(command, about=str(self)), payload, check=False)
-        if result.exit == 0:
+        if result.exit == 0 or (result.exit == NOT_LOADED and self.reloads):
             return None
         cause = untrusted.line(_cause(result.stderr.decode("utf-8", "replace")), 400)
         if result.exit == NOT_TRIED:

@@ -123,7 +123,8 @@ class StartEtcd:
     copy: StartCopy | None = None
 
     def __str__(self) -> str:
-        return f"{self.copy}, and start etcd" if self.copy else "start etcd"
+        start = f"start etcd{_reload_remark(self.runner)}"
+        return f"{self.copy}, and {start}" if self.copy else start
 
     def run(self, host: Host, progress: Progress) -> None:
         if self.copy:
@@ -161,7 +162,8 @@ class RestartByRunner(RestartEtcd):
     """Made while the member is stopped. If that fails or is interrupted, the member stays stopped."""
 
     def __str__(self) -> str:
-        return f"stop etcd, {self.copy}, and start etcd" if self.copy else super().__str__()
+        restart = f"stop etcd, {self.copy}, and start etcd" if self.copy else super().__str__()
+        return restart + _reload_remark(self.runner)
 
     def run(self, host: Host, progress: Progress) -> None:
         if not self.copy:
@@ -253,6 +255,10 @@ def summarize_paths(paths: Sequence[str]) -> str:
     """Name a few paths in a line: the first three and how many more."""
     shown = ", ".join(paths[:3])
     return shown if len(paths) <= 3 else f"{shown} and {len(paths) - 3} more"
+
+
+def _reload_remark(runner: Stoppable) -> str:
+    return f", after systemd has reloaded the edited {runner.service}" if runner.reloads else ""
 
 
 def _responds(host: Host, url: str, credential: Credential | None, seconds: float) -> bool:

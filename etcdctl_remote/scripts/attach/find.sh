@@ -5,6 +5,7 @@
 # Writes: nothing.
 
 . lib/as_user.sh
+. lib/edited_unit.sh
 . lib/etcd_processes.sh
 . lib/say.sh
 . lib/section.sh
@@ -63,12 +64,27 @@ print_engine_lines() {
   as_user "${unit_user:-0}" sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$1" | grep -E '^[^#]*(docker|podman)'
 }
 
+# $1 the unit of `$shown`. Prints what decides its next start, if its files differ from what systemd has loaded.
+# A file may quote a secret in more ways than systemd does.
+print_edited_settings() {
+  is_about_etcd "$1" && is_edited "$1" || return 0
+  print_unit_files "$1" | one_setting_a_line "$1" |
+    grep -E '^(User|WorkingDirectory|Environment(File)?|ExecStart(Pre)?|ExecStop(Post)?)=' |
+    sed "s/%%/%_/g; s/%H/$(uname -n)/g; s/%m/$(cat /etc/machine-id)/g; s/%_/%%/g" |
+    sed -E -e "s/($secret=|-token[= ]|-secret-key[= ])(\"[^\"]*\"|'[^']*')/\\1/g" -e "s/('[A-Z0-9_]*$secret=)[^']*'/\\1' /g"
+}
+
+list_variable_files() {
+  printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p'
+  printf '%s\n' "$edited" | sed -n 's/^EnvironmentFile=-\?//p'
+}
+
 # systemd reads an `EnvironmentFile=` as root, too.
 describe_variable_files() {
-  printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p' | while IFS= read -r file; do
+  list_variable_files | while IFS= read -r file; do
     [ ! -f "$file" ] || timeout 5 cat -- "$file" | grep -vE "^[^=]*$secret=" | say "file $file"
   done
-  printf '%s\n' "$shown" "$engine_lines" | grep -oE -e '--env-file[= ]/[^ ]+' | sed 's/^--env-file.//' | while IFS= read -r file; do
+  printf '%s\n' "$shown" "$engine_lines" "$edited" | grep -oE -e '--env-file[= ]/[^ ]+' | sed 's/^--env-file.//' | while IFS= read -r file; do
     as_user "${unit_user:-0}" grep '^ETCD_' -- "$file" | grep -vE "^[^=]*$secret=" | say "env-file $file"
   done
 }
@@ -83,7 +99,8 @@ is_about_etcd() {
 # container that was defined elsewhere. Its variables then stay on the host.
 describe_service() {
   shown=$(systemctl show -p Id -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
-    -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost -- "$1") || return 0
+    -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost \
+    -p Names -p NeedDaemonReload -- "$1") || return 0
   unit_user=$(word_after User=)
   engine_lines=$(print_engine_lines "$(word_after 'ExecStart={ path=')")
   if ! is_about_etcd "$1"; then
@@ -93,6 +110,8 @@ describe_service() {
   section "unit $1"
   printf %s "$shown" | without_secrets | say show
   [ -z "$engine_lines" ] || printf %s "$engine_lines" | without_secrets | say script
+  edited=$(print_edited_settings "$1")
+  [ -z "$edited" ] || printf %s "$edited" | without_secrets | say edited
   describe_variable_files
   rancher_config=/etc/rancher/${1%%[-.]*}/config.yaml
   [ ! -d "${rancher_config%/*}" ] || grep -hs data-dir "$rancher_config" "$rancher_config".d/*.y*ml | say config

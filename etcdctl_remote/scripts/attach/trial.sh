@@ -5,6 +5,7 @@
 # `lib/write.sh`; a tar on standard input.
 # Writes: that directory and the trial's unit; both are removed at the end.
 
+. lib/edited_unit.sh
 . lib/write.sh
 
 # $1 an exit code, $2 the reason
@@ -18,24 +19,29 @@ property() {
   systemctl show -p "$1" --value -- "$service"
 }
 
-# One line for each setting, and no specifier of the unit's name.
 print_unit() {
-  stem=${service%.service}
-  prefix=${stem%%@*}
-  instance=${stem#"$prefix"}
-  systemctl cat -- "$service" 2>/dev/null |
-    sed -E 's/^\s+//; s/\r$//; /^[#;]/d' |
-    sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' |
-    sed -E 's/^(\w+)\s*=\s*/\1=/; s/\s+$//' |
-    sed "s/%%/%_/g; s/%n/$service/g; s/%N/$stem/g; s/%p/$prefix/g; s/%[iI]/${instance#@}/g; s/%_/%%/g"
+  if [ -n "$outdated" ]; then
+    print_unit_files "$service"
+  else
+    systemctl cat -- "$service" 2>/dev/null
+  fi | one_setting_a_line "$service"
+}
+
+# In the unit's files, an empty value drops the earlier ones, and `-` makes a file optional.
+list_required_files() {
+  if [ -z "$outdated" ]; then
+    systemctl show -p ExecStartPre -p ExecStart -p ExecStartPost -p EnvironmentFiles -- "$service" |
+      sed -nE 's/^(EnvironmentFiles=|Exec\w+=\{ path=)(\/[^ *?]+) ([(]|;.*)ignore_errors=no.*/\2/p'
+    return
+  fi
+  for key in ExecStartPre ExecStart ExecStartPost EnvironmentFile; do
+    tac "$trial/unit" | sed -nE "/^$key=\$/q; s/^$key=[+!]*(\\/[^ *?%]+)( .*)?\$/\\1/p"
+  done
 }
 
 # The commands around etcd are not run, so they are only looked for.
 require_files() {
-  for required in $(
-    systemctl show -p ExecStartPre -p ExecStart -p ExecStartPost -p EnvironmentFiles -- "$service" |
-      sed -nE 's/^(EnvironmentFiles=|Exec\w+=\{ path=)(\/[^ *?]+) ([(]|;.*)ignore_errors=no.*/\2/p'
-  ); do
+  for required in $(list_required_files); do
     [ -e "$required" ] || end_trial 1 "it requires $required, which does not exist"
   done
 }
@@ -81,10 +87,13 @@ set +e
 } | tr '\n' ' '
 load_state=$(property LoadState)
 [ "$load_state" = loaded ] || end_trial 1 "systemd reports it as $load_state"
+units=/etc/systemd/system
+shown=$(systemctl show -p Names -p FragmentPath -p DropInPaths -p NeedDaemonReload -- "$service")
+outdated=
+! is_edited "$service" || outdated=yes
+print_unit >"$trial/unit"
 require_files
 require_same_data
-outdated=$(property NeedDaemonReload)
-print_unit >"$trial/unit"
 ! grep -qE '^(DynamicUser=(yes|true|on|1)|Root(Directory|Image)=.)' "$trial/unit" || end_trial 84 "it has a dynamic user or its own root"
 print_trial_command | grep . >>"$trial/last" || end_trial 84 "its command does more than start etcd"
 print_addresses >"$trial/addresses"

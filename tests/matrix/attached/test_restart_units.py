@@ -121,9 +121,9 @@ def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
             assert "runs with /var/lib/etcd" in refusal(lab1)
         execute(node, "rm -r /data")
         with changed(node, UNIT, ":"):
-            execute(node, f"echo >>{UNIT}")
-            execute(node, re.search("`sudo (.+?)`", refusal(lab1))[1])
+            execute(node, f"sed -i '/^ExecStart=/i Environment=EDITED=yes' {UNIT}")
             run(lab1, f"restart --confirm {lab1.name}")
+            assert "EDITED=yes" in execute(node, "systemctl show -p Environment etcd")
 
 
 def test_the_trial_needs_no_data_directory(lab1, tmp_path):

@@ -60,6 +60,7 @@ def plan_trial(host: Host, member: Located) -> TryNextStart:
         cwd=etcd.cwd,
         config_file=path,
         config=config,
+        reloads=etcd.runner.reloads,
     )
 
 

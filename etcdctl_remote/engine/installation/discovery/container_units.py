@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from ....observed.host.owners_files import UNREACHABLE
-from ....remote.runners import ContainerUnit, Unit
+from ....remote.runners import ContainerUnit
 from ....values import untrusted
 from . import config
 from .containers import FoundContainer, Volumes, container_flags, user_id
@@ -119,7 +119,7 @@ class ContainerService:
 
     @property
     def _runner(self) -> ContainerUnit:
-        return ContainerUnit(Unit(self.service.name), self.command.engine)
+        return ContainerUnit(self.service.unit, self.command.engine)
 
     @property
     def _has_variables(self) -> bool:
@@ -128,7 +128,7 @@ class ContainerService:
     @property
     def _unsafe_stop(self) -> str:
         deletes = _DELETES_VOLUMES.search(
-            f"{self.service.facts['show']};{self.service.facts.get('script', '')}"
+            f"{self.service.facts['show']};{self.service.properties};{self.service.facts.get('script', '')}"
         )
         return "its unit deletes volumes when it stops or starts" if deletes else ""
 

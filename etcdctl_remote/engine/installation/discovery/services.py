@@ -11,6 +11,7 @@ from ....observed.diagnosis.start_sources import Launch, SourceKind, StartSource
 from ....remote.runners import Unit
 from ....values import untrusted
 from . import config
+from .edited_unit import after_reload
 from .found import FoundEtcd
 from .platforms import KnownPlatform, platform_of_unit
 from .processes import OUR_VARIABLE, EtcdProcess, Facts
@@ -27,8 +28,24 @@ class FoundService:
     facts: Facts = field(repr=False)
 
     @cached_property
+    def _reloaded(self) -> str:
+        """Its properties after a reload; empty if it needs none. Of a script, only the loaded one was read."""
+        if "script" in self.facts:
+            return ""
+        return after_reload(self.facts.get("show", ""), self.facts.get("edited", ""))
+
+    @property
+    def properties(self) -> str:
+        """What `systemctl show` would print when a task starts this unit."""
+        return self._reloaded or self.facts.get("show", "")
+
+    @property
+    def unit(self) -> Unit:
+        return Unit(self.name, edited=bool(self._reloaded))
+
+    @cached_property
     def _loaded(self) -> StartSource:
-        return StartSource(SourceKind.LOADED, text=self.facts.get("show", ""))
+        return StartSource(SourceKind.LOADED, text=self.properties)
 
     def shown(self, key: str) -> str:
         return dict(self._loaded.options).get(key, "")
@@ -82,11 +99,11 @@ def _declared(service: FoundService) -> FoundEtcd:
     settings = {**service.start.variables, **service.start.flags}
     words = [f"--{flag}={setting.value}" for flag, setting in settings.items()]
     program = re.search(r"/[\w./-]*/etcd(?= )", service.shown("ExecStart"), re.ASCII)
-    variable_files = re.findall(r"^EnvironmentFiles=(.*) \(", service.facts["show"], re.M)
+    variable_files = re.findall(r"^EnvironmentFiles=(.*) \(", service.properties, re.M)
     unit_files = f"{service.shown('FragmentPath')} {service.shown('DropInPaths')}".split()
     has_unknown_engine = any(word.rpartition("/")[2] in _OTHER_ENGINES for word in service.start.words)
     return FoundEtcd(
-        Unit(service.name),
+        service.unit,
         config.from_process(words, (), strict=False),
         user=untrusted.clean(service.shown("User") or "0"),
         cwd=service.cwd,

@@ -1,0 +1,34 @@
+"""Describe a unit whose files were edited as systemd would after a reload. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ....observed.diagnosis.start_sources import SourceKind, StartSource, option
+
+_COMMANDS = ("ExecStartPre", "ExecStart", "ExecStop", "ExecStopPost")
+_PLAIN = ("User", "WorkingDirectory", "Environment")
+_FROM_FILES = (*_COMMANDS, *_PLAIN, "EnvironmentFiles")
+
+
+def after_reload(shown: str, settings: str) -> str:
+    """Put the `settings` of a unit's files into the output of `systemctl show`; empty if only systemd can tell.
+
+    That is so for a specifier which the host has not replaced, and for a unit that a reload generates anew.
+    """
+    files = [StartSource(SourceKind.UNIT, text=settings.replace("%%", "%"))]
+    has_specifier = "%" in settings.replace("%%", "")
+    if has_specifier or "FragmentPath=/run/systemd/generator" in shown or not option(files, "ExecStart"):
+        return ""
+    kept = (line for line in shown.split("\n") if line.partition("=")[0] not in _FROM_FILES)
+    return "\n".join((*kept, *_as_shown(files)))
+
+
+def _as_shown(files: list[StartSource]) -> Iterator[str]:
+    for key in _PLAIN:
+        yield from (f"{key}={line.value}" for line in option(files, key))
+    for line in option(files, "EnvironmentFile"):
+        yield f"EnvironmentFiles={line.value.removeprefix('-')} (ignore_errors=no)"
+    for key in _COMMANDS:
+        for line in option(files, key):
+            yield f"{key}={{ argv[]={line.value.lstrip('-@:+!')} ; ignore_errors=no }}"
