@@ -220,7 +220,7 @@ def restart(
     before each restart. With one or two members the cluster is unavailable
     meanwhile, so you must type the cluster's name. After an interrupted run,
     the next run restarts every member again; use --node to restart only the
-    rest.
+    rest. If no member serves, the members restart together.
 
     Example: `etcdctl-remote restart --node n2`
     """

@@ -84,6 +84,11 @@ class UnitState:
         return self.idle and not self.running
 
     @property
+    def retrying(self) -> bool:
+        """Whether etcd has crashed, and systemd is about to start it again."""
+        return not self.running and self.active == "activating"
+
+    @property
     def preparing(self) -> bool:
         """Whether systemd is running `ExecStartPre=`. The operator's own commands there may be slow."""
         return self.sub == "start-pre"

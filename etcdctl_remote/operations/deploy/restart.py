@@ -6,30 +6,34 @@ Dangers, and what is done about them:
 - A member that reaches its peers only over old connections would be isolated by a restart: new ones are tested first.
 - Settings that etcd rejects may wait in another tool's unit: they are tried before any member stops.
 - A second unavailable member costs the quorum: the gate is asked before each restart.
+- Without a quorum, one member alone cannot become healthy: the members restart together. If they do not say that they
+  have no quorum, the operator must confirm an outage.
 
 Nothing is remembered: after an interrupted run, the next one restarts every member again.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.carry_out import carry_out
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.data_unchanged import data_unchanged
-from ...engine.rollout.restart_member import order, refuse_obstacles, restart_stages
+from ...engine.rollout.restart_member import RESTART_DEADLINE, order, refuse_obstacles, restart_stages
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...errors import Failed, Refused
+from ...errors import Failed, Refused, unchanged
 from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
 from ...observed.diagnosis.start_obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
-from ...plan.step import Gate, Plan
+from ...plan.permit import permit
+from ...plan.quorum_gate import Act, Intent, may
+from ...plan.step import Gate, Plan, Stage
 
 
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
@@ -54,22 +58,13 @@ def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) 
     reached = [name for name in wanted if name in state.hosts]
     refuse_obstacles(state, reached)
     installation.refuse_unrestartable(state, reached)
-    refuse_unfit(cluster, state, reached)
-    refuse_too_few(cluster, state)
+    retrying = [name for name in reached if state.hosts[name].unit.retrying]
+    refuse_unfit(cluster, state, reached, may_be_stopped=retrying)
+    refuse_too_few(cluster, state, starting=retrying)
     due = order(reached, state)
-    stages = list(installation.trial_stages(due))
-    for name in due:
-        stayed = data_unchanged(None, state, [name])
-        step = installation.restart_step(state, name)
-        stages += restart_stages(
-            name,
-            state,
-            prepare=(),
-            stayed=stayed,
-            back=_restarted(state.hosts[name]),
-            repaired=due,
-            step=step,
-        )
+    together = len(due) > 1 and not (state.has_quorum or state.denied)
+    restarts = _together if together else _one_by_one
+    stages = (*installation.trial_stages(due), *restarts(installation, state, due))
     unreachable = [name for name in wanted if name not in state.hosts]
     return Plan(
         f"restart {', '.join(due) or 'no member'} of {cluster.name}",
@@ -78,6 +73,40 @@ def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) 
         left_out=tuple(unreachable),
         incomplete=bool(unreachable),
     )
+
+
+def _one_by_one(installation: Installation, state: ClusterState, due: Sequence[str]) -> Iterator[Stage]:
+    for name in due:
+        yield from restart_stages(
+            name,
+            state,
+            prepare=(),
+            stayed=data_unchanged(None, state, [name]),
+            back=_restarted(state.hosts[name]),
+            repaired=due,
+            step=installation.restart_step(state, name),
+        )
+
+
+def _together(installation: Installation, state: ClusterState, due: Sequence[str]) -> Iterator[Stage]:
+    """Restart the members of a cluster in which none serves, and then wait for all of them."""
+    intents = [Intent(Act.RESTART, name) for name in due]
+    verdict = may(intents, state)
+    if verdict.refusals:
+        hint = "to restart all members together, and accept an outage, run `restart`"
+        raise unchanged(Refused(verdict.refusals[0], hint))
+    ready = conditions.all_gates(_none_serves, *map(conditions.would_start, due))
+    yield Stage(
+        f"Restart {', '.join(due)} together, because no member serves",
+        tuple(installation.restart_step(state, name) for name in due),
+        gate=permit(*intents, accepted=verdict.risks, also=data_unchanged(None, state, due, ready)),
+        until=conditions.all_gates(*(_restarted(state.hosts[name]) for name in due)),
+        deadline=RESTART_DEADLINE,
+    )
+
+
+def _none_serves(state: ClusterState) -> str | None:
+    return conditions.no_quorum(state) if state.has_quorum else None
 
 
 def _restarted(before: HostState) -> Gate:
@@ -93,10 +122,12 @@ def _notes(state: ClusterState) -> Iterable[str]:
 
 
 def refuse_unfit(
-    cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], *, stopped: bool = False
+    cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], *, may_be_stopped: Collection[str] = ()
 ) -> None:
-    """Refuse members that would not start again. A member that is not running is refused too, unless `stopped` is true."""
-    reasons = {name: why for name in nodes if (why := _why_unfit(cluster, state.hosts[name], stopped))}
+    """Refuse members that would not start again. A member that is not running is refused too, unless it `may_be_stopped`."""
+    reasons = {
+        name: why for name in nodes if (why := _why_unfit(cluster, state.hosts[name], name in may_be_stopped))
+    }
     if reasons:
         raise Refused(
             "not every member can be restarted; nothing was changed",
@@ -105,10 +136,12 @@ def refuse_unfit(
         )
 
 
-def refuse_too_few(cluster: ClusterSpec, state: ClusterState) -> None:
+def refuse_too_few(cluster: ClusterSpec, state: ClusterState, starting: Collection[str] = ()) -> None:
     """Refuse if too many members are stopped for a quorum: a restarted member would never become healthy."""
     voters = state.size(len(cluster.nodes))
-    stopped = [name for name, host in sorted(state.hosts.items()) if not host.unit.running]
+    stopped = [
+        name for name, host in sorted(state.hosts.items()) if not (host.unit.running or name in starting)
+    ]
     if not state.has_quorum and voters - len(stopped) < quorum(voters):
         raise Refused(
             f"{cluster.name} has no quorum while etcd is stopped on {', '.join(stopped)}; nothing was changed",

@@ -109,7 +109,7 @@ def plan(
     _refuse_unknown_need(boots if request.if_needed else {})
     refuse_obstacles(state, due)
     refuse_non_members(desired, state)
-    refuse_unfit(desired.cluster, state, due, stopped=True)
+    refuse_unfit(desired.cluster, state, due, may_be_stopped=due)
     refuse_too_few(desired.cluster, state)
     _refuse_hosts({name: boots[name] for name in due})
     stages: list[Stage] = []

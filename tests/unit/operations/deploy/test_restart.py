@@ -10,10 +10,11 @@ import pytest
 
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.state import ClusterState, Data, quorum
-from etcdctl_remote.plan.permit import risks
+from etcdctl_remote.plan.permit import refuse_closed_gates, risks
 from etcdctl_remote.plan.quorum_gate import Risk
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.cluster import Crash, run
+from tests.simulation.rebuilds import new_operator
 from tests.unit.operations.plan_steps import plan_restart, restart_order
 
 
@@ -137,3 +138,75 @@ def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     now = changed(deployed_world(want).observe(), "n3", endpoint=None, members=None)
     assert restart_order(plan_restart(want, now, ())) == ["n3", "n2", "n1"]
+
+
+def without_quorum(world, active):
+    """Observe members that never answer until all of them have restarted, as with a wrong setting on each."""
+    before = {name: machine.starts for name, machine in world.machines.items()}
+
+    def observe(dials=()):
+        now = world.observe({}, dials)
+        if all(machine.starts > before[name] for name, machine in world.machines.items()):
+            return now
+        for name, host in now.hosts.items():
+            now = changed(now, name, endpoint=None, members=None, unit=replace(host.unit, active=active))
+        return now
+
+    return observe
+
+
+@pytest.mark.parametrize(("active", "found"), [("activating", ()), ("active", (Risk.OUTAGE,))])
+def test_members_without_a_quorum_restart_together(tmp_path, active, found):
+    """If systemd calls them ready, they may serve without answering us."""
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
+    observe = without_quorum(world, active)
+    todo = plan_restart(want, observe(), ())
+    assert risks(todo) == found
+    run(todo, world, observe=observe)
+    assert observe().serving.keys() == world.machines.keys()
+
+
+def test_some_members_that_cannot_be_asked_do_not_restart_together(tmp_path):
+    want = desired_cluster(tmp_path)
+    with pytest.raises(Refused, match="does not report whether it has a quorum"):
+        plan_restart(want, without_quorum(deployed_world(want), "active")(), ("n1", "n2"))
+
+
+def test_members_that_deny_our_login_do_not_restart_together(tmp_path):
+    want = desired_cluster(tmp_path)
+    now = without_quorum(deployed_world(want), "active")()
+    now = changed(now, "n1", members_error="etcdserver: permission denied")
+    with pytest.raises(Refused):
+        refuse_closed_gates(plan_restart(want, now, ()))
+
+
+@pytest.mark.parametrize("active", ["activating", "active"])
+def test_a_quorum_that_has_come_back_is_not_interrupted(tmp_path, active):
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
+    todo = plan_restart(want, without_quorum(world, active)(), ())
+    world.forget()
+    with pytest.raises(Refused, match="have elected a leader"):
+        run(todo, world)
+    assert world.lowest_alive == 3
+
+
+@pytest.mark.parametrize("crashing", [("n2",), ("n2", "n3"), ("n1", "n2", "n3")])
+def test_members_between_two_crashes_are_restarted(tmp_path, crashing):
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
+    for name in crashing:
+        world.stop(name)
+        world.machines[name].looping = True
+    run(plan_restart(want, world.observe(), crashing), world)
+    assert world.observe().serving.keys() == world.machines.keys()
+
+
+def test_attached_members_are_tried_before_they_restart_together(tmp_path, monkeypatch):
+    operator = new_operator("attached", tmp_path, monkeypatch)
+    for name in ("n2", "n3"):
+        operator.world.stop(name)
+        operator.world.machines[name].looping = True
+    assert [len(stage.steps) for stage in operator.restart().stages] == [3, 3]
+    operator.assert_serves("first", "second")
