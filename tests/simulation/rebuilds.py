@@ -19,6 +19,7 @@ from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.operations.backups import copy_survey, drill, newer_data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.connect.perform import perform
+from etcdctl_remote.operations.deploy import never_ran
 from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.members import readdress_rebuild
@@ -42,7 +43,7 @@ from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.snapshots import SnapshotWorld
 
 RESTORE = rebuilding("restore", outdated=False)
-LOG_READERS = (recover, from_survivor, resume, undo, readdress_rebuild, newer_data, copy_survey)
+LOG_READERS = (recover, from_survivor, resume, undo, readdress_rebuild, newer_data, copy_survey, never_ran)
 """The modules that import `read_logs`."""
 WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
 

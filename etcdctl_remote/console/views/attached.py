@@ -12,11 +12,13 @@ def table(attached: AttachResult) -> Table:
     """Show one row for each host, then what to know, then what to do."""
     cluster = attached.cluster
     rows = tuple(tuple(value or "-" for value in _facts(attached, node).values()) for node in cluster.nodes)
-    closing = f"{cluster.source} written. No host was changed. Next: `status`, `backup`"
+    next_tasks = "`status`" if cluster.cluster_id is None else "`status`, `backup`"
+    closing = f"{cluster.source} written. No host was changed. Next: {next_tasks}"
+    identity = "no cluster ID yet" if cluster.cluster_id is None else f"cluster {cluster.cluster_id:x}"
     return Table(
         ("NODE", "HOST", "STATE", "RUN BY", "DATA"),
         rows,
-        before=(Cell(f"{cluster.name}: etcd {cluster.version}, cluster {cluster.cluster_id:x}", "bold"),),
+        before=(Cell(f"{cluster.name}: etcd {cluster.version}, {identity}", "bold"),),
         after=(*(Cell(note, "yellow") for note in attached.notes), Cell(closing)),
         optional=("HOST",),
     )
@@ -28,7 +30,7 @@ def document(attached: AttachResult) -> dict[str, object]:
     return {
         "inventory": str(cluster.source),
         "cluster": cluster.name,
-        "cluster_id": f"{cluster.cluster_id:x}",
+        "cluster_id": None if cluster.cluster_id is None else f"{cluster.cluster_id:x}",
         "version": str(cluster.version),
         "members": [_facts(attached, node) for node in cluster.nodes],
         "notes": list(attached.notes),

@@ -90,9 +90,12 @@ def errors(data: object) -> Iterator[InventoryFault]:
         return
     for key in top_level.keys() & ONLY_MANAGED:
         yield InventoryFault((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
-    if top_level.get("cluster_id") is None:
+    if top_level.get("cluster_id") is None and not mapping(mapping(data, "attach"), "members"):
+        # Before a cluster has formed, only the places that `attach` has found tell its members from another etcd.
         yield InventoryFault(
-            ("managed",), "`managed: false` needs `cluster_id`; see `help attached`", key=True
+            ("managed",),
+            "`managed: false` needs `cluster_id`, or `attach.members`; see `help attached`",
+            key=True,
         )
     attach = mapping(data, "attach")
     if (attach.get("cert") is None) != (attach.get("key") is None):

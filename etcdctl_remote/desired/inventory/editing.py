@@ -121,9 +121,13 @@ def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
 
 
 def set_cluster_id(path: Path, id: int) -> None:
-    """Write the `cluster_id` of an attached cluster."""
+    """Write the `cluster_id` of an attached cluster. One that had not formed when it was attached has none yet."""
     document = read_document(path)
-    _write(document, _new_value(document, "cluster_id", f"{id:x}"))
+    edit = _new_value(document, "cluster_id", f"{id:x}")
+    if edit.at is None and (managed := document.top("managed")):
+        insertion = yaml_edits.inserted(document.text, document.root, managed, edit.by_hand)
+        edit = replace(edit, text_edits=[insertion], at=managed)
+    _write(document, edit)
 
 
 def _new_value(document: Document, key: str, value: str) -> Edit:

@@ -73,7 +73,8 @@ def rewrite_attached(
     nodes = tuple(replace(node, name=SshTarget.of(node).endpoint) for node in attached.nodes)
     named = replace(attached, nodes=nodes)
     discovered = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
-    if {etcd.member.cluster_id for etcd in discovered.members.values()} != {attached.cluster_id}:
+    ids = {etcd.member.cluster_id for etcd in discovered.members.values()}
+    if attached.cluster_id is not None and ids != {attached.cluster_id}:
         raise Refused(
             f"the hosts have another cluster than {path} names; nothing was changed",
             "if it was restored, set `cluster_id` there to the ID that `status` shows",

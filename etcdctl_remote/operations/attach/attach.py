@@ -1,7 +1,7 @@
 """Write the inventory of a cluster that stays with the tool that runs it.
 
 Only the named hosts are contacted, and none is changed. The cluster may be in any state: what its members cannot answer
-is taken from their settings and their logs.
+is taken from their settings and their logs. It may even never have formed: then the inventory gets no `cluster_id`.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from ...engine.installation.attached.connections import AttachedConnections, Att
 from ...engine.installation.attached.first_identity import KeepsFirstIdentity, examine_identity
 from ...engine.installation.attached.observer import AttachedObserver
 from ...engine.installation.attached.session import connect_members, find_members, is_denied
+from ...engine.installation.discovery.config import Flags
 from ...engine.session.session import Session
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
@@ -38,6 +39,7 @@ from ...values import untrusted
 from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
+from . import peer_settings
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
@@ -84,19 +86,19 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
         state = session.observe()
         if alone := _find_first_identities(session, members, state):
             state = session.without(alone).observe()
-        cluster_id = _choose_cluster_id(state)
+        cluster_id = _choose_cluster_id(members, state)
         version = cast("AttachedObserver", session.observer).version(state) or _read_stored_version(
             session, members
         )
     peers = _peer_urls(members, state)
-    nodes = _nodes(request.targets, members, state, peers)
+    nodes = _nodes(request.targets, members, state, formed=cluster_id is not None)
     remembered = {
         node: _place(members[host])
         for node, host in zip(nodes, request.targets, strict=True)
         if host in members
     }
     sections = {
-        "cluster_id": f"{cluster_id:x}",
+        "cluster_id": cluster_id and f"{cluster_id:x}",
         "version": str(version),
         "ssh": ssh_section(anchored(request.login, path)),
         "nodes": nodes,
@@ -110,7 +112,8 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
     )
     cluster = parse_described(text, path)
     write_new(path, text)
-    _record_revision(cluster, state, ui)
+    if cluster_id is not None:
+        _record_revision(cluster, state, ui)
     return AttachResult(cluster, members, state, tuple(_notes(cluster, state, peers)))
 
 
@@ -179,13 +182,18 @@ def _without_empty(**values: Any) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value}
 
 
-def _choose_cluster_id(state: ClusterState) -> int:
-    """Take the id that most hosts have. `status` then reports a host of another cluster."""
+def _choose_cluster_id(members: Members, state: ClusterState) -> int | None:
+    """Take the id that most hosts have. `status` then reports a host of another cluster.
+
+    Return None for members that have not formed their cluster: the ID may change when their settings are corrected.
+    """
     ids = {
         name: host.cluster_id or (host.marker.cluster_id if host.marker else 0)
         for name, host in state.hosts.items()
     }
     counts = Counter(filter(None, ids.values()))
+    if not counts and not any(member.etcd.remembered for member in members.values()):
+        return None
     if not counts:
         raise Refused(
             "these data directories hold no member, and no etcd that uses them answers; nothing was written",
@@ -193,52 +201,57 @@ def _choose_cluster_id(state: ClusterState) -> int:
             {name: config.data for name, config in state.installed.items()},
         )
     ((id, count),) = counts.most_common(1)
-    if 2 * count <= counts.total():
-        raise Refused(
-            "the hosts belong to different clusters; nothing was written",
-            "name only the hosts of one cluster",
-            {
-                name: f"has a member of the cluster {host_cluster_id:x}"
-                for name, host_cluster_id in ids.items()
-                if host_cluster_id
-            },
-        )
-    return id
+    if 2 * count > counts.total():
+        return id
+    if peer_settings.are_peers(_settings(members)):
+        return None
+    raise Refused(
+        "the hosts belong to different clusters; nothing was written",
+        "name only the hosts of one cluster",
+        {
+            name: f"has a member of the cluster {host_cluster_id:x}"
+            for name, host_cluster_id in ids.items()
+            if host_cluster_id
+        },
+    )
+
+
+def _settings(members: Members) -> list[Flags]:
+    return [member.etcd.flags for member in members.values()]
 
 
 def _peer_urls(members: Members, state: ClusterState) -> dict[str, SplitResult]:
     """Return each member's peer URL by its name. The settings may be stale, so they count only if no member answers."""
     urls = {
-        member.name or f"{member.id:x}": url for member in state.last_members for url in member.peer_urls[:1]
+        member.name or f"{member.id:x}": urlsplit(untrusted.url(url))
+        for member in state.last_members
+        for url in member.peer_urls[:1]
     }
     if not urls:
-        settings = [member.etcd.flags for member in members.values()]
-        urls = dict(
-            untrusted.name_and_value(pair)
-            for flags in settings
-            for pair in flags.get("initial-cluster", "").split(",")
-        )
+        settings = _settings(members)
+        shared = peer_settings.shared_names(settings)
+        urls = {name: url for flags in settings for name, url in peer_settings.listed(flags)}
         urls |= {
-            flags["name"]: flags.get("initial-advertise-peer-urls", "http://localhost:2380")
-            for flags in settings
+            flags["name"]: peer_settings.own_url(flags) for flags in settings if flags["name"] not in shared
         }
-    return {
-        name: urlsplit(url) for name, text in urls.items() if (url := untrusted.url(text.partition(",")[0]))
-    }
+    return {name: url for name, url in urls.items() if url.scheme}
 
 
 def _nodes(
-    targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
+    targets: Mapping[str, SshTarget], members: Members, state: ClusterState, *, formed: bool
 ) -> dict[str, Any]:
     """Name each host after its member. A host whose member is unknown, or has etcd's default name, keeps its own name."""
+    peers = _peer_urls(members, state)
     names = _find_member_names(targets, members, state, peers)
+    disputed = set() if formed else peer_settings.disputed_names(_settings(members))
+    undisputed = {
+        endpoint: peers[name] for endpoint, name in names.items() if name in peers.keys() - disputed
+    }
+    addresses = _addresses(targets, members, undisputed)
     nodes: dict[str, Any] = {}
     for endpoint, target in targets.items():
         member = names[endpoint]
-        address = (peers[member].hostname or target.host) if member in peers else target.host
-        if address == "localhost":
-            # This is etcd's default. Among several hosts it only means that the member's settings are unknown.
-            address = "127.0.0.1" if len(targets) == 1 else target.host
+        address = addresses[endpoint]
         name = member
         if not value_checks.NAME.fullmatch(member) or member in (*nodes, "default"):
             name = endpoint.replace(":", "-").replace("[", "").replace("]", "")
@@ -247,16 +260,40 @@ def _nodes(
     return nodes
 
 
+def _addresses(
+    targets: Mapping[str, SshTarget], members: Members, urls: Mapping[str, SplitResult]
+) -> dict[str, str]:
+    """Take each host's address from its peer URL, unless it has none or shares it with another host."""
+    claims = Counter(url.hostname for url in urls.values())
+    targets_per_host = Counter(target.host for target in targets.values())
+    addresses = {}
+    for endpoint, target in targets.items():
+        address = urls[endpoint].hostname if endpoint in urls else None
+        if address is None or claims[address] > 1:
+            is_forwarded = targets_per_host[target.host] > 1 and endpoint in members
+            address = peer_settings.own_url(members[endpoint].etcd.flags).hostname if is_forwarded else None
+        if address == "localhost" and len(targets) == 1:
+            address = "127.0.0.1"
+        # localhost is etcd's default. Among several hosts it only means that the member's settings are unknown.
+        addresses[endpoint] = address if address and address != "localhost" else target.host
+    return addresses
+
+
 def _find_member_names(
     targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
 ) -> dict[str, str]:
     """Name each host's member. A host that was not read is matched by its address or name, unless other targets share it."""
     listed = {state.node_of(member): member.name for member in state.last_members}
     targets_per_host = Counter(target.host for target in targets.values())
+    shared = peer_settings.shared_names(_settings(members))
     names = {}
     for endpoint, target in targets.items():
         if endpoint in members:
-            names[endpoint] = listed.get(endpoint) or members[endpoint].etcd.flags["name"]
+            flags = members[endpoint].etcd.flags
+            by_settings = (
+                peer_settings.name_by_url(flags, peers) if flags["name"] in shared else flags["name"]
+            )
+            names[endpoint] = listed.get(endpoint) or by_settings
         elif targets_per_host[target.host] == 1:
             matching = (name for name, url in peers.items() if target.host in (name, url.hostname))
             names[endpoint] = next(matching, "")
@@ -266,13 +303,18 @@ def _find_member_names(
                 "run the task again without that host, then add it under `nodes`",
                 {endpoint: state.why_unseen(endpoint)},
             )
-    return names
+    unique = Counter(names.values())
+    return {
+        endpoint: name if unique[name] == 1 or endpoint in listed else "" for endpoint, name in names.items()
+    }
 
 
 def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]:
     """Return the sections `ports` and `tls`, without our defaults."""
     client = next(iter(members.values())).endpoint
-    peer = next(iter(peers.values()), urlsplit(""))
+    urls = list(peers.values()) or [peer_settings.own_url(flags) for flags in _settings(members)]
+    kinds = Counter((url.scheme, url.port) for url in urls)
+    peer = max(urls, key=lambda url: kinds[url.scheme, url.port])
     ports = _without_empty(
         client=None if client.port == 2379 else client.port, peer=None if peer.port == 2380 else peer.port
     )
@@ -283,6 +325,11 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
 
 
 def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitResult]) -> Iterator[str]:
+    if cluster.cluster_id is None:
+        yield (
+            "the members have no data of a common cluster, so the inventory has no `cluster_id`. The first task that "
+            "changes the working cluster adds it"
+        )
     for host, why in state.unreachable.items():
         if keeps_first_identity(state, host):
             yield f"{host} is outside the cluster: {why}. `status` says what to do"

@@ -49,7 +49,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
             yield SchedulePart(session)
         if managed:
             yield WarningsPart(session, duties, reverts)
-        if new_data and not managed:
+        if not managed and (new_data or cluster.cluster_id is None):
             yield ClusterIdPart()
         yield PatroniPart(session, revives=new_data or duties.task == "start")
         if duties.ends_rebuild:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
 from ...desired.inventory.abilities import allows
@@ -37,6 +38,7 @@ from ...values.codes import code_of
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_data import refuse_outvoting
 from .end_restore import refuse_half_swapped, with_restore_ended
+from .never_ran import never_ran
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 UP_STATES = ("active", "activating")
@@ -51,19 +53,22 @@ def start(session: Session, consent: Consent) -> Plan:
     installation = installation_of(session)
     state, generation = _observe(session, settle=True)
     refuse_half_swapped(installation, state)
+    new = never_ran(session, state)
     if data_loss.quorum_has_data(session.cluster, state):
         refuse_outvoting(session, state)
-    else:
+    elif not new:
         state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
-    plan = with_restore_ended(installation, state, plan_whole_start(installation, state, generation))
+    plan = with_restore_ended(installation, state, plan_whole_start(installation, state, generation, new))
     if plan:
         carry_out(session, consent, plan, state, canary=False)
     return plan
 
 
-def plan_whole_start(installation: Installation, state: ClusterState, generation: Generation | None) -> Plan:
+def plan_whole_start(
+    installation: Installation, state: ClusterState, generation: Generation | None, new: Collection[str] = ()
+) -> Plan:
     """Plan to start the members, and whatever an interrupted outage has left stopped with them, such as API servers."""
-    members_plan = plan_start(installation.cluster, state, generation)
+    members_plan = plan_start(installation.cluster, state, generation, new)
     stage = members_plan.stages[0] if members_plan else Stage("Wait for the members", ())
     return replace(members_plan, stages=tuple(installation.start_stages(stage, after_outage=False)))
 
@@ -97,17 +102,24 @@ def _observe(session: Session, *, settle: bool = False) -> tuple[ClusterState, G
     return session.observer.with_unusable(state), generation
 
 
-def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation | None = None) -> Plan:
+def plan_start(
+    cluster: ClusterSpec, state: ClusterState, generation: Generation | None = None, new: Collection[str] = ()
+) -> Plan:
     """Start every member that can start. A majority is enough, so an unreachable host must not block this.
 
     A member without its data is never started: it could bootstrap a new cluster, or rejoin without its log.
+    Only the `new` members are, which have never run.
     """
     if not state.hosts:
         refuse_unreachable(state)
     token = generation.token if generation else None
-    unsafe = {
-        name: why for name, host in state.hosts.items() if (why := _why_unsafe(cluster, state, host, token))
-    }
+
+    def why_unsafe(host: HostState) -> str:
+        if host.node in new:
+            return _why_not_to_start(state, host)
+        return _why_not_to_start(state, host) or _why_unsafe(cluster, state, host, token)
+
+    unsafe = {name: why for name, host in state.hosts.items() if (why := why_unsafe(host))}
     startable = sorted(state.hosts.keys() - unsafe.keys())
     left_out = {**unsafe, **state.unreachable}
     still_voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
@@ -121,6 +133,7 @@ def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation
         _left_out_note(name, why, state, runs=name in still_voting) for name, why in sorted(left_out.items())
     ]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, state, name))]
+    notes += [_first_start_note(name) for name in down if name in new]
     unhealthy = (
         [] if down else [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
     )
@@ -196,8 +209,14 @@ def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> s
     return f"{name} is not started: {why}"
 
 
-def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: str | None) -> str:
-    """Say why a member must not be started; empty if it may be.
+def _first_start_note(name: str) -> LossNote:
+    return LossNote(
+        f"{name} has no data, and starts as a new member. If it ever had data, do not confirm: see `status`"
+    )
+
+
+def _why_not_to_start(state: ClusterState, host: HostState) -> str:
+    """Say why a member must not be started, whatever its data directory holds; empty if it may be.
 
     An obstacle that only makes the start fail does not count: the attempt is harmless, and its error explains the cause.
     """
@@ -207,8 +226,11 @@ def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, toke
         return describe_masked(host)
     if host.overrides and not host.unit.running:
         return str(host.overrides[0])
-    if fix := hidden_data(host):
-        return fix
+    return hidden_data(host)
+
+
+def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: str | None) -> str:
+    """Say why a member that has run before must not be started with what its host has now; empty if it may be."""
     if missing := data_loss.describe_missing(cluster, host):
         return _advise_without_data(cluster, state, host, missing)
     if host.data is not Data.MEMBER:

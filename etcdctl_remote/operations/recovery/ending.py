@@ -53,12 +53,14 @@ class VerificationPart(Part):
 
 
 class ClusterIdPart(Part):
-    """Write the new cluster's ID into an attached inventory."""
+    """Write the new cluster's ID into an attached inventory: after a rebuild, or once the cluster has formed."""
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         from ...engine.installation.attached.session import follow_cluster_id  # noqa: PLC0415 (only when attached)
 
-        follow_cluster_id(change.session)
+        session = change.session
+        if session.cluster.cluster_id is not None or session.observer.last_seen.has_quorum:
+            follow_cluster_id(session)
         return Plan("")
 
 

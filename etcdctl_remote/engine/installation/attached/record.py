@@ -139,7 +139,7 @@ def read_restores(session: Session, *, strict: bool = False) -> Restores:
 
     def newest(kind: Kind) -> RestoreRun | None:
         runs = (run for files in by_host.values() for path, run in files.items() if path.endswith(kind))
-        of_this_cluster = (run for run in runs if cluster.cluster_id in run.ids)
+        of_this_cluster = (run for run in runs if cluster.cluster_id in (None, *run.ids))
         return max(of_this_cluster, key=lambda run: len(run.ids), default=None)
 
     unfinished = newest("unfinished")

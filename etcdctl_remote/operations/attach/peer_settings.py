@@ -1,0 +1,58 @@
+"""What the members' settings say of each other. One of them may be the mistake that keeps a cluster from forming. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping
+from itertools import combinations
+from urllib.parse import SplitResult, urlsplit
+
+from ...engine.installation.discovery.config import Flags
+from ...values import untrusted
+
+
+def own_url(flags: Flags) -> SplitResult:
+    """Return the first peer URL that a member advertises."""
+    urls = flags.get("initial-advertise-peer-urls", "http://localhost:2380")
+    return urlsplit(untrusted.url(urls.partition(",")[0]))
+
+
+def listed(flags: Flags) -> Iterator[tuple[str, SplitResult]]:
+    """Yield the names and URLs in a member's `initial-cluster`."""
+    for name, text in map(untrusted.name_and_value, flags.get("initial-cluster", "").split(",")):
+        if url := untrusted.url(text):
+            yield name, urlsplit(url)
+
+
+def are_peers(settings: Collection[Flags]) -> bool:
+    """Whether of any two members, one has the other in its `initial-cluster`."""
+
+    def lists(one: Flags, other: Flags) -> bool:
+        place = own_url(other).netloc
+        return place != own_url(one).netloc and any(url.netloc == place for _, url in listed(one))
+
+    return all(lists(one, other) or lists(other, one) for one, other in combinations(settings, 2))
+
+
+def shared_names(settings: Collection[Flags]) -> set[str]:
+    """Find the names that several members have."""
+    return {name for name, count in Counter(flags["name"] for flags in settings).items() if count > 1}
+
+
+def name_by_url(flags: Flags, peers: Mapping[str, SplitResult]) -> str:
+    """Return the name that `peers` have for a member's own URL; empty if they have none."""
+    return next((name for name, url in peers.items() if url == own_url(flags)), "")
+
+
+def disputed_names(settings: Collection[Flags]) -> set[str]:
+    """Find the members that some `initial-cluster` has only at another host than the one they advertise.
+
+    A name that several members have is left out, because the name is the mistake then.
+    """
+
+    def is_elsewhere(member: Flags, flags: Flags) -> bool:
+        hosts = {url.hostname for name, url in listed(flags) if name == member["name"]}
+        return bool(hosts) and own_url(member).hostname not in hosts
+
+    disputed = (member for member in settings if any(is_elsewhere(member, flags) for flags in settings))
+    return {member["name"] for member in disputed} - shared_names(settings)

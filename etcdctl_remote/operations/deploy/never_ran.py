@@ -1,0 +1,37 @@
+"""Find the attached members that have no data because their first start has failed. Only observes.
+
+Every other member without data has lost it, and is never started.
+"""
+
+from __future__ import annotations
+
+from ...desired.inventory.abilities import has_start_guard
+from ...desired.inventory.model import ClusterSpec, MemberPlace
+from ...engine.session.session import Session
+from ...observed.state import ClusterState, Data, HostState
+from ..backups.surviving_logs import read_logs
+
+
+def never_ran(session: Session, state: ClusterState) -> frozenset[str]:
+    """Name the members without a log for which the member list, or all other logs, show that nothing is lost."""
+    cluster = session.cluster
+    without_log = frozenset(name for name, host in state.hosts.items() if _has_no_log(cluster, host))
+    if has_start_guard(cluster) or not without_log:
+        return frozenset()
+    if state.has_quorum:
+        unstarted = {member.name for member in state.voters if not member.started}
+        return frozenset(
+            name for name in without_log & unstarted if state.hosts[name].unit.active == "activating"
+        )
+    if cluster.cluster_id is not None or state.unreachable:
+        return frozenset()
+    logs = read_logs(session, state, tell=False)
+    all_read = logs.keys() == state.hosts.keys() - without_log
+    return without_log if all_read and not any(log.had_leader for log in logs.values()) else frozenset()
+
+
+def _has_no_log(cluster: ClusterSpec, host: HostState) -> bool:
+    """Whether it has no log, and its settings still lead to the directory that it was attached with."""
+    attached_with = cluster.attach.members.get(host.node, MemberPlace()).data_dir
+    is_same_directory = host.installed is not None and attached_with in (None, host.installed.data)
+    return is_same_directory and host.endpoint is None and (host.data.blank or host.data is Data.NO_LOG)

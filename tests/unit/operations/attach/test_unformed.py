@@ -1,0 +1,206 @@
+"""`attach` for members that have never formed a cluster, and the tasks that follow it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from types import SimpleNamespace
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcdctl_remote.console.views import attached as view
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.init import SshFlags
+from etcdctl_remote.desired.inventory.model import MemberPlace, Version
+from etcdctl_remote.engine.installation.attached.certificates import Access
+from etcdctl_remote.engine.installation.attached.connections import AttachedMember
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.operations.adoption.write_inventory import LookRequest
+from etcdctl_remote.operations.attach import attach
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.runners import Unit
+from tests.simulation.attached import AttachedSession
+from tests.simulation.rebuilds import Operator, new_operator
+
+HOSTS = ("h1", "h2", "h3")
+URLS = tuple(f"http://10.0.0.{number}:2380" for number in (1, 2, 3))
+NAMES = ("n1", "n2", "n3")
+RIGHT = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
+
+
+def settings(names=NAMES, urls=URLS, listed=NAMES, listed_urls=URLS):
+    initial = ",".join(map("=".join, zip(listed, listed_urls, strict=True)))
+    return [
+        {"name": name, "data-dir": "/d", "initial-advertise-peer-urls": url, "initial-cluster": initial}
+        for name, url in zip(names, urls, strict=True)
+    ]
+
+
+@pytest.fixture
+def attached(tmp_path, monkeypatch):
+    """Attach to stopped members with these settings, and these cluster IDs in their logs. No host is contacted."""
+
+    def run(flags, ids=(0, 0, 0), hosts=HOSTS, **found):
+        endpoint = urlsplit("http://127.0.0.1:2379")
+        members = {
+            host: AttachedMember(FoundEtcd(Unit("etcd.service"), each, **found), endpoint, Access())
+            for host, each in zip(hosts, flags, strict=True)
+        }
+        markers = {
+            host: Marker("prod", id, 1, host) if id else None for host, id in zip(hosts, ids, strict=True)
+        }
+        state = ClusterState({host: HostState(host, marker=marker) for host, marker in markers.items()})
+        observer = SimpleNamespace(version=lambda state: Version(3, 6, 18))
+        monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (Fleet({}), {}))
+        monkeypatch.setattr(attach.Session, "require_a_host", lambda _: None)
+        monkeypatch.setattr(attach, "find_members", lambda session: (session, members))
+        session = SimpleNamespace(observe=lambda: state, observer=observer)
+        monkeypatch.setattr(attach, "connect_members", lambda *_: session)
+        request = LookRequest("prod", hosts, SshFlags(), None)
+        return attach.attach(
+            tmp_path / "prod.yaml", request, attach.MemberChoice(None, MemberPlace()), UserInterface()
+        )
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("flags", "nodes"),
+    [
+        (settings(), RIGHT),
+        (settings(names=("n1",) * 3), RIGHT),
+        (settings(names=("n2", "n2", "n3")), RIGHT),
+        (settings(names=("etcd",) * 3, listed=("etcd",) * 3), {"h1": "h1", "h2": "h2", "etcd": "10.0.0.3"}),
+        (settings(urls=URLS[:1] * 3), {"n1": "10.0.0.1", "n2": "h2", "n3": "h3"}),
+        (settings(urls=URLS[:1] * 3, listed_urls=URLS[:1] * 3), dict(zip(NAMES, HOSTS, strict=True))),
+        (settings(names=("n1",) * 3, urls=URLS[:1] * 3), dict(zip(HOSTS, HOSTS, strict=True))),
+        (settings(listed_urls=(*URLS[:2], "http://10.0.0.9:2380")), {**RIGHT, "n3": "h3"}),
+    ],
+    ids=[
+        "right",
+        "one name",
+        "a name twice",
+        "one listed name",
+        "one URL",
+        "one listed URL",
+        "copies",
+        "wrong list",
+    ],
+)
+def test_members_without_a_log_get_a_usable_inventory(attached, flags, nodes):
+    result = attached(flags)
+    cluster = reader.load(result.cluster.source)
+    assert cluster.cluster_id is None
+    assert {node.name: node.advertised for node in cluster.nodes} == nodes
+    assert [node.host for node in cluster.nodes] == list(HOSTS)
+    assert view.table(result)
+    assert view.document(result)["cluster_id"] is None
+
+
+def test_hosts_behind_forwarded_ports_keep_their_own_addresses(attached):
+    ports = tuple(f"127.0.0.1:{port}" for port in (2201, 2202, 2203))
+    result = attached(settings(names=("etcd",) * 3, listed=("etcd",) * 3), hosts=ports)
+    assert [node.address for node in result.cluster.nodes] == list(RIGHT.values())
+
+
+@pytest.mark.parametrize(("ids", "chosen"), [((1, 2, 3), None), ((1, 2, 0), None), ((1, 2, 2), 2)])
+def test_peers_get_a_cluster_id_only_from_a_majority(attached, ids, chosen):
+    assert attached(settings(), ids).cluster.cluster_id == chosen
+
+
+def test_hosts_of_different_clusters_are_still_refused(attached):
+    alone = ("http://localhost:2380",) * 3
+    with pytest.raises(Refused, match="different clusters"):
+        attached(settings(urls=alone, listed_urls=alone), (1, 2, 3))
+
+
+def test_an_empty_directory_that_no_etcd_uses_is_still_refused(attached):
+    with pytest.raises(Refused, match="hold no member"):
+        attached(settings(), remembered=True)
+
+
+class RememberingSession(AttachedSession):
+    """It keeps its last observation, as a real session does."""
+
+    def observe(self, *arguments):
+        state = super().observe(*arguments)
+        self.contact.listening.update(state.hosts)
+        return state
+
+
+class WithoutId(Operator):
+    """An operator whose inventory has no `cluster_id` until a task writes it."""
+
+    def session(self):
+        session = RememberingSession(**vars(super().session()))
+        written = reader.load(session.cluster.source)
+        return replace(
+            session, cluster=replace(session.cluster, cluster_id=written.cluster_id, attach=written.attach)
+        )
+
+    @property
+    def cluster_id(self):
+        return self.session().cluster.cluster_id
+
+
+@pytest.fixture
+def operator(tmp_path, monkeypatch):
+    operator = WithoutId(**vars(new_operator("attached", tmp_path, monkeypatch)))
+    operator.deployment.cluster.source.write_text(
+        'cluster: demo\nmanaged: false\nversion: "3.6.18"\nnodes: {n1: h1, n2: h2, n3: h3}\n'
+        "attach: {members: {n1: {data_dir: /var/lib/etcd}}}\n"
+    )
+    return operator
+
+
+def without_logs(world, *names):
+    world.stop_all()
+    for name in names:
+        world.machines[name].log = None
+
+
+def test_start_forms_the_cluster_and_writes_its_id(operator):
+    without_logs(operator.world, *NAMES)
+    assert "starts as a new member" in " ".join(operator.start().notes)
+    assert operator.world.observe().cluster_ids == {operator.cluster_id: NAMES}
+    without_logs(operator.world, *NAMES)
+    with pytest.raises(Refused):
+        operator.start()
+
+
+def test_no_member_starts_empty_beside_a_log_that_had_a_leader(operator):
+    without_logs(operator.world, "n1", "n2")
+    with pytest.raises(Refused):
+        operator.start()
+
+
+def test_no_member_starts_empty_in_another_directory(operator):
+    source = operator.deployment.cluster.source
+    source.write_text(source.read_text().replace("/var/lib/etcd", "/srv/etcd"))
+    without_logs(operator.world, *NAMES)
+    with pytest.raises(Refused):
+        operator.start()
+
+
+@pytest.mark.parametrize("has_run", [True, False])
+def test_a_crashing_member_starts_empty_only_if_the_cluster_has_never_seen_it(operator, has_run):
+    world = operator.world
+    world.stop("n3")
+    world.machines["n3"].log = None
+    world.machines["n3"].looping = True
+    if not has_run:
+        world.history.remove("n3")
+    operator.start()
+    assert world.machines["n3"].running != has_run
+
+
+def test_a_killed_restore_is_found_and_finished_without_an_id(operator):
+    operator.kill_before("Start", WithoutId.restore)
+    assert not operator.note().done
+    operator.start()
+    operator.assert_serves("first")
+    assert operator.world.observe().cluster_ids == {operator.cluster_id: NAMES}
