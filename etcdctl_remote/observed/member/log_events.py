@@ -58,7 +58,9 @@ _OF_SYSTEMD = (EventKind.STARTING, EventKind.STOPPING, EventKind.EXITED, EventKi
 BAD_CERTIFICATE = "certificate: x509: "
 """What precedes the reason in the error of a rejected connection."""
 _TEXTS = (
-    f"{EventKind.REJECTED.value}&{BAD_CERTIFICATE}",  # a load balancer's checks are rejected too, all day long
+    "&".join(
+        (EventKind.REJECTED.value, BAD_CERTIFICATE)
+    ),  # a load balancer's checks are rejected too, all day long
     *(kind.value for kind in EventKind if kind is not EventKind.REJECTED),
     *plain_log.TEXTS,
 )
