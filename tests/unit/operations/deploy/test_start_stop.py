@@ -17,6 +17,7 @@ from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, s
 from etcdctl_remote.plan.conditions import would_start
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import StartEtcd
+from etcdctl_remote.remote.runners import Unit
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
 from tests.simulation.cluster import ClusterWorld, Crash, Machine, run
 from tests.simulation.consent import unattended_consent
@@ -379,3 +380,19 @@ def test_stop_and_may_refuse_a_running_member_that_lost_its_certificate(tmp_path
     with pytest.raises(Refused, match="n2 would not start again after a stop"):
         plan_stop(want.cluster, now)
     assert "server.crt is missing" in would_start("n2")(now)
+
+
+@pytest.mark.parametrize("edited", [True, False])
+def test_start_loads_the_edited_unit_of_a_member_that_runs_between_two_crashes(tmp_path, edited):
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    host = now.hosts["n2"]
+    crashing = replace(
+        host,
+        endpoint=None,
+        members=None,
+        unit=replace(host.unit, active="activating", crashes=3),
+        installed=replace(host.installed, runner=Unit("theirs.service", edited)),
+    )
+    todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n2": crashing}))
+    assert [step.host for step in todo.steps] == (["n2"] if edited else [])
