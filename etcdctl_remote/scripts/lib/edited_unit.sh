@@ -33,7 +33,7 @@ list_unit_files() {
     for drop_in in $(shown_value DropInPaths); do
       [ ! -e "$drop_in" ] || echo "${drop_in##*/} $drop_in"
     done
-  } | LC_ALL=C sort -s -u -k 1,1 | cut -d ' ' -f 2-
+  } | LC_ALL=C sort -s -u -k 1,1 | sed 's|^[^ ]* ||'
 }
 
 # $1 the unit. systemd does not notice a new directory of drop-ins.
