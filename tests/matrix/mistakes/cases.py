@@ -1,0 +1,78 @@
+"""All mistakes that follow from the working cluster, and the cases that a seed draws from them."""
+
+from __future__ import annotations
+
+import itertools
+import random
+from collections import Counter
+from dataclasses import dataclass
+
+from etcdctl_remote.lab.releases import FOR_TESTS
+
+from . import wrong_files, wrong_hosts, wrong_settings
+from .certificates import Certificate
+from .mistake import MILD, Mistake
+from .setups import CA_NAME, Host, working
+from .styles import STYLES
+
+COUNT = 40
+MEMBERS = ("n1", "n2", "n3")
+
+
+@dataclass(frozen=True)
+class Case:
+    number: int
+    version: str
+    style: str
+    mistake: Mistake
+    hosts: tuple
+    other: str
+    """The member whose value is copied, or whose entry in a list is wrong."""
+    later: bool
+    """Whether the cluster has worked before."""
+
+    def applied(self, setups):
+        """Return the setups of the members that the mistake changes."""
+        wrong = {name: self.mistake.make(setups[name], setups[self.other]) for name in self.hosts}
+        return {name: setup for name, setup in wrong.items() if setup != setups[name]}
+
+    def __str__(self):
+        where = "all" if len(self.hosts) > 1 else self.hosts[0]
+        when = "later" if self.later else "before the first start"
+        mistake = f"{self.mistake.thing}: {self.mistake.way}"
+        return f"{self.number:2} {self.version} {self.style}, on {where}, {when}: {mistake}"
+
+
+def example():
+    """Return a working cluster that exists only here. A mistake fits any other of the same form."""
+    hosts = [Host(name, f"192.0.2.{number}") for number, name in enumerate(MEMBERS, 11)]
+    return working(hosts, Host("n4", "192.0.2.14"), Certificate(CA_NAME))
+
+
+def derived(setups):
+    first, second, *_ = setups.values()
+    sources = (wrong_settings, wrong_files, wrong_hosts)
+    return [mistake for source in sources for mistake in source.mistakes(first, second)]
+
+
+def drawn(seed):
+    """Return the cases of a seed. No mistake comes twice, and each version comes in each style."""
+    chance = random.Random(seed)  # noqa: S311 (test data)
+    mistakes = derived(example())
+    ways = Counter(mistake.thing for mistake in mistakes)
+    grounds = list(itertools.product(sorted(FOR_TESTS), STYLES))
+    chance.shuffle(grounds)
+    cases = []
+    for number, (version, style) in zip(range(1, COUNT + 1), itertools.cycle(grounds)):
+        choices = [(each, later) for each in mistakes if style in each.styles for later in (False, True)]
+        weights = [_weight(each, later, ways[each.thing]) for each, later in choices]
+        ((mistake, later),) = chance.choices(choices, weights)
+        mistakes.remove(mistake)
+        member, other = chance.sample(MEMBERS, 2)
+        cases.append(Case(number, version, style, mistake, chance.choice([(member,), MEMBERS]), other, later))
+    return cases
+
+
+def _weight(mistake, later, ways):
+    """A thing that can be wrong in many ways comes more often, but does not crowd out the others."""
+    return mistake.weight * (MILD if later and mistake.stored else 1.0) / ways**0.5

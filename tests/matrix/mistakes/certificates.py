@@ -1,0 +1,61 @@
+"""Certificates with EC keys, right and wrong, made without any code of the product."""
+
+from __future__ import annotations
+
+import datetime
+import ipaddress
+from dataclasses import dataclass, field
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+SERVER = ExtendedKeyUsageOID.SERVER_AUTH
+CLIENT = ExtendedKeyUsageOID.CLIENT_AUTH
+PAST = (-400, -2)
+FUTURE = (2, 400)
+
+
+def new_key():
+    return ec.generate_private_key(ec.SECP256R1())
+
+
+@dataclass(frozen=True)
+class Certificate:
+    """What a certificate says. `replace` gives another one for the same key."""
+
+    name: str
+    issuer: Certificate | None = None
+    """None for a CA."""
+    addresses: tuple = ()
+    usages: tuple = (SERVER, CLIENT)
+    days: tuple = (-500, 3650)
+    """Its first and its last day, counted from today."""
+    key: ec.EllipticCurvePrivateKey = field(default_factory=new_key)
+
+    def pem(self):
+        signer = self.issuer or self
+        first, last = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days) for days in self.days)
+        builder = x509.CertificateBuilder(
+            _subject(signer), _subject(self), self.key.public_key(), x509.random_serial_number(), first, last
+        )
+        builder = builder.add_extension(x509.BasicConstraints(self.issuer is None, None), critical=True)
+        if self.issuer:
+            builder = builder.add_extension(x509.ExtendedKeyUsage(self.usages), critical=False)
+        if self.addresses:
+            names = [x509.IPAddress(ipaddress.ip_address(address)) for address in self.addresses]
+            builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
+        return builder.sign(signer.key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+
+
+def key_pem(key):
+    return key.private_bytes(
+        serialization.Encoding.PEM,
+        serialization.PrivateFormat.TraditionalOpenSSL,
+        serialization.NoEncryption(),
+    )
+
+
+def _subject(certificate):
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, certificate.name)])

@@ -1,0 +1,164 @@
+"""The hand-made cluster on lab nodes: three members, and a fourth host for its clients."""
+
+from __future__ import annotations
+
+import base64
+import io
+import tarfile
+import time
+from contextlib import contextmanager
+from dataclasses import replace
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import attached, preinstalled
+from tests.waiting import until
+
+from . import oracle
+from .certificates import CLIENT, Certificate, key_pem
+from .setups import CA, CA_NAME, DATA, USER, File, Host, key_of, working
+from .styles import UNIT, all_files
+
+# Names are looked up only in /etc/hosts, so that no question for an unknown name leaves the lab.
+PREPARE = """set -e; useradd -r -U "$1"; ip address replace "$2/24" dev eth0
+sed -i '/^hosts:/d' /etc/nsswitch.conf; echo 'hosts: files' >>/etc/nsswitch.conf"""
+LINK_PROGRAMS = """set -e; rm -f /usr/local/bin/etcd*
+find /opt/etcd -type f -name 'etcd*' -perm -100 -exec ln -t /usr/local/bin {} +; rm -r /opt/etcd"""
+WIPE = f"""systemctl stop --no-block etcd planted; systemctl kill -s KILL etcd; systemctl stop etcd planted
+systemctl reset-failed; iptables -w -F INPUT
+rm -rf /etc/etcd {DATA} {UNIT} /var/lib/etcdctl-remote
+journalctl -q --sync; journalctl -q --rotate --vacuum-time=1us; :"""
+UNPACK = 'set -e; echo "$1" | base64 -d | tar -C / -xpf -; shift; rm -f "$@"'
+OWN_DATA = f'install -d -m 700 {DATA}; chown "$1:" {DATA}'
+CLOSE = 'iptables -w -A INPUT -p tcp --dport "$1" -j "$2"'
+LISTEN = (
+    "$s = IO::Socket::INET->new(LocalPort => shift, Listen => 9, ReuseAddr => 1) or die; 1 while $s->accept"
+)
+PLANT = 'systemd-run -q --collect -u planted -p RuntimeMaxSec=300 -p LimitNOFILE=2048 "$@"'
+
+
+class HandMade:
+    """One lab, on which one cluster after the other is made."""
+
+    def __init__(self, lab, release):
+        self.whole_lab = lab
+        self.lab = replace(lab, nodes=lab.nodes[:-1])
+        self.client = lab.nodes[-1]
+        self.ca = Certificate(CA_NAME)
+        self.working = working([host_of(node) for node in self.lab.nodes], host_of(self.client), self.ca)
+        self.setups = {}
+        self.style = ""
+        self.has_key = False
+        """Whether the oracle's key was written."""
+        self._release = release
+        self._version = ""
+
+    def create(self, version, style, changed=None):
+        """Start a new cluster, and do not wait for it. `changed` has the setups that differ from the working ones."""
+        self.wipe()
+        self._bring(version)
+        self.setups = {}
+        self.style = style
+        self.has_key = False
+        self.give_client(oracle.CERTIFICATE, Certificate("application", self.ca, usages=(CLIENT,)))
+        self.edit(self.working | (changed or {}))
+        each(self.lab.nodes, self._start)
+
+    def create_working(self, version, style, changed=None):
+        self.create(version, style, changed)
+        self.await_working()
+        oracle.write_key(self)
+        self.has_key = True
+
+    def await_working(self):
+        until(lambda: not oracle.ask(self).broken, lambda: oracle.ask(self), pause=0.2)
+
+    def edit(self, changed):
+        """Write the files that differ, and tell nobody."""
+
+        def write(name):
+            before = all_files(self.setups[name], self.style) if name in self.setups else {}
+            after = all_files(changed[name], self.style)
+            new = {path: file for path, file in after.items() if before.get(path) != file}
+            execute(self.lab.node(name), UNPACK, _packed(new), *(before.keys() - after.keys()))
+
+        each(list(changed), write)
+        self.setups |= changed
+
+    def restart(self, changed):
+        """Edit, reload and restart. They stop in turn: a leader waits long for a successor that stops too."""
+        nodes = [self.lab.node(name) for name in changed]
+        for node in nodes:
+            execute(node, "systemctl stop etcd")
+        self.edit(changed)
+        each(nodes, self._start)
+
+    def give_client(self, path, certificate):
+        files = {
+            CA: File(self.ca.pem()),
+            path: File(certificate.pem()),
+            key_of(path): File(key_pem(certificate.key), 0o600),
+        }
+        execute(self.client, UNPACK, _packed(files))
+
+    def wipe(self):
+        each(self.whole_lab.nodes, lambda node: execute(node, WIPE))
+        attached.forget(self.lab)
+
+    def _bring(self, version):
+        if version != self._version:
+            preinstalled.preinstall(self.whole_lab, version, self._release(version))
+            each(self.whole_lab.nodes, lambda node: execute(node, LINK_PROGRAMS))
+            self._version = version
+
+    def _start(self, node):
+        setup = self.setups[node.name]
+        execute(node, OWN_DATA, setup.data_owner)
+        for port, target in setup.closed.items():
+            execute(node, CLOSE, port, target)
+        for port in setup.taken:
+            _take(node, port)
+        execute(node, "systemctl enable -q etcd && systemctl start --no-block etcd")  # `enable` also reloads
+
+
+@contextmanager
+def hand_made(lab, release):
+    """Prepare a fresh lab of four. Afterwards no process, key or second address is left."""
+    cluster = HandMade(lab, release)
+    try:
+        each(lab.nodes, lambda node: execute(node, PREPARE, USER, host_of(node).second))
+        yield cluster
+    finally:
+        cluster.wipe()
+        each(lab.nodes, remove_second_address)
+
+
+def host_of(node):
+    return Host(node.name, node.address)
+
+
+def remove_second_address(node):
+    execute(node, 'ip address del "$1/24" dev eth0 || :', host_of(node).second)
+
+
+def plant(node, *words):
+    """Run a program beside etcd, until the next wipe and for five minutes at most."""
+    execute(node, PLANT, *(word.replace("$", "$$") for word in words))
+
+
+def _take(node, port):
+    plant(node, "perl", "-MIO::Socket::INET", "-e", LISTEN, port)
+    until(lambda: execute(node, 'ss -Hltn "sport = :$1"', port), f"a listener on {port}", pause=0.05)
+
+
+def _packed(files):
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as tar:
+        for path, file in files.items():
+            entry = tarfile.TarInfo(path.lstrip("/"))
+            entry.size = len(file.content)
+            entry.mode = file.mode
+            entry.uname = entry.gname = file.owner
+            entry.mtime = int(time.time())
+            tar.addfile(entry, io.BytesIO(file.content))
+    return base64.b64encode(packed.getvalue()).decode()

@@ -1,0 +1,48 @@
+"""One thing that is wrong in one way, and the words by which advice may name it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from .styles import STYLES, config_key, variable
+
+
+@dataclass(frozen=True)
+class Mistake:
+    thing: str
+    way: str
+    make: Callable
+    """Takes a member's setup and that of another member, and returns the wrong setup."""
+    names: tuple
+    """Patterns. A line that has one of them names the thing."""
+    weight: float = 1.0
+    """Below 1 if etcd will probably work all the same, or if many things share this way."""
+    stored: bool = False
+    """Whether etcd takes the thing into its data at the first start, and hardly looks at it later."""
+    styles: tuple = STYLES
+
+
+MILD = 0.15
+"""The weight of a mistake that probably breaks nothing."""
+
+
+def word(text):
+    """Return the pattern of a name that is no part of a longer name, path or address."""
+    return rf"(?<![\w.])(?<!\w-){re.escape(text)}(?![\w/]|[-.]\w)"
+
+
+def setting_names(setting):
+    """Return the patterns of a setting as a flag, as a variable, and as a key of the configuration file."""
+    section, key = config_key(setting)
+    in_section = f"{section}.*{key}|{key}.*{section}"
+    if "-" not in setting:  # also a word of ordinary sentences, and a flag of `replace-node`
+        spelled = [f"(?<!-node ){word(f'--{setting}')}", f"`{setting}[`:=]", f"{word(setting)} in /"]
+    elif section.startswith("client"):
+        spelled = [rf"^(?!.*peer-transport-security).*{word(key)}", in_section]
+    elif section:
+        spelled = [word(setting), in_section]
+    else:
+        spelled = [word(setting)]
+    return (*spelled, word(variable(setting)))

@@ -1,0 +1,127 @@
+"""Whether a cluster is broken: etcdctl asks each member at its advertised URL, from another host."""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+from dataclasses import dataclass, field
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+
+from .setups import CA, PKI, key_of
+
+CERTIFICATE = f"{PKI}/application.pem"
+KEY = "precious"
+DEFAULT_URL = "http://localhost:2379"
+"""What etcd advertises without the setting."""
+SETTLING = 7.0
+"""Seconds after which a member that runs and is not ready counts as broken."""
+UNIT_STATE = "systemctl show -p SubState -p NRestarts etcd"
+
+
+@dataclass(frozen=True)
+class Truth:
+    """What the oracle has found."""
+
+    unusable: dict
+    """Why, by the name of the host."""
+    clients_only: bool = False
+    """Whether the members are ready and form the cluster that they should, so that only clients fail."""
+    units: dict = field(default_factory=dict)
+    """Whether each member is `ready`, is `starting`, or has `ended` by itself."""
+
+    @property
+    def broken(self):
+        return bool(self.unusable)
+
+    @property
+    def kind(self):
+        if not self.broken:
+            return "works"
+        return "clients" if self.clients_only else "broken"
+
+    def __str__(self):
+        return "\n  ".join([self.kind, *(f"{name}: {why}" for name, why in self.unusable.items())])
+
+
+def settled(cluster):
+    """Ask until the cluster works, until more waiting would change nothing, or until time is up."""
+    end = time.monotonic() + SETTLING
+    before = Truth({})
+    while (now := ask(cluster)).broken and not _is_final(now, before) and time.monotonic() < end:
+        before = now
+    return now
+
+
+def _is_final(now, before):
+    """A member that is ready may have become so after it was asked, so it has to fail twice."""
+    failed_before = {name for name in before.unusable if before.units[name] == "ready"}
+    return all(
+        now.units[name] == "ended" or (now.units[name] == "ready" and name in failed_before)
+        for name in now.unusable
+    )
+
+
+def ask(cluster, seconds=1.5):
+    names = list(cluster.setups)
+    answers = dict(zip(names, each(names, lambda name: _read(cluster, name, seconds)), strict=True))
+    units = dict(zip(names, each(cluster.lab.nodes, _unit_state), strict=True))
+    read = {name: answer for name, answer in answers.items() if isinstance(answer, dict)}
+    failed = {name: f"{units[name]}; {answer}" for name, answer in answers.items() if name not in read}
+    apart = _apart(read, cluster.has_key)
+    ready = all(state == "ready" for state in units.values())
+    return Truth(failed | _same_member(read) | apart, ready and not apart, units)
+
+
+def etcdctl_words(url, seconds, certificate=CERTIFICATE):
+    tls = [f"--cacert={CA}", f"--cert={certificate}", f"--key={key_of(certificate)}"]
+    waits = [f"--dial-timeout={seconds}s", f"--command-timeout={seconds}s"]
+    return ["/usr/local/bin/etcdctl", f"--endpoints={url}", *tls, *waits]
+
+
+def etcdctl(cluster, *words):
+    """Run a command that has to succeed, through the first member."""
+    return execute(cluster.client, '"$@"', *etcdctl_words(advertised(cluster, "n1"), 20), *words)
+
+
+def write_key(cluster):
+    etcdctl(cluster, "put", KEY, "kept")
+
+
+def advertised(cluster, name):
+    return cluster.setups[name].settings.get("advertise-client-urls", DEFAULT_URL)
+
+
+def _unit_state(node):
+    state = dict(line.split("=") for line in execute(node, UNIT_STATE).split())
+    if state["SubState"] == "running":
+        return "ready"
+    has_ended = state["SubState"] in ("auto-restart", "failed") or state["NRestarts"] != "0"
+    return "ended" if has_ended else "starting"
+
+
+def _read(cluster, name, seconds):
+    """Return the answer to a linearizable read, or the error as a text."""
+    url = advertised(cluster, name)
+    said = execute(cluster.client, '"$@" 2>&1; :', *etcdctl_words(url, seconds), "get", KEY, "-w", "json")
+    last = said.strip().rpartition("\n")[2]
+    if last.startswith('{"header"'):
+        return json.loads(last)
+    details = re.findall(r'"error":"(.*)"', said)
+    return f"{url}: {(details[-1] if details else last)[-200:]}"
+
+
+def _same_member(read):
+    ids = [answer["header"]["member_id"] for answer in read.values()]
+    twice = [name for name, answer in read.items() if ids.count(answer["header"]["member_id"]) > 1]
+    return dict.fromkeys(twice, f"one member answers at the URLs of {' and '.join(twice)}")
+
+
+def _apart(read, has_key):
+    """Name the members that answer, but not as the cluster that was meant."""
+    clusters = {name: answer["header"]["cluster_id"] for name, answer in read.items()}
+    if len(set(clusters.values())) > 1:
+        return {name: f"is in the cluster {cluster:x}" for name, cluster in clusters.items()}
+    return {name: "has lost the key" for name, answer in read.items() if has_key and not answer.get("kvs")}

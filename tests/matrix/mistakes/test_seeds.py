@@ -1,0 +1,45 @@
+"""`make matrix PART=mistakes SEED="7 8"`. With `CASES="3 17"`, only these cases of a seed run.
+
+A seed is one test, because its cases share a lab and a score.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+import pytest
+
+from tests.matrix.mistakes import cases, scores, trials
+from tests.reporting import SUMMARY_LINE
+
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(2 * 3600)]
+
+SEEDS = [int(seed) for seed in os.environ.get("SEED", "").split()] or [1]
+NUMBERS = [int(number) for number in os.environ.get("CASES", "").split()]
+
+
+@pytest.fixture
+def transcript(tmp_path, capfd):
+    """A file that gets each case when it ends. Its path is shown at once, also from a worker."""
+    path = tmp_path / "transcript.txt"
+    path.touch()
+    with capfd.disabled():
+        print(f"\ntranscript: {path}", file=sys.stderr, flush=True)
+    with path.open("a", encoding="utf-8") as file:
+        yield lambda text: print(text, file=file, flush=True)
+
+
+@pytest.mark.parametrize("seed", SEEDS, ids="seed-{}".format)
+def test_status_names_the_mistakes(transcript, cluster, seed, record_property):
+    drawn = {case.number: case for case in cases.drawn(seed)}
+    outcomes = []
+    for number in NUMBERS or drawn:
+        outcomes.append(trials.run(cluster, drawn[number]))
+        transcript(scores.details(outcomes[-1]))
+    summary = "\n".join([scores.score(outcomes), *map(scores.line, outcomes)])
+    misses = [scores.details(outcome) for outcome in outcomes if not outcome.verdict.hit]
+    transcript(summary)
+    record_property(SUMMARY_LINE, "\n".join([summary, "", *misses]))
+    if not scores.passes([outcome.verdict for outcome in outcomes]):
+        pytest.fail(scores.score(outcomes), pytrace=False)

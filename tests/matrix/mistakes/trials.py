@@ -1,0 +1,79 @@
+"""One case on the nodes: make the mistake, ask the oracle, ask `status`, and judge."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass, replace
+
+import yaml
+
+from tests.cluster import adopting, drive
+
+from . import oracle
+from .cases import Case
+from .verdicts import Hosts, Kind, Verdict, judge
+
+
+@dataclass(frozen=True)
+class Outcome:
+    case: Case
+    truth: oracle.Truth
+    verdict: Verdict
+    said: str
+    """The state and the whole advice, or the error of the task."""
+    status_seconds: float = 0.0
+    seconds: float = 0.0
+
+
+def run(cluster, case):
+    began = time.monotonic()
+    return replace(_outcome(cluster, case), seconds=time.monotonic() - began)
+
+
+def _outcome(cluster, case):
+    changed = case.applied(cluster.working)
+    if case.later:
+        cluster.create_working(case.version, case.style)
+        attach = adopting.look(cluster.lab, task="attach")
+        cluster.restart(changed)
+        truth = oracle.settled(cluster)
+    else:
+        cluster.create(case.version, case.style, changed)
+        truth = oracle.settled(cluster)
+        attach = adopting.look(cluster.lab, task="attach")
+    if attach.code:
+        return Outcome(case, truth, Verdict(Kind.NO_ANSWER, ("`attach` refuses",)), str(attach))
+    hosts = _hosts(cluster, changed)
+    outcome = _ask_status(cluster, case, hosts, truth)
+    if outcome.verdict.hit:
+        return outcome
+    # On a busy machine the oracle may have asked too early, and that is not the fault of `status`.
+    again = oracle.ask(cluster, seconds=3)
+    return outcome if again.kind == truth.kind else _ask_status(cluster, case, hosts, again)
+
+
+def _ask_status(cluster, case, hosts, truth):
+    done = drive.run(cluster.lab, "status", "-o", "json")
+    if done.code:
+        return Outcome(case, truth, Verdict(Kind.NO_ANSWER, ("`status` fails",)), str(done), done.seconds)
+    status = done.json()
+    lines = [f"[{code}] {line}" for code, line in zip(status["advice_codes"], status["advice"], strict=True)]
+    said = "\n  ".join([status["state"], *lines])
+    return Outcome(case, truth, judge(case, hosts, truth, status), said, done.seconds)
+
+
+def _hosts(cluster, changed):
+    """`attach` may call a node as its member is called, which can be the mistake."""
+    nodes = yaml.safe_load(cluster.lab.inventory.read_text("utf-8"))["nodes"]
+    called = {_ssh_host(entry): name for name, entry in nodes.items()}
+    wrong = [setup.host for setup in changed.values()]
+    right = [setup.host for name, setup in cluster.working.items() if name not in changed]
+    return Hosts(
+        frozenset(name for host in wrong for name in (host.name, called.get(host.address, host.name))),
+        frozenset(address for host in wrong for address in (host.address, host.second, host.unused)),
+        frozenset(word for host in right for word in (host.name, host.address)),
+    )
+
+
+def _ssh_host(entry):
+    return entry if isinstance(entry, str) else entry.get("host") or entry.get("address")

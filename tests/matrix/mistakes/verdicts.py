@@ -1,0 +1,107 @@
+"""Whether what `status` says fits the mistake that was made, and what the oracle has found."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from enum import StrEnum
+
+from .mistake import word
+from .setups import DATA
+from .wrong_files import EXPIRED, NOT_YET_VALID
+from .wrong_hosts import CLOSED
+
+FIREWALL = r"firewall|iptables|\bnft\b|\bufw\b"
+LARGE_DATABASE = r"large database|database is large"
+DATA_LOSS = (
+    r"`(?:replace-node|recover|restore)\b|\b(?:is|are) (?:damaged|corrupt)|lost (?:its|their) data"
+    r"|data (?:is|was) (?:lost|gone|wiped)|has no data"
+)
+DATA_LOSS_CODES = ("data-lost", "corrupt", "data-differs")
+EXPIRY = r"\bexpired\b"
+_DENIAL = r"\b(?:no|not|never|nor|neither)\s+(?:(?:a|an|the|by|is|has|rule|of|run|certificate)\s+)*$"
+
+
+class Kind(StrEnum):
+    NAMED = "named"
+    HEALTHY = "rightly healthy"
+    NOT_NAMED = "not named"
+    CALLED_HEALTHY = "called healthy"
+    SILENT_HEALTHY = "silent healthy"
+    FALSE_ALARM = "false alarm"
+    WRONG_CAUSE = "wrong cause"
+    NO_ANSWER = "no answer"
+
+
+@dataclass(frozen=True)
+class Verdict:
+    kind: Kind
+    reasons: tuple = ()
+
+    @property
+    def hit(self):
+        return self.kind in (Kind.NAMED, Kind.HEALTHY)
+
+
+@dataclass(frozen=True)
+class Hosts:
+    """The words for the hosts: their names in the lab and in the inventory, and their addresses."""
+
+    changed_names: frozenset
+    changed_addresses: frozenset
+    unchanged: frozenset
+
+
+def judge(case, hosts, truth, status):
+    """`status` is the JSON of the task."""
+    healthy = status["state"] == "healthy"
+    lines = list(zip(status["advice"], status["advice_codes"], strict=True))
+    wrong = tuple(why for line, code in lines for why in _wrong_causes(case, hosts, line, code))
+    named = any(names_thing(case, line) and _has(line, hosts.changed_names) for line, _ in lines)
+    if truth.broken and healthy and not named:
+        return Verdict(Kind.SILENT_HEALTHY, wrong)
+    if wrong:
+        return Verdict(Kind.WRONG_CAUSE, wrong)
+    if not truth.broken and healthy:
+        return Verdict(Kind.HEALTHY)
+    if not truth.broken:
+        return Verdict(Kind.FALSE_ALARM, ("the mistake is named, but every member serves",) if named else ())
+    if not named:
+        return Verdict(Kind.NOT_NAMED)
+    return Verdict(Kind.CALLED_HEALTHY if healthy and not truth.clients_only else Kind.NAMED)
+
+
+def names_thing(case, line):
+    return any(re.search(name, line) for name in case.mistake.names)
+
+
+def blames(cause, text):
+    """Whether a text speaks of a cause, other than to deny it, as in "this is not a firewall"."""
+    found = re.finditer(cause, text, re.IGNORECASE)
+    return any(not re.search(_DENIAL, text[: each.start()], re.IGNORECASE) for each in found)
+
+
+def _wrong_causes(case, hosts, line, code):
+    way = case.mistake.way
+    if blames(FIREWALL, line) and way not in CLOSED:
+        yield "a firewall, but no port was closed"
+    if blames(LARGE_DATABASE, line):
+        yield "a large database, but it is nearly empty"
+    if (blames(DATA_LOSS, line) or code in DATA_LOSS_CODES) and not _may_speak_of_data(case, line):
+        yield "lost or damaged data, or a task that replaces data, but the data is not at fault"
+    # Go has one message for both ends of a certificate's time.
+    if (blames(EXPIRY, line) or code == "certificate-expired") and way not in (EXPIRED, NOT_YET_VALID):
+        yield "an expired certificate, but none is"
+    if _has(line, hosts.unchanged) and not _has(line, hosts.changed_names | hosts.changed_addresses):
+        yield "only hosts that were not changed"
+
+
+def _may_speak_of_data(case, line):
+    """A first start may have stored the mistake in the data. A wrong data directory does look like lost data."""
+    if case.mistake.stored and not case.later:
+        return True
+    return case.mistake.thing in ("data-dir", DATA) and names_thing(case, line)
+
+
+def _has(line, words):
+    return any(re.search(word(each), line) for each in words)

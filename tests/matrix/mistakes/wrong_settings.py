@@ -1,0 +1,130 @@
+"""The mistakes in etcd's settings. What is wrong for a setting follows from the kind of its value."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from urllib.parse import urlsplit
+
+from .mistake import MILD, Mistake, setting_names, word
+from .setups import LOOPBACK
+from .styles import variable
+
+SHARED_WAY = 0.25
+"""The weight of a way that every setting has."""
+OPPOSITES = {"new": "existing"}
+HOSTS = {
+    "loopback": lambda host: LOOPBACK,
+    "an unused address": lambda host: host.unused,
+    "the second address": lambda host: host.second,
+    "an unknown name": lambda host: "etcd.invalid",
+}
+
+
+def mistakes(setup, other):
+    for setting, value in setup.settings.items():
+        stored = setting == "name" or setting.startswith("initial-")
+        found = [*_of_any_setting(setting, value), *_of_its_kind(setting, value, setup)]
+        if other.settings[setting] != value:
+            found.append(_changed(setting, "another member's", partial(_others, setting)))
+        yield from (replace(mistake, stored=stored) for mistake in found)
+
+
+def _changed(setting, way, new, weight=1.0, also=()):
+    """`new` takes the right value, the member's setup and another member's, and returns the wrong value."""
+
+    def make(setup, other):
+        return setup.with_settings({setting: new(setup.settings[setting], setup, other)})
+
+    return Mistake(setting, way, make, (*setting_names(setting), *also), weight)
+
+
+def _set_to(setting, way, value, weight=1.0, also=()):
+    return _changed(setting, way, lambda *_: value, weight, also)
+
+
+def _others(setting, value, setup, other):
+    return other.settings[setting]
+
+
+def _of_any_setting(setting, value):
+    typo = setting + setting[-1]
+    names = setting_names(setting)
+
+    def misspell(setup, other):
+        return setup.with_settings({setting: None, typo: setup.settings[setting]})
+
+    def repeat(setup, other):
+        return replace(setup, variables={variable(setting): setup.settings[setting]})
+
+    has_good_default = isinstance(value, int) or value in OPPOSITES
+    yield _set_to(setting, "missing", None, MILD if has_good_default else 1.0)
+    yield Mistake(setting, "misspelled", misspell, (*names, *setting_names(typo)), SHARED_WAY)
+    yield Mistake(setting, "also a variable", repeat, names, SHARED_WAY, styles=("flags",))
+
+
+def _of_its_kind(setting, value, setup):
+    if isinstance(value, bool):
+        return [
+            _set_to(setting, "the opposite", not value, MILD),
+            _set_to(setting, "a word", "enabled", SHARED_WAY),
+        ]
+    if isinstance(value, int):
+        return _of_number(setting, value)
+    if "=" in value:
+        return _of_member_list(setting)
+    if "://" in value:
+        return _of_urls(setting)
+    if value.startswith("/"):
+        return _of_path(setting, value, sorted(setup.files))
+    return [_set_to(setting, "another word", OPPOSITES.get(value, "other"))]
+
+
+def _of_number(setting, value):
+    yield _set_to(setting, "too large", value * 1000, SHARED_WAY)
+    yield _set_to(setting, "too small", value // 10, SHARED_WAY)
+    yield _set_to(setting, "with a unit", f"{value}ms", SHARED_WAY)
+
+
+def _of_path(setting, path, files):
+    """The wrong path names the mistake as well as the setting does."""
+    wrong = {"a path that does not exist": f"{path}.old"}
+    if path in files:
+        wrong["another file"] = files[files.index(path) - 1]
+    else:
+        wrong["an empty folder"] = f"{path}/data"
+    for way, value in wrong.items():
+        yield _set_to(setting, way, value, 0.5, (word(value),))
+
+
+def _of_urls(setting):
+    def change(way, value, setup, other):
+        urls = [_wrong_url(url, way, setup.host) for url in value.split(",")]
+        return ",".join(dict.fromkeys(urls))
+
+    for way in ("another scheme", "another port", *HOSTS):
+        yield _changed(setting, way, partial(change, way), 2.0)
+
+
+def _of_member_list(setting):
+    """The entry that is wrong is that of the other member."""
+
+    def change(way, value, setup, other):
+        entries = dict(entry.split("=") for entry in value.split(","))
+        if way == "nothing":
+            del entries[other.host.name]
+        else:
+            entries[other.host.name] = _wrong_url(entries[other.host.name], way, other.host)
+        return ",".join(f"{name}={url}" for name, url in entries.items())
+
+    for way in ("another scheme", "another port", *HOSTS, "nothing"):
+        yield _changed(setting, f"{way} for one member", partial(change, way))
+
+
+def _wrong_url(url, way, host):
+    parts = urlsplit(url)
+    if way == "another scheme":
+        return f"http://{parts.netloc}"
+    if way == "another port":
+        return f"{parts.scheme}://{parts.hostname}:{parts.port + 10_000}"
+    return url.replace(host.address, HOSTS[way](host))

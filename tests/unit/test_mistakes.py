@@ -1,0 +1,118 @@
+"""The pure parts of `make matrix PART=mistakes`: which cases a seed draws, and how advice is judged."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.matrix.mistakes.cases import MEMBERS, Case, derived, drawn, example
+from tests.matrix.mistakes.oracle import Truth
+from tests.matrix.mistakes.scores import passes
+from tests.matrix.mistakes.styles import all_files
+from tests.matrix.mistakes.verdicts import Hosts, Kind, Verdict, judge, names_thing
+
+SETUPS = example()
+MISTAKES = {f"{each.thing}: {each.way}": each for each in derived(SETUPS)}
+N2_CHANGED = Hosts(frozenset({"n2"}), frozenset({"192.0.2.12"}), frozenset({"n1", "n3"}))
+BROKEN = Truth({"n2": "timed out"})
+CLIENTS = Truth({"n2": "refused"}, clients_only=True)
+WORKS = Truth({})
+RIGHT = "n2 listens only on 127.0.0.1: correct ETCD_LISTEN_PEER_URLS"
+
+
+def case(mistake, later=True, hosts=("n2",)):
+    return Case(1, "3.6.18", "flags", MISTAKES[mistake], hosts, "n1", later)
+
+
+def kind(chosen, truth, state, *lines):
+    status = {"state": state, "advice": lines, "advice_codes": ["unhealthy"] * len(lines)}
+    return judge(chosen, N2_CHANGED, truth, status).kind
+
+
+def test_a_seed_draws_the_same_cases_again_and_covers_each_version_in_each_style():
+    first, again, other = ([f"{each} {each.other}" for each in drawn(seed)] for seed in (5, 5, 6))
+    assert first == again != other
+    assert len({(each.mistake.thing, each.mistake.way) for each in drawn(5)}) == 40
+    assert len({(each.version, each.style) for each in drawn(5)}) == 12
+
+
+def test_every_mistake_changes_its_host_and_names_no_address_outside_the_lab():
+    for name in MISTAKES:
+        files = all_files(case(name).applied(SETUPS)["n2"], "flags")
+        text = "".join(file.content.decode() for file in files.values())
+        for host in re.findall(r"://([^:]+)", text):
+            assert re.fullmatch(r"192\.0\.2\.\d\d+|127\.0\.0\.1|etcd\.invalid", host), name
+
+
+def test_the_member_whose_value_all_have_copied_is_not_changed():
+    assert list(case("advertise-client-urls: another member's", hosts=MEMBERS).applied(SETUPS)) == [
+        "n2",
+        "n3",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("mistake", "naming", "other"),
+    [
+        ("cert-file: missing", "set --cert-file.", "set --peer-cert-file"),
+        ("cert-file: missing", "client-transport-security.cert-file", "cert-file of peer-transport-security"),
+        ("peer-cert-file: missing", "peer-transport-security.cert-file", "ETCD_CERT_FILE"),
+        (
+            "initial-cluster: missing",
+            "ETCD_INITIAL_CLUSTER in",
+            "ETCD_INITIAL_CLUSTER_TOKEN, initial-cluster-state",
+        ),
+        ("name: another word", "`name` is wrong", "its name is unknown: run `replace-node --name n2`"),
+        ("/etc/etcd/ssl/peer.pem: expired", "/etc/etcd/ssl/peer.pem.", "/etc/etcd/ssl/peer-key.pem"),
+        ("/etc/etcd/ssl/ca.pem: empty", "ETCD_PEER_TRUSTED_CA_FILE", "the CA"),
+        ("port 2380: taken", "192.0.2.12:2380,", "port 12380"),
+    ],
+)
+def test_a_thing_is_not_named_by_a_name_that_is_only_like_its_own(mistake, naming, other):
+    assert names_thing(case(mistake), naming)
+    assert not names_thing(case(mistake), other)
+
+
+@pytest.mark.parametrize(
+    ("truth", "state", "lines", "expected"),
+    [
+        (BROKEN, "degraded", [RIGHT], Kind.NAMED),
+        (BROKEN, "degraded", ["n2 is down", "check ETCD_LISTEN_PEER_URLS"], Kind.NOT_NAMED),
+        (BROKEN, "healthy", [RIGHT], Kind.CALLED_HEALTHY),
+        (CLIENTS, "healthy", [RIGHT], Kind.NAMED),
+        (CLIENTS, "healthy", ["n2 is behind"], Kind.SILENT_HEALTHY),
+        (WORKS, "healthy", [RIGHT], Kind.HEALTHY),
+        (WORKS, "degraded", [RIGHT], Kind.FALSE_ALARM),
+        (BROKEN, "degraded", [f"{RIGHT}. It is not a firewall"], Kind.NAMED),
+        (BROKEN, "degraded", [RIGHT, "n1 cannot reach 192.0.2.12:2380"], Kind.NAMED),
+        (BROKEN, "degraded", [RIGHT, "a firewall blocks n2"], Kind.WRONG_CAUSE),
+        (BROKEN, "degraded", [RIGHT, "n2 may be loading a large database"], Kind.WRONG_CAUSE),
+        (BROKEN, "degraded", [RIGHT, "run `replace-node --name n2`"], Kind.WRONG_CAUSE),
+        (BROKEN, "degraded", [RIGHT, "a certificate of n2 has expired"], Kind.WRONG_CAUSE),
+        (BROKEN, "degraded", [RIGHT, "n1 has a wrong certificate"], Kind.WRONG_CAUSE),
+    ],
+)
+def test_the_verdict_follows_from_the_oracle_and_the_advice(truth, state, lines, expected):
+    assert kind(case("listen-peer-urls: loopback"), truth, state, *lines) == expected
+
+
+def test_a_cause_is_not_wrong_where_it_is_true():
+    assert kind(case("port 2380: dropped"), BROKEN, "down", "a firewall of n2 drops 2380") == Kind.NAMED
+    line = "n2 was started with another initial-cluster-token: run `replace-node --name n2`"
+    token = "initial-cluster-token: another word"
+    assert kind(case(token, later=False), BROKEN, "degraded", line) == Kind.NAMED
+    assert kind(case(token), BROKEN, "degraded", line) == Kind.WRONG_CAUSE
+
+
+@pytest.mark.parametrize(
+    ("misses", "expected"),
+    [
+        ([Kind.NOT_NAMED] * 4, True),
+        ([Kind.NOT_NAMED] * 5, False),
+        ([Kind.SILENT_HEALTHY], False),
+        ([Kind.WRONG_CAUSE], False),
+    ],
+)
+def test_a_seed_passes_with_36_hits_and_no_grave_miss(misses, expected):
+    assert passes([Verdict(each) for each in [*misses, *[Kind.NAMED] * (40 - len(misses))]]) is expected
