@@ -1,0 +1,208 @@
+"""Reports of users, each with the answer that would have helped them."""
+
+from __future__ import annotations
+
+import re
+import time
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive, slowness
+from tests.cluster.follow_advice import answered
+from tests.lab.fixture_types import NEWEST
+from tests.matrix.mistakes import oracle
+from tests.matrix.mistakes.certificates import CLIENT, PAST, Certificate
+from tests.matrix.mistakes.hand_made import host_of, plant, remove_second_address
+from tests.matrix.mistakes.mistake import word
+from tests.matrix.mistakes.setups import CA, CA_NAME, DATA, LOOPBACK, PKI, working
+from tests.matrix.mistakes.verdicts import FIREWALL, LARGE_DATABASE, blames
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+OLDEST = "3.4.23"
+LEAK = "@held = map { IO::Socket::INET->new($ARGV[0]) or die } 1 .. 1000; sleep"
+REPEAT = 'while sleep 0.5; do "$@"; done'
+ON_HOSTS = re.compile(r"\bon (each|every|all|n\d(?:(?:, | and )n\d)*)\b", re.IGNORECASE)
+
+
+def attach_working(cluster, version=NEWEST, style="variables", changed=None):
+    cluster.create_working(version, style, changed)
+    adopting.attach(cluster.lab)
+
+
+def restart_broken(cluster, changed):
+    cluster.restart(changed)
+    assert oracle.settled(cluster).broken
+
+
+def listening_on_loopback(cluster):
+    wrong = {"listen-peer-urls": f"https://{LOOPBACK}:2380"}
+    return {name: setup.with_settings(wrong) for name, setup in cluster.working.items()}
+
+
+def advice(cluster):
+    return attached.status(cluster.lab)["advice"]
+
+
+def assert_named(lines, *words):
+    """Assert that one of the lines has all the words."""
+    assert any(all(re.search(word(each), line) for each in words) for line in lines), "\n".join(lines)
+
+
+def await_logged(node, text, times=1):
+    count = 'journalctl -q -u etcd -o cat | grep -cF "$1"; :'
+    until(lambda: int(execute(node, count, text)) >= times, f"{text} in the journal", pause=0.5)
+
+
+def firewall_commands(lines, names):
+    """Yield each host with a command for it: the hosts after the last "on" before the command, else all of its line."""
+    for line in lines:
+        for command in re.finditer(r"`(sudo iptables [^`]+)`", line):
+            *_, place = (line, *ON_HOSTS.findall(line[: command.start()]))
+            for name in [name for name in names if re.search(word(name), place)] or names:
+                yield name, command[1]
+
+
+def test_members_behind_a_closed_peer_port_get_the_commands_that_open_it(cluster):
+    attach_working(cluster)
+    restart_broken(
+        cluster, {name: replace(setup, closed={"2380": "DROP"}) for name, setup in cluster.working.items()}
+    )
+
+    lines = advice(cluster)
+    assert any("2380" in line and blames("firewall", line) for line in lines), lines
+    assert not any(blames(f"{LARGE_DATABASE}|`diagnose", line) for line in lines), lines
+
+    commands = list(firewall_commands(lines, list(cluster.working)))
+    assert commands, lines
+    for name, command in commands:
+        execute(cluster.lab.node(name), command)
+    cluster.await_working()
+    attached.await_healthy(cluster.lab)
+
+
+def test_leaked_connections_fail_health_and_status_names_the_limit_and_their_source(cluster):
+    limited = {name: replace(setup, limits={"LimitNOFILE": 1024}) for name, setup in cluster.working.items()}
+    attach_working(cluster, changed=limited)
+    url = oracle.advertised(cluster, "n2")
+    plant(cluster.client, "perl", "-MIO::Socket::INET", "-e", LEAK, url.removeprefix("https://"))
+    until(lambda: list(oracle.ask(cluster).unusable) == ["n2"], "n2 without room for a connection")
+
+    health = drive.run(cluster.lab, "health")
+    assert health.code == 1, str(health)
+    failures = [line for line in f"{health.out}{health.err}".splitlines() if "successfully" not in line]
+    assert_named(failures, url)
+    assert_named(advice(cluster), "n2", "LimitNOFILE", cluster.client.address)
+
+
+@pytest.fixture
+def rebuilt(cluster):
+    """n3 has no data, and its certificates come from a new CA with the name of the old one."""
+    attach_working(cluster)
+    hosts = [setup.host for setup in cluster.working.values()]
+    anew = working(hosts, host_of(cluster.client), Certificate(CA_NAME))
+    execute(cluster.lab.node("n3"), 'systemctl stop etcd; rm -r "$1"', DATA)
+    restart_broken(cluster, {"n3": anew["n3"]})
+    return cluster
+
+
+def test_status_and_certs_name_a_new_ca_with_the_old_name(rebuilt):
+    assert_named(advice(rebuilt), "n3", CA)
+    certs = drive.run(rebuilt.lab, "certs")
+    complaints = [line for line in f"{certs.out}{certs.err}".splitlines() if "ok" not in line.split()]
+    assert_named(complaints, "n3", CA)
+
+
+def test_replace_node_refuses_a_host_with_a_new_ca_before_it_changes_the_members(rebuilt):
+    before = oracle.etcdctl(rebuilt, "member", "list")
+    done = answered(rebuilt.lab, "replace-node", "--name", "n3")
+    assert oracle.etcdctl(rebuilt, "member", "list") == before, str(done)
+    assert done.code == 4, str(done)
+    assert_named([done.err], CA)
+
+
+@pytest.mark.parametrize("task", ["status", "diagnose"])
+def test_an_application_with_an_expired_certificate_is_named_by_its_address(cluster, task):
+    attach_working(cluster)
+    path = f"{PKI}/expired.pem"
+    cluster.give_client(path, Certificate("billing", cluster.ca, usages=(CLIENT,), days=PAST))
+    read = [*oracle.etcdctl_words(oracle.advertised(cluster, "n2"), 1, path), "get", oracle.KEY]
+    plant(cluster.client, "sh", "-c", REPEAT, "sh", *read)
+    await_logged(cluster.lab.node("n2"), "certificate has expired", times=10)
+
+    said = drive.run(cluster.lab, task, "-o", "json").json()
+    lines = said["advice"] if task == "status" else [str(finding) for finding in said["findings"]]
+    assert_named(lines, cluster.client.address, "expired")
+
+
+def test_a_flag_that_is_also_a_variable_is_named_on_3_4(cluster):
+    attach_working(cluster, OLDEST, "flags")
+    restart_broken(cluster, {"n3": replace(cluster.working["n3"], variables={"ETCD_DATA_DIR": DATA})})
+    await_logged(cluster.lab.node("n3"), "ETCD_DATA_DIR")
+    assert_named(advice(cluster), "n3", "ETCD_DATA_DIR")
+
+
+def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
+    attach_working(cluster, OLDEST, "flags")
+    node = cluster.lab.node("n3")
+    write = [*oracle.etcdctl_words(oracle.advertised(cluster, "n1"), 2), "put", "load", "x" * 2000]
+    plant(cluster.client, "sh", "-c", REPEAT, "sh", *write)
+    with slowness.stalling_disk(cluster.lab, node):
+        time.sleep(30)
+    execute(cluster.client, "systemctl stop planted")
+    await_logged(node, "sync duration of")
+    cluster.await_working()
+
+    done = drive.run(cluster.lab, "diagnose", "-o", "json")
+    assert ("slow-disk", "n3") in [(each["code"], each["node"]) for each in done.json()["findings"]], str(
+        done
+    )
+
+
+@pytest.mark.preinstalled
+def test_deploy_refuses_to_advertise_an_address_on_which_etcd_would_not_listen(lab_factory):
+    lab = lab_factory(4)
+    node = lab.node("n3")
+    second = host_of(node).second
+    drive.name_only(lab, "n1", "n2", "n3")
+    drive.edit_node(lab, "n3", f"{{host: {node.address}, address: {node.address}, advertise: {second}}}")
+    execute(node, 'ip address add "$1/24" dev eth0', second)
+    try:
+        done = drive.run(lab, "deploy", "-y")
+    finally:
+        remove_second_address(node)
+
+    assert done.code != 0, str(done)
+    assert not blames(FIREWALL, done.err), str(done)
+    assert re.search(r"[`.]advertise\b", done.err), str(done)
+    assert re.search(r"[`.]address\b", done.err), str(done)
+
+
+def test_restart_takes_up_an_edited_unit_without_a_quorum_and_without_a_reload(cluster):
+    attach_working(cluster, style="flags")
+    restart_broken(cluster, listening_on_loopback(cluster))
+    cluster.edit(cluster.working)
+    assert execute(cluster.lab.node("n1"), "systemctl show -P NeedDaemonReload etcd").strip() == "yes"
+
+    attached.obey(cluster.lab, "restart")
+    assert oracle.ask(cluster, seconds=10).unusable == {}
+    assert attached.status(cluster.lab)["state"] == "healthy"
+
+
+def test_check_tells_a_broken_attached_cluster_from_a_healthy_one_and_changes_no_file(cluster):
+    def check():
+        before = adopting.files(cluster.lab), attached.processes(cluster.lab)
+        done = drive.run(cluster.lab, "check")
+        assert (adopting.files(cluster.lab), attached.processes(cluster.lab)) == before
+        return done
+
+    attach_working(cluster)
+    healthy = check()
+    assert healthy.code == 0, str(healthy)
+
+    restart_broken(cluster, listening_on_loopback(cluster))
+    broken = check()
+    assert broken.code == 1, str(broken)
