@@ -44,6 +44,7 @@ from ..unfinished.in_etcd import ask_first_member, has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
 from .connection_faults import ConnectionFaults, Known, connection_faults
 from .during_restore import AUTH_OFF, advise_during_restore
+from .rejected_clients import rejected_clients
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
@@ -119,6 +120,10 @@ def status(session: Session) -> Status:
         result = replace(result, advice=(*causes, *advice, *network.last_advice))
     if member_changes:
         result = replace(result, advice=tuple(line for line in result.advice if line.code not in IN_PASSING))
+    if not network.advice:  # otherwise a member's own certificate may be the rejected one
+        result = replace(
+            result, advice=(*result.advice, *rejected_clients(session, state, reading_logs.result()))
+        )
     result = _put_first(result, urgent)
     result = _with_stops_and_write_faults(
         result, state, find_told_to_stop(session, state, reading_logs.result()), trying_writes.result()

@@ -46,7 +46,8 @@ frozen, healthy-voter, host-busy, hosts-blank,
 inventory-outdated,
 just-booted, known-bugs, learner, locks-out, log-began-anew, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, newer-data, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
-no-cause-found, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable, not-compared, not-in-inventory,
+no-cause-found, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable,
+not-compared, not-in-inventory,
 not-in-plan,
 not-managed, other-manager, v2-keys, upgrade-unfinished, v2-clients,
 not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
@@ -59,7 +60,8 @@ unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreach
 wrong-certificate, wrong-data, wrong-name
 """
 CHECKS = """
-access, address, architecture, certificates, client, clients, clock, commands, config, data, disk, facts, fapolicyd, firewall, fsync,
+access, address, architecture, certificates, client, clients, clock, commands, config, data, disk,
+facts, fapolicyd, firewall, fsync,
 inventory, latency, limits, member, memory, mounts, names, network, os, owner, package, peers, ports, programs,
 proxy, release, sandbox, selinux, service, ssh, store, sudo, sudo log, systemd, unit
 """
