@@ -22,6 +22,10 @@ class Coded(str):
         instance.code = code
         return instance
 
+    def reworded(self, sentence: str) -> Coded:
+        """Return another sentence with the same code."""
+        return type(self)(self.code, sentence)
+
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]
         return self.code, str(self)
 

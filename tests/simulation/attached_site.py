@@ -71,6 +71,7 @@ def _connect_members(terminal, patch):
         patch(module, "read_host", read_host)
     patch(AttachedObserver, "observe", observe)
     patch(AttachedObserver, "examine", lambda looking, state: state)
+    patch(AttachedObserver, "member_setup", lambda *given: None)
     patch(AttachedObserver, "address_faults", lambda *given: [])
     patch(
         AttachedConnections, "open", lambda _, host, wait: EtcdConnection(terminal.world, host.name, "root")

@@ -124,6 +124,9 @@ def fake_session(
 class SimulatedObserver(Observer):
     """Simulated hosts have no more to show than their observed state."""
 
+    def member_setup(self, node, observed=None):
+        """The simulator has no network, so the test of the connections gets no member."""
+
     def certificates(self):
         return {}
 

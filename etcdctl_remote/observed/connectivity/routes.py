@@ -45,9 +45,13 @@ def ask(host: Host, names: Collection[str]) -> Routes:
 
 def parse(output: str, names: Collection[str]) -> Routes:
     sections = scripts.sections(output)
-    return {
+    found = {
         name: tuple(_routes(name, sections.get("routes", ()), sections.get("hosts", ()))) for name in names
     }
+    unanswered = {
+        name: (Route(address),) for name in names if (address := as_address(name)) and not found[name]
+    }
+    return found | unanswered
 
 
 def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iterator[Route]:

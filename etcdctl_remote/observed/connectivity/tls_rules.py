@@ -52,7 +52,7 @@ class _Check:
 
     def cause(self, problem: Coded, fix: str) -> Cause:
         """Blame the certificate."""
-        symptom = Coded(problem.code, f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
+        symptom = problem.reworded(f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
         path = self.owner.setup.flags[self.flag]
         victims = frozenset({self.owner.node})
         return Cause(self.owner.node, path, symptom, fix, ROTATE, side=self.side, victims=victims, tls=True)

@@ -34,7 +34,7 @@ def sentence(evidence: Evidence, group: Sequence[Cause], wording: Wording) -> Co
     first, *rest = group
     also = f" It is the same on {enumerated(cause.node for cause in rest)}." if rest else ""
     fix = _describe_fix(evidence, group, wording)
-    return Coded(first.symptom.code, f"{first.symptom}.{also} {fix[0].upper()}{fix[1:]}")
+    return first.symptom.reworded(f"{first.symptom}.{also} {fix[0].upper()}{fix[1:]}")
 
 
 def _closed_ports(evidence: Evidence) -> Coded:

@@ -132,6 +132,8 @@ def _status(sample):
         sample.cluster, ID, "3.6.14", sample.good[0], 0, tuple(rows), (sample.error,), (sample.bad,)
     )
     yield "status", reports.status_table(status, terminal=True), sample.nodes
+    links = {(sample.good[0], sample.bad): "refused", (sample.bad, sample.good[0]): "ok"}
+    yield "status, connections", reports.status_table(replace(status, links=links)), sample.nodes
     backup = f"{sample.good[0]}:{sample.cluster}-20270101T000000Z.db"
     copies = [
         DataCopy(sample.bad, CopyKind.MEMBER, "database damaged, log sound", ID, revision=REVISION),

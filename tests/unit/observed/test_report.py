@@ -87,21 +87,20 @@ def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
     report = status_of({**healthy_hosts(), "n3": HANGING_HOST})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
     assert report.advice == (
-        "n3 is running but unhealthy: context deadline exceeded. It may only be slow: run `diagnose`. "
-        "See `logs --node n3`, and fix what `check` finds. "
+        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`. "
         "If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum)",
     )
     alone = replace(serving_host("n3", None, leader=0), members_error="no leader")
     assert (
         status_of({**healthy_hosts(), "n3": alone})
         .advice[0]
-        .startswith("n3 is running but unhealthy: no leader. It may only be slow")
+        .startswith("n3 is running but unhealthy: no leader. See `logs")
     )
 
 
 def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
     report = status_of({name: replace(HANGING_HOST, node=name) for name in NAMES})
-    assert report.advice[0] == "no member responds: run `check`. `logs` shows etcd's last messages"
+    assert report.advice[0] == "no member responds, although all of them run"
     assert all("(one node at a time, as the quorum may depend on it" in line for line in report.advice[1:])
     waiting = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HANGING_HOST}).advice
     assert waiting[-1] == (

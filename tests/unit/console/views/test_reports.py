@@ -168,6 +168,7 @@ def test_health_json_lists_every_endpoint() -> None:
                 "took_ms": 2.192932,
                 "error": None,
                 "error_code": None,
+                "asked_at": None,
             },
             {
                 "node": "n2",
@@ -176,6 +177,7 @@ def test_health_json_lists_every_endpoint() -> None:
                 "took_ms": 5000.1,
                 "error": "context deadline exceeded",
                 "error_code": "timed-out",
+                "asked_at": None,
             },
             {
                 "node": "n3",
@@ -184,9 +186,19 @@ def test_health_json_lists_every_endpoint() -> None:
                 "took_ms": None,
                 "error": "Active Alarm(s): NOSPACE ",
                 "error_code": "unhealthy",
+                "asked_at": None,
             },
         ],
     }
+
+
+def test_health_names_the_url_that_it_asked_if_that_is_another() -> None:
+    endpoint = EndpointHealth("n1", "https://a:2379", True, 2.0, asked_at="https://127.0.0.1:2379")
+    assert (
+        health_table(HealthReport("demo", (endpoint,)))
+        .text(plain)
+        .endswith("(asked at https://127.0.0.1:2379)")
+    )
 
 
 def test_check_lists_failures_last() -> None:

@@ -270,9 +270,7 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
     todo = plan(want, hung)
     assert (bool(todo), todo.incomplete) == (False, True)
     (note,) = todo.notes
-    assert note.startswith(
-        "n3 is running but unhealthy: context deadline exceeded. It may only be slow: run `diagnose`. See `logs --node n3`"
-    )
+    assert note.startswith("n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`")
     world.machines["n1"].paths.pop("/etc/etcd/etcdctl.env")
     now = world.observe()
     todo = plan(want, replace(now, hosts={**now.hosts, "n3": hangs}))

@@ -42,6 +42,9 @@ def test_member_that_is_still_starting_must_not_be_restarted() -> None:
     assert "was started but is not ready" in message
     assert "Do not restart it" in message
     assert "systemctl restart" not in message
+    assert "database" not in message
+    large = ClusterState({**healthy_hosts(), "n3": replace(loading, received=2 << 30)})
+    assert "loading a database of 2 GiB" in describe_unhealthy(cluster_spec(), large, "n3")
 
 
 def test_crash_looping_member_is_not_reported_as_starting() -> None:
