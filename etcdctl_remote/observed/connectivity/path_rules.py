@@ -52,6 +52,16 @@ class Hop:
         return next((each for each in listeners if each.takes(address, self.url.port)), None)
 
     @property
+    def is_linked(self) -> bool:
+        """Whether both members are healthy, and neither reports that it misses the other."""
+        ends = (self.source.observed, self.target.observed)
+        missing = (
+            one.wire and one.wire.links is not None and other.member_id not in one.wire.links
+            for one, other in (ends, ends[::-1])
+        )
+        return all(end.health.ok for end in ends) and not any(missing)
+
+    @property
     def known_at(self) -> str:
         """Say where the URL comes from."""
         target = self.target
@@ -200,14 +210,10 @@ def is_blocked(hop: Hop) -> bool:
 
 
 def proxy(hop: Hop) -> Cause | None:
-    """Blame a proxy, if the straight way works and one of the members is not healthy."""
+    """Blame a proxy, if the straight way works and the members have no link all the same."""
     source = hop.source
     variable = proxy_variable(source.host.proxies, hop.url)
-    if (
-        hop.side is Side.CLIENT
-        or not variable
-        or (source.observed.health.ok and hop.target.observed.health.ok)
-    ):
+    if hop.side is Side.CLIENT or not variable or hop.is_linked:
         return None
     place = source.host.proxy_file or "its environment, or systemd's"
     problem = (

@@ -23,16 +23,14 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     elsewhere = {*known.nodes, *nodes_with_own_cause(session.cluster, state)}
     test = follow_connections(session, state, elsewhere, revision_fell=known.revision_fell)
     causes = [cause for cause in test.causes if not (known.restoring and cause.topic in (IDENTITY, DATA_DIR))]
-    new = [
-        cause
-        for cause in causes
-        if not (cause.symptom.code == "certificate-expired" and cause.node in known.expired)
-    ]
-    victims = {node for cause in new for node in cause.victims if _is_unhealthy(state, node)}
+    new = [cause for cause in causes if not _is_said(cause, known)]
+    victims = {node for cause in causes for node in cause.victims if _is_unhealthy(state, node)}
     if victims and not state.has_quorum:
         victims.update(state.stalled)  # they wait for a quorum
     urgent = [cause for cause in new if cause.side is Side.PEER or cause.shuts_out or cause.victims & victims]
-    leftovers = _without_cause(session.cluster, state, test, {*victims, *elsewhere, *known.expired})
+    leftovers = _without_cause(
+        session.cluster, state, test, {*victims, *elsewhere, *known.expired, *known.readdressed}
+    )
     lost_data = {
         node for node in victims if _may_have_lost_data(session.cluster, test.evidence, causes, node)
     }
@@ -44,6 +42,13 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
         files=frozenset((cause.node, cause.topic) for cause in new),
         links=_links(test.evidence),
     )
+
+
+def _is_said(cause: Cause, known: Known) -> bool:
+    """Whether other advice has this cause already, with the command that renews a certificate or replaces an address."""
+    if cause.symptom.code == "certificate-expired":
+        return cause.node in known.expired
+    return cause.node in known.readdressed and cause.symptom.code != "needs-repair"
 
 
 def _is_unhealthy(state: ClusterState, node: str) -> bool:

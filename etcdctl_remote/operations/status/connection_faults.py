@@ -37,7 +37,7 @@ class ConnectionFaults:
     unusable: tuple[str, ...] = ()
     """The nodes that clients cannot use, whatever they answer us."""
     files: frozenset[tuple[str, str]] = frozenset()
-    """The nodes and paths of the files that the test has blamed."""
+    """The nodes and topics, such as the path of a file, that the test has blamed."""
     links: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """How far each member gets to each other one; empty if all get through."""
 
@@ -51,6 +51,8 @@ class Known:
     """The nodes with a known cause, or in the middle of a change."""
     expired: Collection[str] = ()
     """The nodes that are told to renew a certificate."""
+    readdressed: Collection[str] = ()
+    """The nodes that are told to correct a former address."""
     revision_fell: bool = False
     restoring: bool = False
     """Whether a restore is unfinished. The members then have different data on purpose."""
@@ -69,7 +71,11 @@ def connection_faults(
         advice = (*dict.fromkeys(wrong.values()), *tested.advice)
         return replace(tested, advice=advice, wrong_certificates=tuple(wrong))
     former = address_faults(session, state, on_disk)
-    tested = _test(session, state, replace(known, nodes={*known.nodes, *(fault.node for fault in former)}))
+    tested = _test(session, state, replace(known, readdressed={fault.node for fault in former}))
+    blamed = {node for node, _ in tested.files}
+    former = [
+        fault for fault in former if not (fault.node in blamed and fault.advice.code == "wrong-certificate")
+    ]
     return replace(
         tested,
         advice=(*(fault.advice for fault in former), *attached.advice(survey, tested.files), *tested.advice),

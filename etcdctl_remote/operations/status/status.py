@@ -120,7 +120,7 @@ def status(session: Session) -> Status:
         result = replace(result, advice=(*causes, *advice, *network.last_advice))
     if member_changes:
         result = replace(result, advice=tuple(line for line in result.advice if line.code not in IN_PASSING))
-    if not network.advice:  # otherwise a member's own certificate may be the rejected one
+    if not (network.advice or network.files):  # otherwise a member's own certificate may be the rejected one
         result = replace(
             result, advice=(*result.advice, *rejected_clients(session, state, reading_logs.result()))
         )

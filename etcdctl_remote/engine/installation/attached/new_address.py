@@ -37,7 +37,7 @@ class AddressCheck:
         """List a host's faults in the order of repair. Wrong settings are reported alone: the other checks rely on them."""
         etcd = self.connections.members[host.name].etcd
         former = self._former_addresses(host, etcd)
-        still_set = former & (etcd.addresses.unbindable | etcd.addresses.in_settings(CLIENT_URLS, PEER_URLS))
+        still_set = former & etcd.addresses.in_settings(CLIENT_URLS, PEER_URLS)
         if still_set:
             return [_in_settings(host, etcd, address) for address in sorted(still_set)]
         return [
