@@ -9,7 +9,7 @@ import http.client
 import ssl
 import zlib
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from ...errors import Problem, describe_error
@@ -17,10 +17,9 @@ from ...etcd_api.responses import DIAL_SECONDS, body_of
 from ...etcd_api.stream import AnyStream, stream_over
 from ...pki.authority import Credential
 from ...pki.inspect import Leaf
-from ...remote.host import Host
+from ...remote.host import Host, Tunnel
 from ..certificates.leaf_checks import parse_bundle
 from ..certificates.tls import HTTP1, HTTP2, unverified_context
-from ..certificates.wire import open_tunnel
 from .setup import Side, Url
 
 _MEMBERS = b"GET /members HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
@@ -59,6 +58,8 @@ class Reply:
     """The certificates that the port showed. In TLS 1.2 a port that rejects us is not seen to show any."""
     members: str = ""
     """The JSON of a peer port's member list."""
+    relayed: bool = False
+    """Whether sshd forbids forwarding. A connection that failed then looks as if it was closed, or silent."""
 
 
 def connect(host: Host, side: Side, url: Url, address: str, own: Credential | None) -> Reply:
@@ -68,7 +69,7 @@ def connect(host: Host, side: Side, url: Url, address: str, own: Credential | No
     except (ssl.SSLError, ValueError) as error:
         return Reply(Outcome.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
     try:
-        tunnel = open_tunnel(host, address, url.port)
+        tunnel, relayed = _open(host, address, url.port)
     except TimeoutError:
         return Reply(Outcome.TIMEOUT)
     except OSError:
@@ -76,12 +77,19 @@ def connect(host: Host, side: Side, url: Url, address: str, own: Credential | No
     except (Problem, EOFError) as error:
         return Reply(Outcome.UNTRIED, describe_error(error))
     try:
-        return _exchange(stream_over(tunnel, context, url.host, DIAL_SECONDS), side)
+        return replace(_exchange(stream_over(tunnel, context, url.host, DIAL_SECONDS), side), relayed=relayed)
     except ValueError as error:
         return Reply(Outcome.UNTRIED, describe_error(error))
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()
+
+
+def _open(host: Host, address: str, port: int) -> tuple[Tunnel, bool]:
+    try:
+        return host.dial(address, port, DIAL_SECONDS), False
+    except PermissionError:
+        return host.relay(address, port), True
 
 
 def _exchange(stream: AnyStream, side: Side) -> Reply:

@@ -57,7 +57,7 @@ def gather(
     untested = {name: message_without_host(name, problem) for name, problem in failed.items()}
     evidence = Evidence(facts, outsiders=outside, untested=untested)
     paths = [path for path in _sampled(evidence) if path.side in sides]
-    attempts = _with_kernel_reasons(fleet, _try_all(fleet, evidence, readings, paths))
+    attempts = _with_relayed_checked(fleet, _try_all(fleet, evidence, readings, paths))
     blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
     ends = [end for path in blocked for end in (path.source, path.target)]
     return replace(evidence, attempts=attempts, rules=firewall.read_rules(fleet, ends) if ends else {})
@@ -210,20 +210,10 @@ def _leads_to(target: MemberFacts, path: Path, route: Route) -> bool:
     return in_inventory or route.address in target.host.addresses
 
 
-def _with_kernel_reasons(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[Attempt, ...]:
-    """Have the hosts repeat the connections that failed before any answer.
-
-    SSH does not tell why a connection failed. Through a relay it does not even tell whether there was one.
-    """
-    unclear = (Outcome.REFUSED, Outcome.SILENT, Outcome.CLOSED)
-    repeated = {
-        attempt.path: Connection(
-            path.source, path.target, path.side, str(attempt.route.address), path.url.port
-        )
-        for attempt in attempts
-        for path in [attempt.path]
-        if attempt.route and attempt.reply.outcome in unclear and not attempt.reply.chain
-    }
+def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[Attempt, ...]:
+    """Have the hosts repeat the relayed connections that got no answer. Only they can tell whether there was one."""
+    unclear = (each for each in attempts if each.reply.relayed and not (each.works or each.reply.chain))
+    repeated = {each.path: _connection(each) for each in unclear}
     with ExitStack() as stack:
         results = bash_dial.dial(fleet, fleet.hosts, list(repeated.values()), stack)
 
@@ -231,7 +221,12 @@ def _with_kernel_reasons(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[Att
         if connection := repeated.get(attempt.path):
             trial = bash_dial.trial_from_bash(connection, results.get(connection))
             if outcome := {"refused": Outcome.REFUSED, "lost": Outcome.TIMEOUT}.get(trial.outcome):
-                return replace(attempt, reply=Reply(outcome, trial.reason.lower()))
+                return replace(attempt, reply=Reply(outcome))
         return attempt
 
     return tuple(map(corrected, attempts))
+
+
+def _connection(attempt: Attempt) -> Connection:
+    path = attempt.path
+    return Connection(path.source, path.target, path.side, str(attempt.address), path.url.port)

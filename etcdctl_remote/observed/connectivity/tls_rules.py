@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from ...desired.etcd.settings import SKIP_SAN
+from ...pki.inspect import is_ca
 from ...pki.profiles import Usage
 from ...values import untrusted
 from ...values.codes import Coded
@@ -177,6 +178,9 @@ def _trust(evidence: Evidence, check: _Check) -> Cause | None:
             if side is Side.PEER or _asks_for_certificates(verifier, side)
             else None
         )
+    if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
+        problem = f"{verifier.node}: {verifier.setup.file(flag)} holds no CA, only {_named(trusted)}"
+        return _ca_cause(verifier, side, Coded("wrong-certificate", problem), "put the cluster's CA there")
     problem = f"is signed by {_quoted(check.shown[-1].issuer)}, "
     if has_namesake(check.shown, trusted):
         problem += f"but the CA of that name in {verifier.setup.file(flag)} has another key"

@@ -68,7 +68,7 @@ def _follow(
             causes.append(cause)
         elif not cause and path_rules.is_blocked(hop):
             blocked.append(hop)
-    misplaced = {cause.node for cause in causes if cause.topic == side.advertise}
+    misplaced = {cause.node for cause in causes if cause.topic in (side.advertise, side.listen)}
     kept = [
         _with_peers(evidence, cause) for cause in certificates if cause.node not in {*settled, *misplaced}
     ]
