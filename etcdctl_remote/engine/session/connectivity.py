@@ -52,7 +52,7 @@ def follow_connections(
     observer = session.observer
     untested = {name: state.why_unseen(name) for name in state.unreachable}
     subjects = []
-    for name, observed in state.hosts.items():
+    for name, observed in sorted(state.hosts.items()):
         if setup := observer.member_setup(name, observed):
             subjects.append(Subject(session.fleet.hosts[name], setup, observed))
         else:

@@ -32,6 +32,7 @@ class Rejection:
     reason: str
     names_port: bool
     """False for etcd 3.4, which logs both ports alike."""
+    from_own_host: bool
 
 
 def rejections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejection]:
@@ -40,20 +41,33 @@ def rejections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejection]
     peers = {
         as_address(name or "") for other in others for name in (other.address, other.advertise, *other.names)
     }
+    own_address = as_address(cluster.node(node).address or "")
     for event in log.of(EventKind.REJECTED):
         address = as_address(event.get("remote-addr").rpartition(":")[0].strip("[]"))
         names_port = "client endpoint" in event.text
         if address and (names_port or address not in peers):
             error = event.get("error").partition(BAD_CERTIFICATE)[2]
             reason = untrusted.line(_DETAILS.split(error)[0], 100).replace("`", "'")
-            yield Rejection(node, event.at, str(address), reason, names_port)
+            yield Rejection(
+                node,
+                event.at,
+                str(address),
+                reason,
+                names_port,
+                address.is_loopback or address == own_address,
+            )
 
 
 def repeated(found: Iterable[Rejection]) -> list[list[Rejection]]:
-    """Group by address and reason, the largest group first. A single rejection may be somebody's test."""
+    """Group by address and reason, the largest group first. A single rejection may be somebody's test.
+
+    etcd's JSON gateway connects from its own host with the server's certificate, which need not be valid for a client.
+    So from there, only an expired certificate counts.
+    """
     groups: dict[tuple[str, str], list[Rejection]] = defaultdict(list)
     for rejection in found:
-        groups[rejection.address, rejection.reason].append(rejection)
+        if not rejection.from_own_host or "expired" in rejection.reason:
+            groups[rejection.address, rejection.reason].append(rejection)
     return sorted((group for group in groups.values() if len(group) > 1), key=len, reverse=True)
 
 

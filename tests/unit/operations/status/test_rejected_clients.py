@@ -17,9 +17,9 @@ NOW = 1000.0
 EXPIRED = "certificate has expired or is not yet valid"
 
 
-def rejected(*times, address="10.0.9.9", text="rejected connection on client endpoint"):
+def rejected(*times, address="10.0.9.9", text="rejected connection on client endpoint", reason=EXPIRED):
     def event(at):
-        error = f"tls: failed to verify certificate: x509: {EXPIRED}: current time {at}"
+        error = f"tls: failed to verify certificate: x509: {reason}: current time {at}"
         return LogEvent(at, EventKind.REJECTED, text, {"remote-addr": f"{address}:{at}", "error": error})
 
     return Log(tuple(map(event, times)))
@@ -52,8 +52,9 @@ def test_one_client_gets_one_line_for_all_members():
         rejected(945, 950),
         rejected(990, 999, address="10.0.0.2", text="rejected connection"),
         rejected(990, 999, address="`reboot`"),
+        rejected(990, 999, address="127.0.0.1", reason="certificate specifies an incompatible key usage"),
     ],
-    ids=["none", "once", "ended", "maybe a peer", "no address"],
+    ids=["none", "once", "ended", "maybe a peer", "no address", "its own gateway"],
 )
 def test_other_logs_give_no_warning_and_cost_no_command(log):
     assert warnings(n1=log) == ([], 0)
