@@ -10,7 +10,7 @@ from ...pki.profiles import Address
 from ..diagnosis.log_reader import Complaint
 from ..diagnosis.start_obstacles import RETRY
 from ..member.member_state import Member
-from ..state import Data, HostState
+from ..state import EMPTY_DATABASE, Data, HostState
 from .attempt import BLOCKED, Outcome, Reply
 from .firewall import Rules
 from .host_facts import HostFacts
@@ -46,6 +46,16 @@ class MemberFacts:
         return self.observed.data is Data.MEMBER
 
     @property
+    def is_new(self) -> bool:
+        """Whether its data is proven to hold no keys: no member of its cluster has ever served, and it was not restored."""
+        never_served = bool(self.stored) and not any(entry.started for entry in self.stored)
+        return never_served and not self.may_be_restored
+
+    @property
+    def may_be_restored(self) -> bool:
+        return self.host.has_snapshot or self.observed.received > EMPTY_DATABASE
+
+    @property
     def exits(self) -> bool:
         """Whether its last start has failed, and no later one has got further."""
         unit = self.observed.unit
@@ -65,6 +75,11 @@ class MemberFacts:
         flag = side.flag("trusted-ca-file")
         if flag in self.setup.flags:
             return self.certificates(flag)
+        return self.system_cas
+
+    @property
+    def system_cas(self) -> tuple[Leaf, ...]:
+        """The CAs of its host's system. They are read only where a CA of the cluster does not explain everything."""
         return tuple(ca for path in SYSTEM_CAS for ca in self.bundles.get(path, ()))
 
     def entry_in(self, members: tuple[Member, ...]) -> Member | None:

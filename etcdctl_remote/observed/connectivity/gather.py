@@ -21,6 +21,7 @@ from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
 from ...values.secret import Secret
 from ..certificates.leaf_checks import parse_bundle
+from ..certificates.verification import anchors
 from ..diagnosis import log_reader
 from ..host.owners_files import UNREACHABLE, read_files
 from ..member import etcdctl
@@ -84,13 +85,10 @@ def _read(subject: Subject) -> _Reading:
     }
     key_paths = {flag: paths[flag] for flag in key_flags(setup).values() if flag in paths}
     bundle_paths = {path for flag, path in paths.items() if flag not in key_paths}
-    if any(setup.has_tls(side) and side.flag("trusted-ca-file") not in setup.flags for side in Side):
-        bundle_paths.update(SYSTEM_CAS)
     asking = start_in_background(host_facts.ask, host, setup, sorted(set(paths.values())))
     reading_log = start_in_background(_read_complaints, host, setup, observed)
     reading_keys = start_in_background(_read_keys, host, setup, key_paths)
-    files = read_files(host, setup.user, "certificates", sorted(bundle_paths))
-    bundles = {path: parse_bundle(pem) for path, pem in files.items()}
+    bundles = _read_bundles(host, setup, bundle_paths)
     facts = MemberFacts(setup, observed, asking.result(), bundles, complaints=reading_log.result())
     keys = reading_keys.result()
     key_fits = {
@@ -102,6 +100,23 @@ def _read(subject: Subject) -> _Reading:
     peer = _peer_credential(facts, keys)
     stored = observed.members or observed.own_members or _ask_own_port(host, facts, peer)
     return _Reading(replace(facts, stored=stored), peer)
+
+
+def _read_bundles(host: Host, setup: MemberSetup, paths: Collection[str]) -> dict[str, tuple[Leaf, ...]]:
+    """Read certificates. The system's many CAs are read only if the member's CA has not signed its own certificate."""
+
+    def read(wanted: Collection[str]) -> dict[str, tuple[Leaf, ...]]:
+        files = read_files(host, setup.user, "certificates", sorted(wanted))
+        return {path: parse_bundle(pem) for path, pem in files.items()}
+
+    bundles = read(paths)
+    for side in filter(setup.has_tls, Side):
+        own, cas = (
+            bundles.get(setup.flags.get(side.flag(name), ""), ()) for name in ("cert-file", "trusted-ca-file")
+        )
+        if own and not anchors(own, cas):
+            return bundles | read(SYSTEM_CAS)
+    return bundles
 
 
 def _read_complaints(host: Host, setup: MemberSetup, observed: HostState) -> tuple[log_reader.Complaint, ...]:
@@ -188,7 +203,7 @@ def _try(host: Host, evidence: Evidence, path: Path, known: Routes, peer: Creden
             return Attempt(path, None, Reply(Outcome.UNTRIED, "a container has its own names and addresses"))
     elif route is None:
         return Attempt(path, None, Reply(Outcome.UNTRIED, "the name does not resolve"), unresolved=True)
-    if not _leads_to(target, path, route):
+    if not _leads_to(evidence, path, route):
         return Attempt(path, route, Reply(Outcome.UNTRIED, f"{route.address} is no address of {path.target}"))
     own = peer if path.side is Side.PEER else target.setup.client
     reply = connect(host, path.side, path.url, str(route.address), own)
@@ -200,14 +215,15 @@ def _route_to(target: MemberFacts, choices: Sequence[Route]) -> Route | None:
     return min(choices, key=lambda route: route.address not in target.host.addresses, default=None)
 
 
-def _leads_to(target: MemberFacts, path: Path, route: Route) -> bool:
+def _leads_to(evidence: Evidence, path: Path, route: Route) -> bool:
     """Whether an address is the target's. Behind NAT, only the inventory says so."""
+    target = evidence.members[path.target]
     if route.address.is_loopback or route.address.is_unspecified:
         return path.source == path.target
     in_inventory = path.url.host in target.setup.addresses or route.address in map(
         as_address, target.setup.addresses
     )
-    return in_inventory or route.address in target.host.addresses
+    return route.address in target.host.addresses or (in_inventory and not evidence.owner_of(route.address))
 
 
 def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[Attempt, ...]:

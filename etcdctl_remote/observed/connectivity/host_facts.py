@@ -66,6 +66,8 @@ class HostFacts:
     proxy_file: str = ""
     former_log: bool = False
     """Whether the data directory in the inventory has a log, although the settings name another directory."""
+    has_snapshot: bool = False
+    """Whether its data has a .snap file, as after a restore or many writes."""
     files: Mapping[str, FileState] = field(default_factory=dict)
 
     @property
@@ -76,7 +78,14 @@ class HostFacts:
 
 
 def ask(host: Host, setup: MemberSetup, paths: Sequence[str]) -> HostFacts:
-    values = (setup.user, str(setup.pid), setup.runner.service, setup.former_data, *paths)
+    values = (
+        setup.user,
+        str(setup.pid),
+        setup.runner.service,
+        setup.flags.get("data-dir", ""),
+        setup.former_data,
+        *paths,
+    )
     command = Command(
         scripts.load("connectivity/host"), values, "look at etcd's ports", writes=False, timeout=15
     )
@@ -99,6 +108,7 @@ def parse(output: str, paths: Sequence[str]) -> HostFacts:
         proxies={name: value for name, value in proxies if value},
         proxy_file=untrusted.line("".join(sections.get("proxy-files", ())[-1:])),
         former_log=bool(sections.get("former-log")),
+        has_snapshot=bool(sections.get("snapshot")),
         files=dict(_files(paths, sections.get("states", ()))),
     )
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from ...values.codes import Coded
@@ -45,11 +44,19 @@ class Hop:
         return self.attempt.path.url
 
     @property
+    def is_translated(self) -> bool:
+        """Whether the connection went to an address of the inventory that the target's host does not have."""
+        tried = self.attempt.reply.outcome is not Outcome.UNTRIED
+        return tried and not self.url.is_local and self.attempt.address not in self.target.host.addresses
+
+    @property
     def listener(self) -> Listener | None:
-        """The socket that takes this connection on the target's host."""
-        address = self.attempt.address
-        listeners = self.target.host.listeners or ()
-        return next((each for each in listeners if each.takes(address, self.url.port)), None)
+        """The socket that takes this connection on the target's host. Behind NAT, only its port can be compared."""
+        on_port = [each for each in self.target.host.listeners or () if each.port == self.url.port]
+        fitting = (
+            each for each in on_port if self.is_translated or each.takes(self.attempt.address, each.port)
+        )
+        return next(fitting, None)
 
     @property
     def is_linked(self) -> bool:
@@ -83,7 +90,8 @@ class Hop:
 
 def first_fault(hop: Hop) -> Cause | None:
     """Follow a connection that has failed, and return the first thing that is wrong. Firewalls are judged later."""
-    rules: tuple[Callable[[Hop], Cause | None], ...] = (_name, _address, _listener, _route, _answer)
+    connected = not (hop.attempt.is_blocked or hop.attempt.reply.outcome is Outcome.UNTRIED)
+    rules = (_listener, _answer) if connected else (_name, _address, _listener, _route)
     return next(filter(None, (rule(hop) for rule in rules)), None)
 
 
@@ -111,6 +119,10 @@ def _address(hop: Hop) -> Cause | None:
         return None
     if hop.url.is_local and hop.source is target:
         return None
+    declared_nat = hop.is_translated and target.setup.managed
+    works_for_etcd = hop.side is Side.PEER and hop.is_linked and not hop.is_translated
+    if declared_nat or works_for_etcd:
+        return None
     fix = _correct_url(hop)
     if hop.url.is_local:
         problem = f"{hop.known_at}, which leads every other host to itself"
@@ -137,9 +149,9 @@ def _correct_url(hop: Hop) -> str:
     if hop.side is Side.CLIENT:
         return f"correct {setup.place(hop.side.advertise)}"
     settings = differences.places(setup, (hop.side.advertise, "initial-cluster"))
-    if any(member.started for member in hop.evidence.stored):
-        return f"correct {settings}, and the member list with etcdctl's `member update`"
-    return f"correct {settings}. That is not enough where etcd has made data: stop it, and move its member/ aside"
+    if all(member.is_new or not member.has_data for member in hop.evidence.members.values()):
+        return f"correct {settings}. That is not enough where etcd has made data: stop it, and move its member/ aside"
+    return f"correct {settings}, and the member list with etcdctl's `member update`"
 
 
 def _listener(hop: Hop) -> Cause | None:
@@ -147,7 +159,11 @@ def _listener(hop: Hop) -> Cause | None:
     target = hop.target
     setup = target.setup
     listeners = target.host.listeners or ()
-    if hop.attempt.route is None or setup.own_network or not any(each.is_etcd for each in listeners):
+    if (
+        hop.attempt.reply.outcome is Outcome.UNTRIED
+        or setup.own_network
+        or not any(each.is_etcd for each in listeners)
+    ):
         return None
     wanted = [url for url in setup.urls(hop.side.listen) if _covers(url, hop)]
     if wanted and hop.listener and hop.listener.is_etcd:
@@ -167,7 +183,7 @@ def _covers(listening: Url, hop: Hop) -> bool:
     address = hop.attempt.address
     same_place = (
         listening.is_everywhere or as_address(listening.host) == address or listening.host == hop.url.host
-    )
+    ) or (hop.is_translated and not listening.is_local)
     return same_place and (listening.scheme, listening.port) == (hop.url.scheme, hop.url.port)
 
 
@@ -191,6 +207,8 @@ def _answer(hop: Hop) -> Cause | None:
     from_own_host = (
         each for each in hop.evidence.attempts if each.path == replace(hop.attempt.path, source=target)
     )
+    if hop.side is Side.PEER and hop.is_linked:
+        return None  # a busy host
     if hop.side is Side.PEER or any(each.works for each in from_own_host):
         problem = (
             f"{hop.url} of {target} takes connections from {hop.source.node}, but no answer arrives there, "
@@ -206,6 +224,10 @@ def _answer(hop: Hop) -> Cause | None:
 
 def is_blocked(hop: Hop) -> bool:
     """Whether only a firewall is left to blame: something listens, and the connection does not get there."""
+    if hop.target.host.listeners is None:  # without `ss`, only the settings of the running etcd tell
+        return hop.attempt.is_blocked and any(
+            _covers(url, hop) for url in hop.target.setup.urls(hop.side.listen)
+        )
     return hop.attempt.is_blocked and hop.listener is not None
 
 

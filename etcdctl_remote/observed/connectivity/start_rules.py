@@ -197,13 +197,14 @@ def other_clusters(evidence: Evidence) -> Iterator[Cause]:
     for member in (member for group in clusters.values() if group is not ours for member in group):
         entry = member.entry_in(listed)
         if entry and not entry.started and not member.setup.managed:
-            yield _other_cluster(member, [other.setup for other in ours])
+            yield _other_cluster(member, ours)
 
 
-def _other_cluster(member: MemberFacts, others: Sequence[MemberSetup]) -> Cause:
+def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Cause:
     setup = member.setup
+    others = [other.setup for other in ours]
     problem = f"{setup.node} has begun another cluster than {enumerated(other.node for other in others)}"
-    fix = _advise_new_start(member)
+    fix = _advise_new_start(member, ours)
     if odd := [flag for flag in differences.odd_flags(setup, others) if flag in _FOUNDING]:
         problem += f": {differences.describe(setup, others, odd)}"
         fix = (
@@ -217,13 +218,13 @@ def _other_cluster(member: MemberFacts, others: Sequence[MemberSetup]) -> Cause:
     return Cause(setup.node, IDENTITY, Coded("first-identity", problem), fix, victims=frozenset({setup.node}))
 
 
-def _advise_new_start(member: MemberFacts) -> str:
-    """Give the command only if the other cluster has never had a leader, and so has no keys."""
+def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> str:
+    """Let it start empty only if that loses nothing. Beside restored members it would serve without their keys."""
     flags = member.setup.flags
-    if not member.stored or any(entry.started for entry in member.stored):
+    if not member.is_new or any(other.may_be_restored for other in ours):
         return (
-            "find out whether clients have written to it: `attach` with only that host writes an inventory for that. "
-            f"If its keys are not needed, stop it, move {flags['data-dir']}/member aside, and start it again"
+            "find out whether its data has keys that you need. If not, stop it, move "
+            f"{flags['data-dir']}/member aside, and run `replace-node --name {member.node}`"
         )
     data = FirstIdentity(
         member.node, flags["name"], member.setup.runner, flags["data-dir"], flags.get("wal-dir", ""), 0

@@ -167,6 +167,8 @@ def _trust(evidence: Evidence, check: _Check) -> Cause | None:
     flag = side.flag("trusted-ca-file")
     if not trusted or anchors(check.shown, trusted):
         return None
+    if side is Side.CLIENT and flag in verifier.setup.flags and anchors(check.shown, check.owner.system_cas):
+        return None  # that file is for the clients' certificates, and their system trusts the server's
     if _is_odd(evidence, verifier, side) or (
         _is_odd(evidence, check.owner, side) and anchors(check.shown, check.owner.trusted(side))
     ):
@@ -247,28 +249,28 @@ def rejection(evidence: Evidence, attempt: Attempt) -> Cause | None:
     if cause := _source_address(source, target, attempt):
         return cause
     ca_flag = path.side.flag("trusted-ca-file")
-    if not restrictions and _changed_since_start(target, ca_flag):
+    if attempt.outcome is Outcome.REJECTED and _changed_since_start(target, ca_flag):
         problem = f"{target.node} has started before {target.setup.file(ca_flag)} changed, and still trusts the old CA"
         cause = _ca_cause(target, path.side, Coded("wrong-certificate", problem), "check that file")
         return replace(cause, ours="", by_restart=True)
     suspects = restrictions or [flag for flag in _PROTOCOL if flag in target.setup.flags]
-    if not suspects:
+    if not suspects and path.side is Side.CLIENT:
         return None
     whose = f"{source.node}'s peer certificate" if path.side is Side.PEER else "its own client certificate"
-    settings = differences.describe(
-        target.setup, [other.setup for other in evidence.others(target)], suspects
-    )
+    problem = f"{target.node} rejects a connection with {whose} at {path.url}"
+    fix = f"`logs --node {target.node} --level warn` shows its reason"
+    if suspects:
+        others = [other.setup for other in evidence.others(target)]
+        problem += f": {differences.describe(target.setup, others, suspects)}"
+        fix = f"correct {differences.places(target.setup, suspects)}, or the certificates"
     return Cause(
         target.node,
         " ".join(suspects),
-        Coded(
-            "wrong-certificate", f"{target.node} rejects a connection with {whose} at {path.url}: {settings}"
-        ),
-        f"correct {differences.places(target.setup, suspects)}, or the certificates",
-        restart=True,
-        by_restart=True,
+        Coded("wrong-certificate", problem),
+        fix,
+        restart=bool(suspects),
         side=path.side,
-        victims=frozenset({target.node}),
+        victims=frozenset({source.node, target.node} if path.side is Side.PEER else {target.node}),
         tls=True,
     )
 

@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from . import path_rules, start_rules, tls_files, tls_rules
 from .cause import Cause
-from .evidence import Evidence
+from .evidence import Evidence, MemberFacts
 from .firewall_rules import firewall_causes
 from .path_rules import Hop
 from .setup import Side
@@ -24,28 +24,22 @@ from .setup import Side
 def find_causes(evidence: Evidence, explained: Collection[str] = ()) -> list[Cause]:
     """List the causes, those between the members first. The `explained` nodes have a known cause, and are left out."""
     members = [member for member in evidence.members.values() if member.node not in explained]
-    own = [cause for member in members for cause in tls_files.unloadable_files(member)]
-    own += filter(None, map(path_rules.no_room, members))
-    settled = {*explained, *_nodes(own, Side.PEER)}
-    own += filter(
-        None, (start_rules.start_cause(evidence, each) for each in members if each.node not in settled)
-    )
+    own = [cause for member in members for cause in _own_causes(evidence, member)]
     own += (cause for cause in start_rules.other_clusters(evidence) if cause.node not in explained)
-    certificates = [cause for cause in tls_rules.certificate_causes(evidence) if cause.node not in explained]
-    causes = list(own)
-    for side in Side:
-        settled = (
-            {*explained, *_nodes(causes, Side.PEER, side)}
-            if side is Side.CLIENT
-            else {*explained, *_nodes(own, side)}
-        )
-        of_side = [cause for cause in certificates if cause.side is side]
-        causes += _follow(evidence, side, settled, of_side)
-    victims = {*explained, *(node for cause in causes for node in cause.victims)}
-    causes += filter(
-        None, (start_rules.stalled_cause(evidence, each) for each in members if each.node not in victims)
-    )
+    certificates = list(tls_rules.certificate_causes(evidence))
+    causes = own + _follow(evidence, Side.PEER, {*explained, *_nodes(own, Side.PEER)}, certificates)
+    causes += _follow(evidence, Side.CLIENT, {*explained, *_nodes(causes, *Side)}, certificates)
+    victims = {node for cause in causes for node in cause.victims}
+    unexplained = (member for member in members if member.node not in victims)
+    causes += filter(None, (start_rules.stalled_cause(evidence, member) for member in unexplained))
     return sorted(_distinct(causes), key=lambda cause: cause.side is Side.CLIENT)
+
+
+def _own_causes(evidence: Evidence, member: MemberFacts) -> list[Cause]:
+    """Find what is wrong on a member's own host. A file that cannot be loaded explains its exit."""
+    files = list(tls_files.unloadable_files(member))
+    start = None if _nodes(files, Side.PEER) else start_rules.start_cause(evidence, member)
+    return [*files, *filter(None, (path_rules.no_room(member), start))]
 
 
 def _nodes(causes: Iterable[Cause], *sides: Side) -> set[str]:
@@ -58,6 +52,7 @@ def _follow(
     """Judge the connections of one side. A wrong certificate explains a failed handshake, unless its URL is wrong."""
     causes = []
     blocked = []
+    certificates = [cause for cause in certificates if cause.side is side]
     with_wrong_certificate = _nodes(certificates, side)
     for hop in _hops(evidence, side, settled):
         ends = {hop.source.node, hop.target.node} if side is Side.PEER else {hop.target.node}
@@ -88,6 +83,7 @@ def _hops(evidence: Evidence, side: Side, settled: Collection[str]) -> Iterator[
     attempts = [attempt for attempt in evidence.attempts if attempt.path.side is side]
     from_others = [attempt for attempt in attempts if attempt.path.source != attempt.path.target] or attempts
     reached = {(attempt.path.target, attempt.path.url) for attempt in from_others if attempt.works}
+    linked = {(attempt.path.source, attempt.path.target) for attempt in attempts if attempt.works}
     for attempt in sorted(attempts, key=lambda attempt: attempt not in from_others):
         path = attempt.path
         if path.target in settled:
@@ -96,6 +92,8 @@ def _hops(evidence: Evidence, side: Side, settled: Collection[str]) -> Iterator[
             continue
         if side is Side.PEER and path.source in settled:
             continue
+        if side is Side.PEER and not attempt.works and (path.source, path.target) in linked:
+            continue  # etcd goes on to the member's next URL
         yield Hop(evidence, attempt)
 
 

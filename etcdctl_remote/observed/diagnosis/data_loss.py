@@ -10,7 +10,7 @@ from ...desired.layout import Layout
 from ...local.installed import page
 from ..health import StatusRow
 from ..host.disk import hidden_data
-from ..state import ClusterState, Data, HostState, quorum
+from ..state import EMPTY_DATABASE, ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
 from .remedies import RESTORE, RESTORE_BEST, Remedy, by_hand, wording_of
 from .split import describe_split
@@ -102,7 +102,7 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
         return ""
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
     listed = any(member.id == row.id and member.started for member in state.members)
-    has_run = cluster.cluster_id is not None or state.formed
+    has_run = cluster.cluster_id is not None or state.formed or host.received > EMPTY_DATABASE
     never_blank = has_run and not allows(cluster, "deploy") and row.role != "unstarted"
     was_member = marked or listed or never_blank
     proven = runs_without_data(cluster, host) if host.unit.running else was_member

@@ -8,7 +8,7 @@ from __future__ import annotations
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec, MemberPlace
 from ...engine.session.session import Session
-from ...observed.state import ClusterState, Data, HostState
+from ...observed.state import EMPTY_DATABASE, ClusterState, Data, HostState
 from ..backups.surviving_logs import read_logs
 
 
@@ -34,4 +34,5 @@ def _has_no_log(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether it has no log, and its settings still lead to the directory that it was attached with."""
     attached_with = cluster.attach.members.get(host.node, MemberPlace()).data_dir
     is_same_directory = host.installed is not None and attached_with in (None, host.installed.data)
-    return is_same_directory and host.endpoint is None and (host.data.blank or host.data is Data.NO_LOG)
+    has_no_keys = host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE)
+    return is_same_directory and host.endpoint is None and has_no_keys

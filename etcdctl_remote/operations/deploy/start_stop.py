@@ -34,7 +34,7 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
-from ...values.codes import code_of
+from ...values.codes import Coded, code_of
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_data import refuse_outvoting
 from .end_restore import refuse_half_swapped, with_restore_ended
@@ -46,6 +46,9 @@ UP_STATES = ("active", "activating")
 BY_HAND = "To stop anyway, run `sudo systemctl stop etcd` on each host"
 DEADLINE = 300.0
 """Seconds for all members to serve again: large databases take their time to load."""
+NEW_CLUSTER = Coded(
+    "loses-writes", "the members start as a new, empty cluster. If it ever had data, run `restore` instead"
+)
 
 
 def start(session: Session, consent: Consent) -> Plan:
@@ -144,7 +147,8 @@ def plan_start(
     incomplete = bool(unhealthy) or blocked
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
-    return Plan(title, stages, (*notes, *unhealthy), left_out=absent, incomplete=incomplete)
+    dangers = (NEW_CLUSTER,) if new and not state.has_quorum else ()
+    return Plan(title, stages, (*notes, *unhealthy), left_out=absent, incomplete=incomplete, dangers=dangers)
 
 
 def _needs_start(host: HostState) -> bool:

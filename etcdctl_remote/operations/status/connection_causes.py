@@ -22,7 +22,10 @@ from .connection_faults import ConnectionFaults, Known
 def find_connection_causes(session: Session, state: ClusterState, known: Known) -> ConnectionFaults:
     elsewhere = {*known.nodes, *nodes_with_own_cause(session.cluster, state)}
     test = follow_connections(session, state, elsewhere, revision_fell=known.revision_fell)
-    causes = [cause for cause in test.causes if not (known.restoring and cause.topic in (IDENTITY, DATA_DIR))]
+    lost_data = {
+        node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, test.causes, node)
+    }
+    causes = [cause for cause in test.causes if not _would_mislead(cause, known, lost_data)]
     new = [cause for cause in causes if not _is_said(cause, known)]
     victims = {node for cause in causes for node in cause.victims if _is_unhealthy(state, node)}
     if victims and not state.has_quorum:
@@ -31,9 +34,6 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     leftovers = _without_cause(
         session.cluster, state, test, {*victims, *elsewhere, *known.expired, *known.readdressed}
     )
-    lost_data = {
-        node for node in victims if _may_have_lost_data(session.cluster, test.evidence, causes, node)
-    }
     return ConnectionFaults(
         advice=test.advice(urgent),
         last_advice=(*leftovers, *test.advice([cause for cause in new if cause not in urgent])),
@@ -42,6 +42,12 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
         files=frozenset((cause.node, cause.topic) for cause in new),
         links=_links(test.evidence),
     )
+
+
+def _would_mislead(cause: Cause, known: Known, lost_data: Collection[str]) -> bool:
+    """Whether to leave a cause out. A member that has lost its data must not be helped to start without it."""
+    exits_without_data = cause.symptom.code == "unhealthy" and cause.node in lost_data
+    return exits_without_data or (known.restoring and cause.topic in (IDENTITY, DATA_DIR))
 
 
 def _is_said(cause: Cause, known: Known) -> bool:

@@ -16,6 +16,7 @@ from ...observed.certificates import attached
 from ...observed.certificates.handshake_failures import certificate_causes, uncertified_addresses
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import Survey
+from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan import fault_tolerance
 from ...values.codes import Coded
@@ -84,6 +85,8 @@ def connection_faults(
 
 
 def _test(session: Session, state: ClusterState, known: Known) -> ConnectionFaults:
+    if describe_split(state):
+        return ConnectionFaults()  # the members serve, but their answers are left out
     unhealthy = any(host.installed and not host.health.ok for host in state.hosts.values())
     broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or known.revision_fell
     if not (broken or doubts_client_urls(state, known.working_urls)):

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print what decides whether others can connect to a member: addresses, listeners, limits, proxies and files.
-# Arguments: $1 etcd's user; $2 its process id, or 0; $3 its unit, or nothing; $4 the data directory that it had before,
-# or nothing; then its certificates and keys.
+# Arguments: $1 etcd's user; $2 its process id, or 0; $3 its unit, or nothing; $4 its data directory; $5 the one that
+# it had before, or nothing; then its certificates and keys.
 # Writes: nothing.
 
 . lib/as_user.sh
@@ -47,8 +47,9 @@ exec 2>/dev/null
 user=$1
 pid=$2
 service=$3
-former_data=$4
-shift 4
+data=$4
+former_data=$5
+shift 5
 section network
 ip -o addr show
 cat /proc/sys/net/ipv[46]/ip_nonlocal_bind
@@ -60,6 +61,8 @@ if command -v ss >/dev/null; then
 fi
 [ ! -d "/proc/$pid" ] || describe_process
 [ -z "$service" ] || describe_unit
+section snapshot
+find "$data/member/snap" -name '*.snap' -printf 'yes\n' -quit
 section former-log
 [ -z "$former_data" ] || find "$former_data/member/wal" -name '*.wal' -printf 'yes\n' -quit
 section states

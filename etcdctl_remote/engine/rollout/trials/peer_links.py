@@ -70,7 +70,9 @@ def broken_connections(
     in_network = [
         cause for cause in test.causes if not (cause.tls or cause.restart) and cause.victims & set(nodes)
     ]
-    in_files = [cause for cause in test.causes if tls and cause.tls and not cause.by_restart]
+    in_files = [
+        cause for cause in test.causes if tls and cause.tls and not (cause.by_restart and cause.node in nodes)
+    ]
     return test.by_node([*in_network, *in_files])
 
 

@@ -35,7 +35,9 @@ def test_host_script_shows_listeners_files_and_a_proxy_without_its_password(host
         ) as process,
     ):
         port = server.getsockname()[1]
-        _, output, _ = host.run("connectivity/host", os.getuid(), process.pid, "etcd.service", "", *paths)
+        _, output, _ = host.run(
+            "connectivity/host", os.getuid(), process.pid, "etcd.service", tmp_path, "", *paths
+        )
     facts = host_facts.parse(output, paths)
     assert facts.proxies == {"HTTPS_PROXY": "proxy.test:3128"}
     assert "secret" not in output

@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.observed.connectivity import firewall, wording
 from etcdctl_remote.observed.connectivity.attempt import Outcome
+from etcdctl_remote.observed.connectivity.evidence import SYSTEM_CAS
 from etcdctl_remote.observed.connectivity.host_facts import FileState, Listener
 from etcdctl_remote.observed.connectivity.routes import Route
 from etcdctl_remote.observed.connectivity.setup import Side
@@ -252,3 +253,47 @@ def test_without_a_cause_the_tests_the_differences_and_the_errors_are_shown(clus
     assert "Not tested: n4, because it is unreachable" in said
     assert "--heartbeat-interval in the unit is 1 on n2" in said
     assert said.endswith('n2 logged "warn: dropped a message" (12 times)')
+
+
+@pytest.mark.parametrize(
+    ("stored", "restored", "moves"), [(UNSTARTED, False, True), (UNSTARTED, True, False), ((), False, False)]
+)
+def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(cluster, stored, restored, moves):
+    cluster.stall(*NAMES)
+    cluster.set("n2", "initial-advertise-peer-urls", "https://10.0.0.99:2380")
+    listed = tuple(
+        replace(each, peer_urls=("https://10.0.0.99:2380",)) if each.id == 0xA2 else each for each in stored
+    )
+    for node in NAMES:
+        cluster.change(node, stored=listed)
+        cluster.on_host(node, has_snapshot=restored)
+    assert ("aside" in only(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
+
+
+def test_a_member_does_not_start_empty_beside_restored_ones(cluster):
+    for node in NAMES:
+        cluster.change(node, stored=UNSTARTED)
+    cluster.on_host("n1", has_snapshot=True)
+    cluster.observe("n3", written_by=(0xC2, 1))
+    assert "`sudo" not in only(cluster, "`replace-node --name n3`")
+
+
+def test_a_dead_peer_url_beside_one_that_works_is_no_fault(cluster):
+    urls = ("https://10.0.0.12:2399", "https://10.0.0.12:2380")
+    cluster.change("n1", stored=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
+    assert cluster.advice() == []
+
+
+def test_a_rejection_that_no_rule_explains_is_still_reported(cluster):
+    cluster.replies["n1", "n2", Side.PEER] = Outcome.REJECTED
+    only(cluster, "n2 rejects a connection with n1's peer certificate", "`logs --node n2")
+
+
+def test_a_server_certificate_that_the_system_trusts_is_no_fault(cluster):
+    public = issue("a public CA")
+    for node in NAMES:
+        cluster.put(node, "/server.pem", issue(node, [address_of(node)], public))
+    only(cluster, "a public CA")
+    for node in NAMES:
+        cluster.put(node, SYSTEM_CAS[0], public)
+    assert cluster.advice() == []
