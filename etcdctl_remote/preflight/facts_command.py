@@ -17,7 +17,7 @@ from ..remote.host import Command
 NEEDED = (
     "base64 cat chmod chown cp date dd df dirname du env find findmnt flock getent grep groupadd gzip head id install "
     "journalctl ln ls mkdir mktemp mountpoint mv nice od readlink rm rmdir runuser sed setpriv setsid sha256sum sleep "
-    "sort stat sync systemctl systemd-analyze tail tar timeout touch tr uname useradd wc"
+    "sort stat sync systemctl systemd-analyze tail tar timeout touch tr uname uniq useradd wc"
 )
 """The commands that any part of a deploy runs on a host."""
 OPTIONAL = "bash ip systemd-socket-activate"

@@ -85,6 +85,7 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     Example: `etcdctl-remote check`
     """
     from ..console.run.progress import progress
+    from ..desired.inventory.abilities import allows
     from ..observed.host.findings import Grade, document
     from ..operations.deploy.check import check as check_managed
     from ..operations.status.attached_check import check_attached
@@ -94,7 +95,9 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     with progress(out) as listen:
         ui = user_interface(out, listen)
         with open_session(choose_inventory(inventory), looking("check", "command"), ui=ui) as session:
-            findings = check_managed(session) if session.cluster.managed else check_attached(session)
+            findings = (
+                check_managed(session) if allows(session.cluster, "deploy") else check_attached(session)
+            )
             failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and session.journal:
                 session.journal.exit = 1

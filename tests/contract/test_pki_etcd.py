@@ -22,8 +22,8 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed.connectivity.attempt import Outcome, connect
-from etcdctl_remote.observed.connectivity.setup import Side, Url
+from etcdctl_remote.observed.connectivity.attempt import Reach, connect
+from etcdctl_remote.observed.connectivity.setup import Port, Url
 from etcdctl_remote.observed.member.etcdctl import listed_by_peer_port
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.authority import Credential
@@ -299,12 +299,12 @@ def test_a_new_connection_tells_how_far_it_got(member: Member) -> None:
         own = member.generation.credential(node, kind)
         return connect(ThisHost(), side, Url(scheme, "127.0.0.1", port), "127.0.0.1", own)
 
-    as_peer = reply(Side.PEER, member.peer_port, "n1", Kind.PEER)
+    as_peer = reply(Port.PEER, member.peer_port, "n1", Kind.PEER)
     assert [entry.started for entry in listed_by_peer_port(as_peer.members)] == [True]
     assert as_peer.chain[0].fingerprint == member.generation.leaf("n1", Kind.PEER).fingerprint
-    assert reply(Side.CLIENT, member.client_port, "n1", Kind.CLIENT).outcome is Outcome.OK
-    assert reply(Side.CLIENT, free_port(), "n1", Kind.CLIENT).outcome is Outcome.REFUSED
-    assert reply(Side.CLIENT, member.client_port, "n1", Kind.CLIENT, "http").outcome is Outcome.CLOSED
-    assert reply(Side.PEER, member.peer_port, "n1", Kind.CLIENT).outcome in (Outcome.REJECTED, Outcome.CLOSED)
-    from_another_address = reply(Side.PEER, member.peer_port, "n2", Kind.PEER)
-    assert from_another_address.outcome is Outcome.CLOSED
+    assert reply(Port.CLIENT, member.client_port, "n1", Kind.CLIENT).outcome is Reach.OK
+    assert reply(Port.CLIENT, free_port(), "n1", Kind.CLIENT).outcome is Reach.REFUSED
+    assert reply(Port.CLIENT, member.client_port, "n1", Kind.CLIENT, "http").outcome is Reach.CLOSED
+    assert reply(Port.PEER, member.peer_port, "n1", Kind.CLIENT).outcome in (Reach.REJECTED, Reach.CLOSED)
+    from_another_address = reply(Port.PEER, member.peer_port, "n2", Kind.PEER)
+    assert from_another_address.outcome is Reach.CLOSED

@@ -118,14 +118,20 @@ def fake_session(
 ) -> Session:
     """A session with these hosts connected."""
     fleet = Fleet({host.name: host for host in hosts})  # type: ignore[misc]
-    return Session(spec or cluster_spec(), fleet, None, UserInterface(), unreachable or {})
+    return Session(
+        spec or cluster_spec(), fleet, None, UserInterface(), unreachable or {}, make_observer=OfflineObserver
+    )
 
 
-class SimulatedObserver(Observer):
-    """Simulated hosts have no more to show than their observed state."""
+class OfflineObserver(Observer):
+    """Hosts without a network between them."""
 
     def member_setup(self, node, observed=None):
-        """The simulator has no network, so the test of the connections gets no member."""
+        """Give the test of the connections no member."""
+
+
+class SimulatedObserver(OfflineObserver):
+    """Simulated hosts have no more to show than their observed state."""
 
     def certificates(self):
         return {}

@@ -6,10 +6,10 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field, replace
 
 from ...observed.connectivity import wording
-from ...observed.connectivity.cause import Cause
-from ...observed.connectivity.evidence import Evidence
+from ...observed.connectivity.cause import ConnectionCause
+from ...observed.connectivity.evidence import ConnectionEvidence
 from ...observed.connectivity.gather import gather
-from ...observed.connectivity.setup import Side, Subject
+from ...observed.connectivity.setup import Port, Subject
 from ...observed.connectivity.verdict import find_causes
 from ...observed.diagnosis.remedies import OURS, Wording, wording_of
 from ...observed.state import ClusterState
@@ -21,20 +21,20 @@ from .session import Session
 class Connectivity:
     """What a test has seen, and the causes that it has found."""
 
-    evidence: Evidence = field(default_factory=lambda: Evidence({}))
-    causes: tuple[Cause, ...] = ()
+    evidence: ConnectionEvidence = field(default_factory=lambda: ConnectionEvidence({}))
+    causes: tuple[ConnectionCause, ...] = ()
     wording: Wording = OURS
 
-    def advice(self, causes: Collection[Cause] | None = None) -> tuple[Coded, ...]:
+    def advice(self, causes: Collection[ConnectionCause] | None = None) -> tuple[Coded, ...]:
         """Say these causes, or else all, each once."""
         return tuple(wording.advice(self.evidence, self.causes if causes is None else causes, self.wording))
 
-    def by_node(self, causes: Collection[Cause]) -> dict[str, str]:
+    def by_node(self, causes: Collection[ConnectionCause]) -> dict[str, str]:
         """Say these causes for each node by itself."""
         nodes = sorted({cause.node for cause in causes})
         return {node: "; ".join(self._sentences(node, causes)) for node in nodes}
 
-    def _sentences(self, node: str, causes: Collection[Cause]) -> Iterator[str]:
+    def _sentences(self, node: str, causes: Collection[ConnectionCause]) -> Iterator[str]:
         for cause in causes:
             if cause.node == node:
                 yield wording.sentence(self.evidence, [cause], self.wording).removeprefix(f"{node}: ")
@@ -44,7 +44,7 @@ def follow_connections(
     session: Session,
     state: ClusterState,
     explained: Collection[str] = (),
-    sides: Collection[Side] = tuple(Side),
+    sides: Collection[Port] = tuple(Port),
     *,
     revision_fell: bool = False,
 ) -> Connectivity:

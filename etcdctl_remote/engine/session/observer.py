@@ -19,7 +19,7 @@ from ...observed.certificates.wire import (
     links,
     probe_ports,
 )
-from ...observed.connectivity.setup import MemberSetup, Side, Subject, names_in_inventory
+from ...observed.connectivity.setup import MemberSetup, Port, Subject, names_in_inventory
 from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
@@ -187,8 +187,8 @@ class Observer:
             words = (untrusted.name_and_value(flag.removeprefix("--")) for flag in observed.unit.flags or ())
             flags = {flag: value or "true" for flag, value in words}
         else:
-            flags = {Side.CLIENT.advertise: self.cluster.client_url(spec)} if spec.address else {}
-        if Side.CLIENT.advertise not in flags or (observed and observed.old_unit):
+            flags = {Port.CLIENT.advertise: self.cluster.client_url(spec)} if spec.address else {}
+        if Port.CLIENT.advertise not in flags or (observed and observed.old_unit):
             return None
         generation = self.certs.readable()
         return MemberSetup(
@@ -200,7 +200,7 @@ class Observer:
             client=credential_to_present(generation, (node, Kind.CLIENT)),
             client_cas=generation.ca_bundle if generation else b"",
             stored_peer=credential_to_present(generation, (node, Kind.PEER)),
-            managed=True,
+            from_inventory=True,
         )
 
     def outsiders(self) -> list[Subject]:

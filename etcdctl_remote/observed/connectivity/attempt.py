@@ -20,7 +20,7 @@ from ...pki.inspect import Leaf
 from ...remote.host import Host, Tunnel
 from ..certificates.leaf_checks import parse_bundle
 from ..certificates.tls import HTTP1, HTTP2, unverified_context
-from .setup import Side, Url
+from .setup import Port, Url
 
 _MEMBERS = b"GET /members HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 """The peer port answers this from memory, also without a quorum."""
@@ -30,7 +30,7 @@ _SETTINGS_TYPE = b"\x04"
 """The fourth byte of a SETTINGS frame, which an HTTP/2 server sends first."""
 
 
-class Outcome(StrEnum):
+class Reach(StrEnum):
     """How far a connection got."""
 
     OK = "ok"
@@ -45,14 +45,14 @@ class Outcome(StrEnum):
     """The other side closed the connection, or answered with something else."""
 
 
-BLOCKED = (Outcome.REFUSED, Outcome.TIMEOUT)
+BLOCKED = (Reach.REFUSED, Reach.TIMEOUT)
 
 
 @dataclass(frozen=True)
 class Reply:
     """What came back."""
 
-    outcome: Outcome
+    outcome: Reach
     detail: str = ""
     chain: tuple[Leaf, ...] = ()
     """The certificates that the port showed. In TLS 1.2 a port that rejects us is not seen to show any."""
@@ -62,24 +62,24 @@ class Reply:
     """Whether sshd forbids forwarding. A connection that failed then looks as if it was closed, or silent."""
 
 
-def connect(host: Host, side: Side, url: Url, address: str, own: Credential | None) -> Reply:
+def connect(host: Host, side: Port, url: Url, address: str, own: Credential | None) -> Reply:
     """Connect to `address` as a peer or a client of `url` would. Never raises."""
     try:
-        context = unverified_context(own, HTTP1 if side is Side.PEER else HTTP2) if url.has_tls else None
+        context = unverified_context(own, HTTP1 if side is Port.PEER else HTTP2) if url.has_tls else None
     except (ssl.SSLError, ValueError) as error:
-        return Reply(Outcome.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
+        return Reply(Reach.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
     try:
         tunnel, relayed = _open(host, address, url.port)
     except TimeoutError:
-        return Reply(Outcome.TIMEOUT)
+        return Reply(Reach.TIMEOUT)
     except OSError:
-        return Reply(Outcome.REFUSED)
+        return Reply(Reach.REFUSED)
     except (Problem, EOFError) as error:
-        return Reply(Outcome.UNTRIED, describe_error(error))
+        return Reply(Reach.UNTRIED, describe_error(error))
     try:
         return replace(_exchange(stream_over(tunnel, context, url.host, DIAL_SECONDS), side), relayed=relayed)
     except ValueError as error:
-        return Reply(Outcome.UNTRIED, describe_error(error))
+        return Reply(Reach.UNTRIED, describe_error(error))
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()
@@ -92,23 +92,23 @@ def _open(host: Host, address: str, port: int) -> tuple[Tunnel, bool]:
         return host.relay(address, port), True
 
 
-def _exchange(stream: AnyStream, side: Side) -> Reply:
+def _exchange(stream: AnyStream, side: Port) -> Reply:
     chain: tuple[Leaf, ...] = ()
     try:
         stream.handshake()
         shown = filter(None, stream.chain or (stream.certificate,))
         chain = parse_bundle("".join(map(ssl.DER_cert_to_PEM_cert, shown)).encode())
-        if side is Side.PEER:
+        if side is Port.PEER:
             stream.send(_MEMBERS)
-            return Reply(Outcome.OK, chain=chain, members=body_of(stream))
+            return Reply(Reach.OK, chain=chain, members=body_of(stream))
         stream.send(_HTTP2_GREETING)
         answered = stream.receive()[3:4] == _SETTINGS_TYPE
-        return Reply(Outcome.OK if answered else Outcome.CLOSED, chain=chain)
+        return Reply(Reach.OK if answered else Reach.CLOSED, chain=chain)
     except TimeoutError:
-        return Reply(Outcome.SILENT, chain=chain)
+        return Reply(Reach.SILENT, chain=chain)
     except ssl.SSLEOFError:
-        return Reply(Outcome.CLOSED, chain=chain)
+        return Reply(Reach.CLOSED, chain=chain)
     except ssl.SSLError as error:
-        return Reply(Outcome.REJECTED, describe_error(error), chain)
+        return Reply(Reach.REJECTED, describe_error(error), chain)
     except (OSError, EOFError, http.client.HTTPException, zlib.error):
-        return Reply(Outcome.CLOSED, chain=chain)
+        return Reply(Reach.CLOSED, chain=chain)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ...values.codes import Coded
-from .setup import Side
+from .setup import Port
 
 DEPLOY = "run `deploy`, which writes the settings and the CAs of the inventory"
 ROTATE = "run `rotate-certs`"
@@ -15,7 +15,7 @@ IDENTITY = "identity"
 
 
 @dataclass(frozen=True)
-class Cause:
+class ConnectionCause:
     """Causes with the same `topic` and `fix` on several nodes are said once."""
 
     node: str
@@ -28,7 +28,7 @@ class Cause:
     """What helps instead of `fix` in a cluster that we manage; empty if it is the same."""
     restart: bool = False
     """Whether etcd notices the fix only at its next start."""
-    side: Side = Side.PEER
+    side: Port = Port.PEER
     victims: frozenset[str] = frozenset()
     """The nodes whose ill health it explains."""
     shuts_out: bool = False

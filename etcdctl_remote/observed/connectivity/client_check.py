@@ -13,8 +13,8 @@ from ...remote.host import Host
 from ..certificates.leaf_checks import parse_bundle
 from ..certificates.verification import Bundle, anchors, usable_as, valid_for
 from . import routes
-from .attempt import Outcome, connect
-from .setup import MemberSetup, Side, Url, public
+from .attempt import Reach, connect
+from .setup import MemberSetup, Port, Url, public
 
 
 def working_urls(fleet: Fleet, setups: Mapping[str, MemberSetup]) -> set[tuple[str, Url]]:
@@ -24,7 +24,7 @@ def working_urls(fleet: Fleet, setups: Mapping[str, MemberSetup]) -> set[tuple[s
     paths = {
         f"{name} {url}": (name, url)
         for name, setup in setups.items()
-        for url in public(setup.urls(Side.CLIENT.advertise))
+        for url in public(setup.urls(Port.CLIENT.advertise))
     }
 
     def works(path: tuple[str, Url]) -> bool:
@@ -38,8 +38,8 @@ def _works(host: Host, source: MemberSetup, target: MemberSetup, url: Url) -> bo
     address = _address(host, target, url)
     if not address:
         return False
-    reply = connect(host, Side.CLIENT, url, address, target.client)
-    if reply.outcome is not Outcome.OK:
+    reply = connect(host, Port.CLIENT, url, address, target.client)
+    if reply.outcome is not Reach.OK:
         return False
     return not url.has_tls or _verifies(reply.chain, url, parse_bundle(source.client_cas))
 

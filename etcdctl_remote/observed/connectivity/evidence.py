@@ -7,15 +7,15 @@ from dataclasses import dataclass, field
 
 from ...pki.inspect import Leaf
 from ...pki.profiles import Address
-from ..diagnosis.log_reader import Complaint
+from ..diagnosis.log_reader import LogComplaint
 from ..diagnosis.start_obstacles import RETRY
 from ..member.member_state import Member
 from ..state import EMPTY_DATABASE, Data, HostState
-from .attempt import BLOCKED, Outcome, Reply
+from .attempt import BLOCKED, Reach, Reply
 from .firewall import Rules
 from .host_facts import HostFacts
-from .routes import Route
-from .setup import MemberSetup, Side, Url, public, urls_in
+from .routes import IpRoute
+from .setup import MemberSetup, Port, Url, public, urls_in
 
 SYSTEM_CAS = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt")
 """Where Go finds the CAs that it trusts if etcd's settings name none."""
@@ -34,7 +34,7 @@ class MemberFacts:
     """By the flag of each key that was read: whether it is its certificate's. None if it is no usable key."""
     stored: tuple[Member, ...] = ()
     """The member list in its data; empty if it could not be asked."""
-    complaints: tuple[Complaint, ...] = ()
+    complaints: tuple[LogComplaint, ...] = ()
     """The recent warnings and errors in its log, the most frequent first."""
 
     @property
@@ -70,7 +70,7 @@ class MemberFacts:
     def certificates(self, flag: str) -> tuple[Leaf, ...]:
         return self.bundles.get(self.setup.flags.get(flag, ""), ())
 
-    def trusted(self, side: Side) -> tuple[Leaf, ...]:
+    def trusted(self, side: Port) -> tuple[Leaf, ...]:
         """Return the CAs by which it verifies others on this port; none if they are unknown."""
         flag = side.flag("trusted-ca-file")
         if flag in self.setup.flags:
@@ -84,7 +84,7 @@ class MemberFacts:
 
     def entry_in(self, members: tuple[Member, ...]) -> Member | None:
         """Find this member in a member list: by its ID, its peer URL or its name."""
-        advertised = set(self.setup.urls(Side.PEER.advertise))
+        advertised = set(self.setup.urls(Port.PEER.advertise))
         matches = (
             *(entry for entry in members if entry.id == self.observed.data_member_id),
             *(entry for entry in members if advertised.intersection(urls_in(*entry.peer_urls))),
@@ -99,7 +99,7 @@ class Path:
 
     source: str
     target: str
-    side: Side
+    side: Port
     url: Url
 
 
@@ -108,7 +108,7 @@ class Attempt:
     """A path, and how far a new connection got on it."""
 
     path: Path
-    route: Route | None
+    route: IpRoute | None
     """None if the URL's name does not resolve, or was not looked up."""
     reply: Reply
     unresolved: bool = False
@@ -120,10 +120,10 @@ class Attempt:
         return self.route.address if self.route else None
 
     @property
-    def outcome(self) -> Outcome:
+    def outcome(self) -> Reach:
         """How far it got. Without a certificate, a rejection proves nothing."""
-        inconclusive = self.anonymous and self.reply.outcome in (Outcome.REJECTED, Outcome.CLOSED)
-        return Outcome.UNTRIED if inconclusive else self.reply.outcome
+        inconclusive = self.anonymous and self.reply.outcome in (Reach.REJECTED, Reach.CLOSED)
+        return Reach.UNTRIED if inconclusive else self.reply.outcome
 
     @property
     def result(self) -> str:
@@ -135,15 +135,15 @@ class Attempt:
 
     @property
     def is_from_client_elsewhere(self) -> bool:
-        return self.path.side is Side.CLIENT and self.path.source != self.path.target
+        return self.path.side is Port.CLIENT and self.path.source != self.path.target
 
     @property
     def works(self) -> bool:
-        return self.reply.outcome is Outcome.OK
+        return self.reply.outcome is Reach.OK
 
 
 @dataclass(frozen=True)
-class Evidence:
+class ConnectionEvidence:
     """The members, and the connections between them."""
 
     members: Mapping[str, MemberFacts]
@@ -174,13 +174,13 @@ class Evidence:
         if not source.has_data and (listed := source.setup.founders.get(target.setup.flags.get("name", ""))):
             return tuple(sorted(listed))
         entry = target.entry_in(source.stored or self.stored)
-        return urls_in(*entry.peer_urls) if entry else target.setup.urls(Side.PEER.advertise)
+        return urls_in(*entry.peer_urls) if entry else target.setup.urls(Port.PEER.advertise)
 
     def client_urls(self, member: MemberFacts) -> tuple[Url, ...]:
         """Return the URLs that a member gives to clients on other hosts."""
         entry = member.entry_in(member.stored)
         published = urls_in(*entry.client_urls) if entry and member.observed.health.ok else ()
-        return public(published or member.setup.urls(Side.CLIENT.advertise))
+        return public(published or member.setup.urls(Port.CLIENT.advertise))
 
     def paths(self) -> Iterator[Path]:
         """List the connections to every running member: from each peer, and from a client on each host."""
@@ -189,7 +189,7 @@ class Evidence:
                 continue
             for source in self.others(target):
                 for url in self.peer_urls(source, target):
-                    yield Path(source.node, target.node, Side.PEER, url)
+                    yield Path(source.node, target.node, Port.PEER, url)
             for source in self.members.values():
                 for url in self.client_urls(target):
-                    yield Path(source.node, target.node, Side.CLIENT, url)
+                    yield Path(source.node, target.node, Port.CLIENT, url)

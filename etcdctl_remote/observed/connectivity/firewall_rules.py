@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 
 from ...values.codes import Coded
 from ...values.quantities import enumerated
-from .attempt import Outcome
-from .cause import Cause
+from .attempt import Reach
+from .cause import ConnectionCause
 from .firewall import SAVE, HostRules, Rules, advise_without_rule, opening_commands
 from .path_rules import Hop
-from .setup import Side
+from .setup import Port
 
 
-def firewall_causes(blocked: Sequence[Hop], side: Side) -> Iterator[Cause]:
+def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCause]:
     """Yield a cause for each host whose rules may block these connections. Without such a rule, it is the target's."""
     hops: dict[str, list[Hop]] = {}
     commands: dict[str, dict[str, None]] = {}
@@ -31,9 +31,9 @@ def firewall_causes(blocked: Sequence[Hop], side: Side) -> Iterator[Cause]:
             fix = advise_without_rule(node, _ends(own[0])[1].rules.services, sources, own[0].url.port)
         problem = f"{node}: {_describe(own)}"
         symptom = (
-            Coded("no-peer-link", problem) if side is Side.PEER else Coded("client-port-closed", problem)
+            Coded("no-peer-link", problem) if side is Port.PEER else Coded("client-port-closed", problem)
         )
-        yield Cause(node, f"firewall {side}", symptom, fix, side=side, victims=_victims(own, side))
+        yield ConnectionCause(node, f"firewall {side}", symptom, fix, side=side, victims=_victims(own, side))
 
 
 def _ends(hop: Hop) -> tuple[HostRules, HostRules]:
@@ -54,13 +54,13 @@ def _describe(hops: Sequence[Hop]) -> str:
         f"port {port} of {target} cannot be reached from {enumerated(nodes)}"
         for (port, target), nodes in sources.items()
     )
-    drops = any(hop.attempt.reply.outcome is Outcome.TIMEOUT for hop in hops)
+    drops = any(hop.attempt.reply.outcome is Reach.TIMEOUT for hop in hops)
     effect = "drops the packets" if drops else "rejects the connection"
     return f"{'; '.join(ways)}. etcd listens there, so a firewall {effect}"
 
 
-def _victims(hops: Sequence[Hop], side: Side) -> frozenset[str]:
+def _victims(hops: Sequence[Hop], side: Port) -> frozenset[str]:
     """A closed client port makes a member look ill only if its own host cannot reach it either."""
-    if side is Side.CLIENT:
+    if side is Port.CLIENT:
         return frozenset(hop.target.node for hop in hops if hop.source is hop.target)
     return frozenset(member.node for hop in hops for member in (hop.source, hop.target))

@@ -28,11 +28,11 @@ from ..member import etcdctl
 from ..member.member_state import Member
 from ..state import HostState
 from . import bash_dial, firewall, host_facts, routes
-from .attempt import Outcome, Reply, connect
+from .attempt import Reach, Reply, connect
 from .connections import MAX_HOSTS_FOR_ALL_PAIRS, WITNESSES, Connection
-from .evidence import SYSTEM_CAS, Attempt, Evidence, MemberFacts, Path
-from .routes import Route, Routes
-from .setup import MemberSetup, Side, Subject
+from .evidence import SYSTEM_CAS, Attempt, ConnectionEvidence, MemberFacts, Path
+from .routes import IpRoute, Routes
+from .setup import MemberSetup, Port, Subject
 from .sockets import as_address
 from .tls_files import key_flags, peer_client_flag, tls_flags
 
@@ -48,15 +48,15 @@ class _Reading:
 
 
 def gather(
-    fleet: Fleet, members: Sequence[Subject], outsiders: Sequence[Subject], sides: Collection[Side]
-) -> Evidence:
+    fleet: Fleet, members: Sequence[Subject], outsiders: Sequence[Subject], sides: Collection[Port]
+) -> ConnectionEvidence:
     """Test the connections on these `sides`. A host that fails is named among the untested."""
     subjects = {subject.host.name: subject for subject in (*members, *outsiders)}
     readings, failed = split_answers(fleet.spread(subjects, _read, HOSTS), "test the connections")
     facts = {name: reading.facts for name, reading in readings.items()}
     outside = tuple(facts.pop(subject.host.name) for subject in outsiders if subject.host.name in facts)
     untested = {name: message_without_host(name, problem) for name, problem in failed.items()}
-    evidence = Evidence(facts, outsiders=outside, untested=untested)
+    evidence = ConnectionEvidence(facts, outsiders=outside, untested=untested)
     paths = [path for path in _sampled(evidence) if path.side in sides]
     attempts = _with_relayed_checked(fleet, _try_all(fleet, evidence, readings, paths))
     blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
@@ -64,7 +64,7 @@ def gather(
     return replace(evidence, attempts=attempts, rules=firewall.read_rules(fleet, ends) if ends else {})
 
 
-def _sampled(evidence: Evidence) -> Iterator[Path]:
+def _sampled(evidence: ConnectionEvidence) -> Iterator[Path]:
     """List all paths, or in a very large cluster those from a few neighbours: their number grows with the square."""
     position = {name: number for number, name in enumerate(evidence.members)}
     for path in evidence.paths():
@@ -110,7 +110,7 @@ def _read_bundles(host: Host, setup: MemberSetup, paths: Collection[str]) -> dic
         return {path: parse_bundle(pem) for path, pem in files.items()}
 
     bundles = read(paths)
-    for side in filter(setup.has_tls, Side):
+    for side in filter(setup.has_tls, Port):
         own, cas = (
             bundles.get(setup.flags.get(side.flag(name), ""), ()) for name in ("cert-file", "trusted-ca-file")
         )
@@ -119,7 +119,9 @@ def _read_bundles(host: Host, setup: MemberSetup, paths: Collection[str]) -> dic
     return bundles
 
 
-def _read_complaints(host: Host, setup: MemberSetup, observed: HostState) -> tuple[log_reader.Complaint, ...]:
+def _read_complaints(
+    host: Host, setup: MemberSetup, observed: HostState
+) -> tuple[log_reader.LogComplaint, ...]:
     """Read the log of an unhealthy member, before our own connections leave lines in it."""
     if not observed.health.ok:
         with suppress(Problem):
@@ -129,7 +131,7 @@ def _read_complaints(host: Host, setup: MemberSetup, observed: HostState) -> tup
 
 def _read_keys(host: Host, setup: MemberSetup, paths: Mapping[str, str]) -> dict[str, Secret]:
     """Read keys by their flags. None is read if sudo would record it."""
-    if paths and not setup.managed:
+    if paths and not setup.from_inventory:
         with suppress(Problem):
             files = read_files(host, setup.user, "whole", sorted(set(paths.values())), secret=True)
             return {flag: Secret(files.get(path, b"")) for flag, path in paths.items()}
@@ -157,7 +159,7 @@ def _peer_credential(member: MemberFacts, keys: Mapping[str, Secret]) -> Credent
 
 def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
     """Ask a member that is not ready for its member list. etcd checks our source address, so the loopback comes last."""
-    urls = member.setup.urls(Side.PEER.listen)
+    urls = member.setup.urls(Port.PEER.listen)
     if not (urls and member.runs) or member.setup.own_network:
         return ()
     url = min(urls, key=lambda url: url.is_local)
@@ -165,14 +167,14 @@ def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> t
     address = next(iter(own), "") if url.is_everywhere else url.host
     if address not in (*own, "127.0.0.1", "localhost", "::1"):
         return ()
-    return etcdctl.listed_by_peer_port(connect(host, Side.PEER, url, address, peer).members)
+    return etcdctl.listed_by_peer_port(connect(host, Port.PEER, url, address, peer).members)
 
 
 # -- the connections -------------------------------------------------------------------------
 
 
 def _try_all(
-    fleet: Fleet, evidence: Evidence, readings: Mapping[str, _Reading], paths: Sequence[Path]
+    fleet: Fleet, evidence: ConnectionEvidence, readings: Mapping[str, _Reading], paths: Sequence[Path]
 ) -> tuple[Attempt, ...]:
     names: dict[str, set[str]] = {}
     for path in paths:
@@ -186,7 +188,7 @@ def _try_all(
         try:
             known = looking_up[path.source].result()
         except Problem as problem:
-            return Attempt(path, None, Reply(Outcome.UNTRIED, message_without_host(path.source, problem)))
+            return Attempt(path, None, Reply(Reach.UNTRIED, message_without_host(path.source, problem)))
         return _try(fleet.hosts[path.source], evidence, path, known, readings[path.source].peer)
 
     answers = fleet.spread({str(number): path for number, path in enumerate(paths)}, try_one, HOSTS)
@@ -194,28 +196,30 @@ def _try_all(
     return tuple(attempts.values())
 
 
-def _try(host: Host, evidence: Evidence, path: Path, known: Routes, peer: Credential | None) -> Attempt:
+def _try(
+    host: Host, evidence: ConnectionEvidence, path: Path, known: Routes, peer: Credential | None
+) -> Attempt:
     source = evidence.members[path.source]
     target = evidence.members[path.target]
     route = _route_to(target, known[path.url.host])
     if source.setup.own_network or target.setup.own_network:
         if route is None or route.address not in target.host.addresses:
-            return Attempt(path, None, Reply(Outcome.UNTRIED, "a container has its own names and addresses"))
+            return Attempt(path, None, Reply(Reach.UNTRIED, "a container has its own names and addresses"))
     elif route is None:
-        return Attempt(path, None, Reply(Outcome.UNTRIED, "the name does not resolve"), unresolved=True)
+        return Attempt(path, None, Reply(Reach.UNTRIED, "the name does not resolve"), unresolved=True)
     if not _leads_to(evidence, path, route):
-        return Attempt(path, route, Reply(Outcome.UNTRIED, f"{route.address} is no address of {path.target}"))
-    own = peer if path.side is Side.PEER else target.setup.client
+        return Attempt(path, route, Reply(Reach.UNTRIED, f"{route.address} is no address of {path.target}"))
+    own = peer if path.side is Port.PEER else target.setup.client
     reply = connect(host, path.side, path.url, str(route.address), own)
     return Attempt(path, route, reply, anonymous=path.url.has_tls and own is None)
 
 
-def _route_to(target: MemberFacts, choices: Sequence[Route]) -> Route | None:
+def _route_to(target: MemberFacts, choices: Sequence[IpRoute]) -> IpRoute | None:
     """Choose among the addresses of a name. Go tries all of them, so one of the target's is enough."""
     return min(choices, key=lambda route: route.address not in target.host.addresses, default=None)
 
 
-def _leads_to(evidence: Evidence, path: Path, route: Route) -> bool:
+def _leads_to(evidence: ConnectionEvidence, path: Path, route: IpRoute) -> bool:
     """Whether an address is the target's. Behind NAT, only the inventory says so."""
     target = evidence.members[path.target]
     if route.address.is_loopback or route.address.is_unspecified:
@@ -236,7 +240,7 @@ def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[At
     def corrected(attempt: Attempt) -> Attempt:
         if connection := repeated.get(attempt.path):
             trial = bash_dial.trial_from_bash(connection, results.get(connection))
-            if outcome := {"refused": Outcome.REFUSED, "lost": Outcome.TIMEOUT}.get(trial.outcome):
+            if outcome := {"refused": Reach.REFUSED, "lost": Reach.TIMEOUT}.get(trial.outcome):
                 return replace(attempt, reply=Reply(outcome))
         return attempt
 

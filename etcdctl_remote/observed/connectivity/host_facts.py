@@ -24,7 +24,7 @@ _ETCD = ("etcd", "k3s", "exe")
 
 
 @dataclass(frozen=True)
-class Listener:
+class ListeningSocket:
     """A listening socket."""
 
     address: Address | None
@@ -53,7 +53,7 @@ class HostFacts:
     """The answer of `connectivity/host.sh`."""
 
     network: HostNetwork = field(default_factory=HostNetwork)
-    listeners: tuple[Listener, ...] | None = None
+    listeners: tuple[ListeningSocket, ...] | None = None
     """None if the host cannot tell."""
     connections: Mapping[int, Counter[str]] = field(default_factory=dict)
     """By local port: how many connections each address holds."""
@@ -113,11 +113,13 @@ def parse(output: str, paths: Sequence[str]) -> HostFacts:
     )
 
 
-def _listeners(lines: Sequence[str]) -> Iterator[Listener]:
+def _listeners(lines: Sequence[str]) -> Iterator[ListeningSocket]:
     for match in filter(None, map(_LISTENER.match, lines)):
         address = as_address(match[1])
         everywhere = address is None or address.is_unspecified
-        yield Listener(None if everywhere else address, int(match[2]), untrusted.line(match[3] or "", 40))
+        yield ListeningSocket(
+            None if everywhere else address, int(match[2]), untrusted.line(match[3] or "", 40)
+        )
 
 
 def _connections(lines: Sequence[str]) -> dict[int, Counter[str]]:

@@ -8,12 +8,12 @@ from dataclasses import dataclass, replace
 from ...values.codes import Coded
 from ...values.quantities import enumerated
 from . import differences, tls_rules
-from .attempt import Outcome
-from .cause import DEPLOY, Cause
-from .evidence import Attempt, Evidence, MemberFacts
-from .host_facts import Listener
+from .attempt import Reach
+from .cause import DEPLOY, ConnectionCause
+from .evidence import Attempt, ConnectionEvidence, MemberFacts
+from .host_facts import ListeningSocket
 from .routes import proxy_variable
-from .setup import Side, Url
+from .setup import Port, Url
 from .sockets import as_address
 
 RESERVED_FILES = 150
@@ -24,7 +24,7 @@ RESERVED_FILES = 150
 class Hop:
     """An attempt, with the members at its ends."""
 
-    evidence: Evidence
+    evidence: ConnectionEvidence
     attempt: Attempt
 
     @property
@@ -36,7 +36,7 @@ class Hop:
         return self.evidence.members[self.attempt.path.target]
 
     @property
-    def side(self) -> Side:
+    def side(self) -> Port:
         return self.attempt.path.side
 
     @property
@@ -46,11 +46,11 @@ class Hop:
     @property
     def is_translated(self) -> bool:
         """Whether the connection went to an address of the inventory that the target's host does not have."""
-        tried = self.attempt.reply.outcome is not Outcome.UNTRIED
+        tried = self.attempt.reply.outcome is not Reach.UNTRIED
         return tried and not self.url.is_local and self.attempt.address not in self.target.host.addresses
 
     @property
-    def listener(self) -> Listener | None:
+    def listener(self) -> ListeningSocket | None:
         """The socket that takes this connection on the target's host. Behind NAT, only its port can be compared."""
         on_port = [each for each in self.target.host.listeners or () if each.port == self.url.port]
         fitting = (
@@ -72,7 +72,7 @@ class Hop:
     def known_at(self) -> str:
         """Say where the URL comes from."""
         target = self.target
-        if self.side is Side.CLIENT:
+        if self.side is Port.CLIENT:
             return (
                 f"{target.node} advertises {self.url} to clients ({target.setup.place(self.side.advertise)})"
             )
@@ -81,21 +81,21 @@ class Hop:
         founders = self.source.setup.place("initial-cluster")
         return f"{self.source.node} knows {target.node} at {self.url}, from {founders} or a member change"
 
-    def cause(self, node: str, topic: str, problem: str, fix: str) -> Cause:
-        if self.side is Side.CLIENT:
-            return Cause(node, topic, Coded("client-url-fails", problem), fix, side=self.side)
+    def cause(self, node: str, topic: str, problem: str, fix: str) -> ConnectionCause:
+        if self.side is Port.CLIENT:
+            return ConnectionCause(node, topic, Coded("client-url-fails", problem), fix, side=self.side)
         victims = frozenset({self.source.node, self.target.node})
-        return Cause(node, topic, Coded("no-peer-link", problem), fix, victims=victims)
+        return ConnectionCause(node, topic, Coded("no-peer-link", problem), fix, victims=victims)
 
 
-def first_fault(hop: Hop) -> Cause | None:
+def first_fault(hop: Hop) -> ConnectionCause | None:
     """Follow a connection that has failed, and return the first thing that is wrong. Firewalls are judged later."""
-    connected = not (hop.attempt.is_blocked or hop.attempt.reply.outcome is Outcome.UNTRIED)
+    connected = not (hop.attempt.is_blocked or hop.attempt.reply.outcome is Reach.UNTRIED)
     rules = (_listener, _answer) if connected else (_name, _address, _listener, _route)
     return next(filter(None, (rule(hop) for rule in rules)), None)
 
 
-def _name(hop: Hop) -> Cause | None:
+def _name(hop: Hop) -> ConnectionCause | None:
     name = hop.url.host
     route = hop.attempt.route
     source = hop.source.node
@@ -111,7 +111,7 @@ def _name(hop: Hop) -> Cause | None:
     return hop.cause(source, "names", f"{problem}{_untried(hop)}", fix)
 
 
-def _address(hop: Hop) -> Cause | None:
+def _address(hop: Hop) -> ConnectionCause | None:
     """Blame a URL that does not lead to the member's host."""
     route = hop.attempt.route
     target = hop.target
@@ -119,8 +119,8 @@ def _address(hop: Hop) -> Cause | None:
         return None
     if hop.url.is_local and hop.source is target:
         return None
-    declared_nat = hop.is_translated and target.setup.managed
-    works_for_etcd = hop.side is Side.PEER and hop.is_linked and not hop.is_translated
+    declared_nat = hop.is_translated and target.setup.from_inventory
+    works_for_etcd = hop.side is Port.PEER and hop.is_linked and not hop.is_translated
     if declared_nat or works_for_etcd:
         return None
     fix = _correct_url(hop)
@@ -131,9 +131,9 @@ def _address(hop: Hop) -> Cause | None:
     else:
         problem = f"{hop.known_at}, but its host has {_addresses(target)}{_untried(hop)}"
         fix = f"unless NAT or a load balancer forwards that address, {fix}"
-    wrong_at_source = hop.side is Side.PEER and hop.url not in target.setup.urls(hop.side.advertise)
+    wrong_at_source = hop.side is Port.PEER and hop.url not in target.setup.urls(hop.side.advertise)
     cause = hop.cause(hop.source.node if wrong_at_source else target.node, hop.side.advertise, problem, fix)
-    return replace(cause, restart=hop.side is Side.CLIENT, ours=DEPLOY if hop.side is Side.CLIENT else "")
+    return replace(cause, restart=hop.side is Port.CLIENT, ours=DEPLOY if hop.side is Port.CLIENT else "")
 
 
 def _addresses(member: MemberFacts) -> str:
@@ -141,12 +141,12 @@ def _addresses(member: MemberFacts) -> str:
 
 
 def _untried(hop: Hop) -> str:
-    return ", so it was not tried" if hop.attempt.reply.outcome is Outcome.UNTRIED else ""
+    return ", so it was not tried" if hop.attempt.reply.outcome is Reach.UNTRIED else ""
 
 
 def _correct_url(hop: Hop) -> str:
     setup = hop.target.setup
-    if hop.side is Side.CLIENT:
+    if hop.side is Port.CLIENT:
         return f"correct {setup.place(hop.side.advertise)}"
     settings = differences.places(setup, (hop.side.advertise, "initial-cluster"))
     if all(member.is_new or not member.has_data for member in hop.evidence.members.values()):
@@ -154,13 +154,13 @@ def _correct_url(hop: Hop) -> str:
     return f"correct {settings}, and the member list with etcdctl's `member update`"
 
 
-def _listener(hop: Hop) -> Cause | None:
+def _listener(hop: Hop) -> ConnectionCause | None:
     """Blame the listen URLs, if etcd has opened its ports and this is not among them."""
     target = hop.target
     setup = target.setup
     listeners = target.host.listeners or ()
     if (
-        hop.attempt.reply.outcome is Outcome.UNTRIED
+        hop.attempt.reply.outcome is Reach.UNTRIED
         or setup.own_network
         or not any(each.is_etcd for each in listeners)
     ):
@@ -175,7 +175,7 @@ def _listener(hop: Hop) -> Cause | None:
     else:
         actual = enumerated(setup.urls(hop.side.listen))
         problem = f"{hop.known_at}, but listens only on {actual}"
-        fix = f"correct {place}" if hop.side is Side.PEER else f"correct {place}, or the advertised URL"
+        fix = f"correct {place}" if hop.side is Port.PEER else f"correct {place}, or the advertised URL"
     return replace(hop.cause(target.node, hop.side.listen, problem, fix), restart=True, ours=DEPLOY)
 
 
@@ -187,7 +187,7 @@ def _covers(listening: Url, hop: Hop) -> bool:
     return same_place and (listening.scheme, listening.port) == (hop.url.scheme, hop.url.port)
 
 
-def _route(hop: Hop) -> Cause | None:
+def _route(hop: Hop) -> ConnectionCause | None:
     route = hop.attempt.route
     if route is None or route.exists:
         return None
@@ -197,19 +197,19 @@ def _route(hop: Hop) -> Cause | None:
     )
 
 
-def _answer(hop: Hop) -> Cause | None:
+def _answer(hop: Hop) -> ConnectionCause | None:
     """Explain a connection that reaches etcd, and gets no answer."""
-    if hop.attempt.outcome in (Outcome.REJECTED, Outcome.CLOSED) and hop.url.has_tls:
+    if hop.attempt.outcome in (Reach.REJECTED, Reach.CLOSED) and hop.url.has_tls:
         return tls_rules.rejection(hop.evidence, hop.attempt)
-    if hop.attempt.reply.outcome is not Outcome.SILENT or not hop.target.stored:
+    if hop.attempt.reply.outcome is not Reach.SILENT or not hop.target.stored:
         return None
     target = hop.target.node
     from_own_host = (
         each for each in hop.evidence.attempts if each.path == replace(hop.attempt.path, source=target)
     )
-    if hop.side is Side.PEER and hop.is_linked:
+    if hop.side is Port.PEER and hop.is_linked:
         return None  # a busy host
-    if hop.side is Side.PEER or any(each.works for each in from_own_host):
+    if hop.side is Port.PEER or any(each.works for each in from_own_host):
         problem = (
             f"{hop.url} of {target} takes connections from {hop.source.node}, but no answer arrives there, "
             "although etcd answers on its own host"
@@ -231,11 +231,11 @@ def is_blocked(hop: Hop) -> bool:
     return hop.attempt.is_blocked and hop.listener is not None
 
 
-def proxy(hop: Hop) -> Cause | None:
+def proxy(hop: Hop) -> ConnectionCause | None:
     """Blame a proxy, if the straight way works and the members have no link all the same."""
     source = hop.source
     variable = proxy_variable(source.host.proxies, hop.url)
-    if hop.side is Side.CLIENT or not variable or hop.is_linked:
+    if hop.side is Port.CLIENT or not variable or hop.is_linked:
         return None
     place = source.host.proxy_file or "its environment, or systemd's"
     problem = (
@@ -246,13 +246,13 @@ def proxy(hop: Hop) -> Cause | None:
     return replace(hop.cause(source.node, variable, problem.replace("`", "'"), fix), restart=True)
 
 
-def no_room(member: MemberFacts) -> Cause | None:
+def no_room(member: MemberFacts) -> ConnectionCause | None:
     """Blame the limit on open files, if the connections have used it up. etcd counts them for each listener."""
     host = member.host
     if not (host.file_limit and member.runs):
         return None
     holders: Counter[str] = Counter()
-    for port in {url.port for url in member.setup.urls(Side.CLIENT.listen)}:
+    for port in {url.port for url in member.setup.urls(Port.CLIENT.listen)}:
         holders += host.connections.get(port, Counter())
     room = host.file_limit - RESERVED_FILES
     if min(holders.total(), host.open_files) < room and host.open_files < host.file_limit:
@@ -265,14 +265,14 @@ def no_room(member: MemberFacts) -> Cause | None:
     )
     most = enumerated(f"{address} holds {count}" for address, count in holders.most_common(2))
     problem = f"{member.node} takes no more connections: {source} leaves room for {max(room, 0)} of clients"
-    return Cause(
+    return ConnectionCause(
         member.node,
         "LimitNOFILE",
         Coded("connection-limit", f"{problem}, and {most}" if most else problem),
         "restart an application that leaks connections. If they are all needed, raise LimitNOFILE",
         ours="restart an application that leaks connections, or raise `service.LimitNOFILE` and run `deploy`",
         restart=True,
-        side=Side.CLIENT,
+        side=Port.CLIENT,
         victims=frozenset({member.node}),
         shuts_out=True,
     )

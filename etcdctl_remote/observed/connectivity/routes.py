@@ -16,7 +16,7 @@ from .sockets import as_address
 
 
 @dataclass(frozen=True)
-class Route:
+class IpRoute:
     """One address that a name leads to."""
 
     address: Address
@@ -27,7 +27,7 @@ class Route:
     """The number of the line in /etc/hosts that gives this address for the name."""
 
 
-Routes = Mapping[str, tuple[Route, ...]]
+Routes = Mapping[str, tuple[IpRoute, ...]]
 """By name. A name that does not resolve has no route."""
 
 
@@ -49,17 +49,17 @@ def parse(output: str, names: Collection[str]) -> Routes:
         name: tuple(_routes(name, sections.get("routes", ()), sections.get("hosts", ()))) for name in names
     }
     unanswered = {
-        name: (Route(address),) for name in names if (address := as_address(name)) and not found[name]
+        name: (IpRoute(address),) for name in names if (address := as_address(name)) and not found[name]
     }
     return found | unanswered
 
 
-def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iterator[Route]:
+def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iterator[IpRoute]:
     for line in lines:
         asked, text, source, *_ = *line.split(), "", "", ""
         if asked == name and (address := as_address(text)):
             number = _hosts_line(name, address, hosts_lines)
-            yield Route(address, as_address(source), exists=source != "none", hosts_line=number)
+            yield IpRoute(address, as_address(source), exists=source != "none", hosts_line=number)
 
 
 def _hosts_line(name: str, address: Address, lines: Sequence[str]) -> str:

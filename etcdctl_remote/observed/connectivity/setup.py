@@ -71,7 +71,7 @@ def names_in_inventory(node: NodeSpec) -> frozenset[str]:
     return frozenset(name.lower() for name in names if name)
 
 
-class Side(StrEnum):
+class Port(StrEnum):
     """One of a member's two ports."""
 
     PEER = "peer"
@@ -83,16 +83,16 @@ class Side(StrEnum):
 
     @property
     def advertise(self) -> str:
-        return "initial-advertise-peer-urls" if self is Side.PEER else "advertise-client-urls"
+        return "initial-advertise-peer-urls" if self is Port.PEER else "advertise-client-urls"
 
     def flag(self, name: str) -> str:
         """Return this side's name of a TLS flag, such as `cert-file`."""
-        return f"peer-{name}" if self is Side.PEER else name
+        return f"peer-{name}" if self is Port.PEER else name
 
 
 _DEFAULTS = {
-    **dict.fromkeys((Side.PEER.listen, Side.PEER.advertise), "http://localhost:2380"),
-    **dict.fromkeys((Side.CLIENT.listen, Side.CLIENT.advertise), "http://localhost:2379"),
+    **dict.fromkeys((Port.PEER.listen, Port.PEER.advertise), "http://localhost:2380"),
+    **dict.fromkeys((Port.CLIENT.listen, Port.CLIENT.advertise), "http://localhost:2379"),
 }
 
 
@@ -119,8 +119,8 @@ class MemberSetup:
     client_cas: bytes = b""
     stored_peer: Credential | None = None
     """Its peer certificate in our store."""
-    managed: bool = False
-    """Whether we have installed it. Its keys then never leave its host."""
+    from_inventory: bool = False
+    """Whether its settings and files come from our inventory and store. Its keys then never leave its host."""
 
     def urls(self, flag: str) -> tuple[Url, ...]:
         return urls_in(self.flags.get(flag, _DEFAULTS.get(flag, "")))
@@ -128,7 +128,7 @@ class MemberSetup:
     def is_on(self, flag: str) -> bool:
         return self.flags.get(flag) == "true"
 
-    def has_tls(self, side: Side) -> bool:
+    def has_tls(self, side: Port) -> bool:
         return any(url.has_tls for url in self.urls(side.listen))
 
     @property
@@ -142,7 +142,7 @@ class MemberSetup:
 
     def file(self, flag: str) -> str:
         """Name a file together with the setting that chooses it."""
-        return self.flags[flag] if self.managed else f"{self.flags[flag]} ({self.place(flag)})"
+        return self.flags[flag] if self.from_inventory else f"{self.flags[flag]} ({self.place(flag)})"
 
 
 @dataclass(frozen=True)

@@ -17,12 +17,12 @@ from ..diagnosis.first_identity import FirstIdentity
 from ..diagnosis.log_patterns import Topic
 from ..diagnosis.start_obstacles import LEAST
 from . import differences
-from .cause import DATA_DIR, DEPLOY, IDENTITY, Cause
-from .evidence import Evidence, MemberFacts
-from .setup import MemberSetup, Side, urls_in
+from .cause import DATA_DIR, DEPLOY, IDENTITY, ConnectionCause
+from .evidence import ConnectionEvidence, MemberFacts
+from .setup import MemberSetup, Port, urls_in
 from .sockets import as_address
 
-_FOUNDING = ("initial-cluster", "initial-cluster-token", Side.PEER.advertise)
+_FOUNDING = ("initial-cluster", "initial-cluster-token", Port.PEER.advertise)
 """The settings from which etcd derives its IDs."""
 _PARAPHRASES = {
     "initial-cluster-state": "cannot fetch cluster info",
@@ -40,7 +40,7 @@ _LIMITS = {
 """What is logged when a limit of the unit is reached."""
 
 
-def start_cause(evidence: Evidence, member: MemberFacts) -> Cause | None:
+def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     """Explain why a member exits, or has lost sight of its data."""
     if cause := _moved_data(evidence, member):
         return cause
@@ -49,12 +49,14 @@ def start_cause(evidence: Evidence, member: MemberFacts) -> Cause | None:
     return _limit(member) or _taken_port(member) or _first_start(member) or _mentioned(evidence, member)
 
 
-def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> Cause:
+def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> ConnectionCause:
     symptom = Coded("unhealthy", f"{member.node} does not start: {problem}")
-    return Cause(member.node, topic, symptom, fix, DEPLOY, restart=True, victims=frozenset({member.node}))
+    return ConnectionCause(
+        member.node, topic, symptom, fix, DEPLOY, restart=True, victims=frozenset({member.node})
+    )
 
 
-def _moved_data(evidence: Evidence, member: MemberFacts) -> Cause | None:
+def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     setup = member.setup
     if not member.host.former_log or (member.has_data and not evidence.revision_fell):
         return None
@@ -66,7 +68,9 @@ def _moved_data(evidence: Evidence, member: MemberFacts) -> Cause | None:
     if member.runs:
         fix = f"{setup.runner.advise_stop(member.node) if isinstance(setup.runner, Stoppable) else 'stop etcd'}, {fix}"
     victims = frozenset({member.node})
-    return Cause(member.node, DATA_DIR, Coded("wrong-data", problem), fix, restart=True, victims=victims)
+    return ConnectionCause(
+        member.node, DATA_DIR, Coded("wrong-data", problem), fix, restart=True, victims=victims
+    )
 
 
 def _last_words(member: MemberFacts) -> str:
@@ -74,7 +78,7 @@ def _last_words(member: MemberFacts) -> str:
     return " ".join(failure.lines) if failure else ""
 
 
-def _limit(member: MemberFacts) -> Cause | None:
+def _limit(member: MemberFacts) -> ConnectionCause | None:
     logged = " ".join((_last_words(member), *(complaint.text for complaint in member.complaints)))
     for name, limit in member.host.limits.items():
         least, resource = LEAST[name]
@@ -84,10 +88,10 @@ def _limit(member: MemberFacts) -> Cause | None:
     return None
 
 
-def _taken_port(member: MemberFacts) -> Cause | None:
+def _taken_port(member: MemberFacts) -> ConnectionCause | None:
     setup = member.setup
     others = [listener for listener in member.host.listeners or () if not listener.is_etcd]
-    for flag in (Side.PEER.listen, Side.CLIENT.listen, "listen-metrics-urls"):
+    for flag in (Port.PEER.listen, Port.CLIENT.listen, "listen-metrics-urls"):
         for url in () if setup.own_network else setup.urls(flag):
             for listener in others:
                 if listener.takes(listener.address if url.is_everywhere else as_address(url.host), url.port):
@@ -97,26 +101,26 @@ def _taken_port(member: MemberFacts) -> Cause | None:
     return None
 
 
-def _first_start(member: MemberFacts) -> Cause | None:
+def _first_start(member: MemberFacts) -> ConnectionCause | None:
     """Without data, a member must find its own name with its own peer URLs in `initial-cluster`."""
     setup = member.setup
     founders = setup.founders
-    advertised = set(setup.urls(Side.PEER.advertise))
+    advertised = set(setup.urls(Port.PEER.advertise))
     listed = founders.get(setup.flags.get("name", "default"), set())
     rejected = re.search("initial.cluster", _last_words(member))
     if member.has_data or not (founders and rejected) or listed == advertised:
         return None
     own = {*setup.addresses, *map(str, member.host.addresses)}
     if advertised in founders.values() and not any(url.host in own for url in listed):
-        suspects = ["name"] if any(url.host in own for url in advertised) else [Side.PEER.advertise]
+        suspects = ["name"] if any(url.host in own for url in advertised) else [Port.PEER.advertise]
     else:
-        suspects = [Side.PEER.advertise, "initial-cluster"] if listed else ["name", "initial-cluster"]
-    values = differences.describe(setup, (), ("name", Side.PEER.advertise, "initial-cluster"))
+        suspects = [Port.PEER.advertise, "initial-cluster"] if listed else ["name", "initial-cluster"]
+    values = differences.describe(setup, (), ("name", Port.PEER.advertise, "initial-cluster"))
     problem = f"the list of members does not have its name with its peer URL: {values}"
     return _cause(member, " ".join(suspects), problem, f"correct {' or '.join(map(setup.place, suspects))}")
 
 
-def _mentioned(evidence: Evidence, member: MemberFacts) -> Cause | None:
+def _mentioned(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     others = [other.setup for other in evidence.others(member)]
     odd = differences.odd_flags(member.setup, others)
     named = mentioned_flags(member.setup, _last_words(member))
@@ -168,7 +172,7 @@ def _has_word(text: str, word: str) -> bool:
     return re.search(rf"(?<![\w.-]){re.escape(word)}(?![\w-])", text) is not None
 
 
-def stalled_cause(evidence: Evidence, member: MemberFacts) -> Cause | None:
+def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     """Explain a member that runs and connects, but logs errors about one of its settings."""
     if not member.runs or member.observed.health.ok:
         return None
@@ -180,11 +184,13 @@ def stalled_cause(evidence: Evidence, member: MemberFacts) -> Cause | None:
             )
             symptom = Coded("unhealthy", f"{member.node} does not serve: etcd logs {complaint}, and {values}")
             fix = f"correct {differences.places(member.setup, flags)}"
-            return Cause(member.node, flags[0], symptom, fix, restart=True, victims=frozenset({member.node}))
+            return ConnectionCause(
+                member.node, flags[0], symptom, fix, restart=True, victims=frozenset({member.node})
+            )
     return None
 
 
-def other_clusters(evidence: Evidence) -> Iterator[Cause]:
+def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
     """Find the members whose first start made another cluster, and that have never started in this one."""
     clusters: dict[int, list[MemberFacts]] = {}
     for member in (*evidence.members.values(), *evidence.outsiders):
@@ -196,11 +202,11 @@ def other_clusters(evidence: Evidence) -> Iterator[Cause]:
     listed = next((member.stored for member in ours if member.stored), ())
     for member in (member for group in clusters.values() if group is not ours for member in group):
         entry = member.entry_in(listed)
-        if entry and not entry.started and not member.setup.managed:
+        if entry and not entry.started and not member.setup.from_inventory:
             yield _other_cluster(member, ours)
 
 
-def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Cause:
+def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> ConnectionCause:
     setup = member.setup
     others = [other.setup for other in ours]
     problem = f"{setup.node} has begun another cluster than {enumerated(other.node for other in others)}"
@@ -215,7 +221,9 @@ def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Cause:
         problem += (
             ": its settings agree now, but its data keeps the identity of a first start with other settings"
         )
-    return Cause(setup.node, IDENTITY, Coded("first-identity", problem), fix, victims=frozenset({setup.node}))
+    return ConnectionCause(
+        setup.node, IDENTITY, Coded("first-identity", problem), fix, victims=frozenset({setup.node})
+    )
 
 
 def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> str:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...values.codes import Coded
-from .cause import DEPLOY, Cause
+from .cause import DEPLOY, ConnectionCause
 from .evidence import MemberFacts
-from .setup import MemberSetup, Side
+from .setup import MemberSetup, Port
 
 _PAIRS = {"cert-file": "key-file", "client-cert-file": "client-key-file"}
 
 
-def _in_use(setup: MemberSetup) -> Iterator[Side]:
-    return (side for side in Side if setup.has_tls(side))
+def _in_use(setup: MemberSetup) -> Iterator[Port]:
+    return (side for side in Port if setup.has_tls(side))
 
 
 def key_flags(setup: MemberSetup) -> dict[str, str]:
@@ -33,7 +33,7 @@ def peer_client_flag(setup: MemberSetup) -> str:
     return "peer-client-cert-file" if "peer-client-cert-file" in setup.flags else "peer-cert-file"
 
 
-def unloadable_files(member: MemberFacts) -> Iterator[Cause]:
+def unloadable_files(member: MemberFacts) -> Iterator[ConnectionCause]:
     """Find the files that etcd cannot load. Even a running etcd reads certificate and key at each handshake."""
     setup = member.setup
     for side in _in_use(setup):
@@ -74,17 +74,17 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
     return None
 
 
-def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: bool) -> Cause:
-    side = Side.PEER if flag.startswith("peer-") else Side.CLIENT
-    return Cause(
+def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: bool) -> ConnectionCause:
+    side = Port.PEER if flag.startswith("peer-") else Port.CLIENT
+    return ConnectionCause(
         member.node,
         member.setup.flags.get(flag, flag),
         Coded("needs-repair", f"{member.node}: {problem}"),
         fix,
         ours=DEPLOY,
         restart=restart,
-        side=side if member.runs else Side.PEER,
+        side=side if member.runs else Port.PEER,
         victims=frozenset({member.node}),
-        shuts_out=side is Side.CLIENT and not flag.endswith("ca-file"),
+        shuts_out=side is Port.CLIENT and not flag.endswith("ca-file"),
         tls=True,
     )

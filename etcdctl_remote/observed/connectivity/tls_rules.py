@@ -17,16 +17,16 @@ from ...values.codes import Coded
 from ...values.quantities import enumerated
 from ..certificates.verification import Bundle, anchors, has_namesake, usable_as, usual_bundle, valid_for
 from . import differences
-from .attempt import Outcome
-from .cause import DEPLOY, ROTATE, Cause
-from .evidence import Attempt, Evidence, MemberFacts
-from .setup import Side, Url
+from .attempt import Reach
+from .cause import DEPLOY, ROTATE, ConnectionCause
+from .evidence import Attempt, ConnectionEvidence, MemberFacts
+from .setup import Port, Url
 from .sockets import admitted
 from .tls_files import peer_client_flag
 
 _RESTRICTIONS = {
-    Side.PEER: ("peer-cert-allowed-cn", "peer-cert-allowed-hostname", "peer-crl-file"),
-    Side.CLIENT: ("client-cert-allowed-hostname", "client-crl-file"),
+    Port.PEER: ("peer-cert-allowed-cn", "peer-cert-allowed-hostname", "peer-crl-file"),
+    Port.CLIENT: ("client-cert-allowed-hostname", "client-crl-file"),
 }
 _PROTOCOL = ("cipher-suites", "tls-min-version", "tls-max-version")
 
@@ -37,7 +37,7 @@ class _Check:
 
     owner: MemberFacts
     flag: str
-    side: Side
+    side: Port
     usage: Usage
     verifier: MemberFacts
     urls: Sequence[Url] = ()
@@ -49,17 +49,19 @@ class _Check:
 
     @property
     def who(self) -> str:
-        return "its peers" if self.side is Side.PEER else "clients"
+        return "its peers" if self.side is Port.PEER else "clients"
 
-    def cause(self, problem: Coded, fix: str) -> Cause:
+    def cause(self, problem: Coded, fix: str) -> ConnectionCause:
         """Blame the certificate."""
         symptom = problem.reworded(f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
         path = self.owner.setup.flags[self.flag]
         victims = frozenset({self.owner.node})
-        return Cause(self.owner.node, path, symptom, fix, ROTATE, side=self.side, victims=victims, tls=True)
+        return ConnectionCause(
+            self.owner.node, path, symptom, fix, ROTATE, side=self.side, victims=victims, tls=True
+        )
 
 
-def certificate_causes(evidence: Evidence) -> Iterator[Cause]:
+def certificate_causes(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
     """Check every certificate as each party does that gets to see it, and yield the first fault of each check."""
     for member in evidence.members.values():
         yield from _odd_authorities(evidence, member)
@@ -68,34 +70,34 @@ def certificate_causes(evidence: Evidence) -> Iterator[Cause]:
             yield cause
 
 
-def _checks(evidence: Evidence) -> Iterator[_Check]:
+def _checks(evidence: ConnectionEvidence) -> Iterator[_Check]:
     for owner in evidence.members.values():
         for other in evidence.others(owner):
-            if not (owner.setup.has_tls(Side.PEER) and other.setup.has_tls(Side.PEER)):
+            if not (owner.setup.has_tls(Port.PEER) and other.setup.has_tls(Port.PEER)):
                 continue
             if "peer-cert-file" in other.setup.flags:  # with `peer-auto-tls`, a member verifies nobody
                 yield _Check(
-                    owner, "peer-cert-file", Side.PEER, "server", other, evidence.peer_urls(other, owner)
+                    owner, "peer-cert-file", Port.PEER, "server", other, evidence.peer_urls(other, owner)
                 )
-            if _asks_for_certificates(other, Side.PEER):
-                yield _Check(owner, peer_client_flag(owner.setup), Side.PEER, "client", other)
+            if _asks_for_certificates(other, Port.PEER):
+                yield _Check(owner, peer_client_flag(owner.setup), Port.PEER, "client", other)
         if urls := [url for url in evidence.client_urls(owner) if url.has_tls]:
             for host in evidence.others(owner) or [owner]:
-                yield _Check(owner, "cert-file", Side.CLIENT, "server", host, urls)
+                yield _Check(owner, "cert-file", Port.CLIENT, "server", host, urls)
 
 
-def _asks_for_certificates(member: MemberFacts, side: Side) -> bool:
+def _asks_for_certificates(member: MemberFacts, side: Port) -> bool:
     return side.flag("trusted-ca-file") in member.setup.flags or member.setup.is_on(
         side.flag("client-cert-auth")
     )
 
 
-def _usual_cas(evidence: Evidence, side: Side) -> Bundle:
+def _usual_cas(evidence: ConnectionEvidence, side: Port) -> Bundle:
     flag = side.flag("trusted-ca-file")
     return usual_bundle(member.certificates(flag) for member in evidence.members.values())
 
 
-def _is_odd(evidence: Evidence, member: MemberFacts, side: Side) -> bool:
+def _is_odd(evidence: ConnectionEvidence, member: MemberFacts, side: Port) -> bool:
     """Whether a member trusts none of the CAs that most members trust."""
     usual = _usual_cas(evidence, side)
     own = member.trusted(side)
@@ -103,9 +105,9 @@ def _is_odd(evidence: Evidence, member: MemberFacts, side: Side) -> bool:
     return bool(in_use and usual and own) and not any(anchors([ca], own) for ca in usual)
 
 
-def _odd_authorities(evidence: Evidence, member: MemberFacts) -> Iterator[Cause]:
+def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Iterator[ConnectionCause]:
     """Find a member with another CA than the others, unless it accepts their certificates all the same."""
-    for side in Side:
+    for side in Port:
         flag = side.flag("trusted-ca-file")
         theirs = [other.certificates(side.flag("cert-file")) for other in evidence.others(member)]
         if not _is_odd(evidence, member, side) or all(
@@ -128,7 +130,7 @@ def _odd_authorities(evidence: Evidence, member: MemberFacts) -> Iterator[Cause]
         yield _ca_cause(member, side, Coded("wrong-certificate", problem), fix)
 
 
-def _without_ca(member: MemberFacts, side: Side) -> Cause:
+def _without_ca(member: MemberFacts, side: Port) -> ConnectionCause:
     place = member.setup.place(side.flag("trusted-ca-file"))
     problem = f"{member.node} trusts only the system's CAs, which have not signed the cluster's certificates"
     return _ca_cause(
@@ -136,9 +138,9 @@ def _without_ca(member: MemberFacts, side: Side) -> Cause:
     )
 
 
-def _ca_cause(member: MemberFacts, side: Side, symptom: Coded, fix: str) -> Cause:
+def _ca_cause(member: MemberFacts, side: Port, symptom: Coded, fix: str) -> ConnectionCause:
     flag = side.flag("trusted-ca-file")
-    return Cause(
+    return ConnectionCause(
         member.node,
         member.setup.flags.get(flag, flag),
         symptom,
@@ -159,7 +161,7 @@ def _quoted(name: str) -> str:
     return '"{}"'.format(untrusted.line(name, 80).replace("`", "'"))
 
 
-def _trust(evidence: Evidence, check: _Check) -> Cause | None:
+def _trust(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
     """Blame a certificate that its verifier's CAs have not signed. An odd CA at either end has its own cause."""
     verifier = check.verifier
     side = check.side
@@ -167,7 +169,7 @@ def _trust(evidence: Evidence, check: _Check) -> Cause | None:
     flag = side.flag("trusted-ca-file")
     if not trusted or anchors(check.shown, trusted):
         return None
-    if side is Side.CLIENT and flag in verifier.setup.flags and anchors(check.shown, check.owner.system_cas):
+    if side is Port.CLIENT and flag in verifier.setup.flags and anchors(check.shown, check.owner.system_cas):
         return None  # that file is for the clients' certificates, and their system trusts the server's
     if _is_odd(evidence, verifier, side) or (
         _is_odd(evidence, check.owner, side) and anchors(check.shown, check.owner.trusted(side))
@@ -177,7 +179,7 @@ def _trust(evidence: Evidence, check: _Check) -> Cause | None:
         # Clients have CAs of their own. Only a member that asks for their certificates needs one.
         return (
             _without_ca(verifier, side)
-            if side is Side.PEER or _asks_for_certificates(verifier, side)
+            if side is Port.PEER or _asks_for_certificates(verifier, side)
             else None
         )
     if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
@@ -188,12 +190,12 @@ def _trust(evidence: Evidence, check: _Check) -> Cause | None:
         problem += f"but the CA of that name in {verifier.setup.file(flag)} has another key"
     else:
         problem += f"which is not in {verifier.setup.file(flag)}"
-    who = "its peers" if side is Side.PEER else "clients with that CA"
+    who = "its peers" if side is Port.PEER else "clients with that CA"
     fix = "replace the certificate by one from that CA. If the CA's file is the wrong one, correct that and restart etcd"
     return check.cause(Coded("wrong-certificate", f"{problem}, so {who} reject it"), fix)
 
 
-def _dates(check: _Check) -> Cause | None:
+def _dates(check: _Check) -> ConnectionCause | None:
     """Judge the dates of a chain and of its CA, by the verifier's clock."""
     verifier = check.verifier
     now = datetime.fromtimestamp(verifier.observed.clock, UTC)
@@ -217,12 +219,12 @@ def _dates(check: _Check) -> Cause | None:
     return None
 
 
-def _purpose(check: _Check) -> Cause | None:
+def _purpose(check: _Check) -> ConnectionCause | None:
     """Judge the usages and the names."""
     leaf = check.shown[0]
     if not usable_as(leaf, check.usage):
         problem = f"may not be used as a {check.usage} certificate, so {check.who} reject it"
-        usages = "serverAuth and clientAuth" if check.side is Side.PEER else "serverAuth"
+        usages = "serverAuth and clientAuth" if check.side is Port.PEER else "serverAuth"
         return check.cause(Coded("wrong-certificate", problem), f"issue it again with the usages {usages}")
     reachable = [url for url in check.urls if _is_at(check.owner, url)]
     if lacking := [url.host for url in reachable if url.has_tls and not valid_for(leaf, url.host)]:
@@ -240,7 +242,7 @@ def _is_at(member: MemberFacts, url: Url) -> bool:
     return url.host in own or not (url.is_local or url.is_address)
 
 
-def rejection(evidence: Evidence, attempt: Attempt) -> Cause | None:
+def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause | None:
     """Explain a connection that the target has ended, although the files allow it."""
     path = attempt.path
     source = evidence.members[path.source]
@@ -249,37 +251,37 @@ def rejection(evidence: Evidence, attempt: Attempt) -> Cause | None:
     if cause := _source_address(source, target, attempt):
         return cause
     ca_flag = path.side.flag("trusted-ca-file")
-    if attempt.outcome is Outcome.REJECTED and _changed_since_start(target, ca_flag):
+    if attempt.outcome is Reach.REJECTED and _changed_since_start(target, ca_flag):
         problem = f"{target.node} has started before {target.setup.file(ca_flag)} changed, and still trusts the old CA"
         cause = _ca_cause(target, path.side, Coded("wrong-certificate", problem), "check that file")
         return replace(cause, ours="", by_restart=True)
     suspects = restrictions or [flag for flag in _PROTOCOL if flag in target.setup.flags]
-    if not suspects and path.side is Side.CLIENT:
+    if not suspects and path.side is Port.CLIENT:
         return None
-    whose = f"{source.node}'s peer certificate" if path.side is Side.PEER else "its own client certificate"
+    whose = f"{source.node}'s peer certificate" if path.side is Port.PEER else "its own client certificate"
     problem = f"{target.node} rejects a connection with {whose} at {path.url}"
     fix = f"`logs --node {target.node} --level warn` shows its reason"
     if suspects:
         others = [other.setup for other in evidence.others(target)]
         problem += f": {differences.describe(target.setup, others, suspects)}"
         fix = f"correct {differences.places(target.setup, suspects)}, or the certificates"
-    return Cause(
+    return ConnectionCause(
         target.node,
         " ".join(suspects),
         Coded("wrong-certificate", problem),
         fix,
         restart=bool(suspects),
         side=path.side,
-        victims=frozenset({source.node, target.node} if path.side is Side.PEER else {target.node}),
+        victims=frozenset({source.node, target.node} if path.side is Port.PEER else {target.node}),
         tls=True,
     )
 
 
-def _source_address(source: MemberFacts, target: MemberFacts, attempt: Attempt) -> Cause | None:
+def _source_address(source: MemberFacts, target: MemberFacts, attempt: Attempt) -> ConnectionCause | None:
     """etcd closes a peer's connection if its certificate does not name the address that it comes from."""
-    check = _Check(source, peer_client_flag(source.setup), Side.PEER, "client", target)
+    check = _Check(source, peer_client_flag(source.setup), Port.PEER, "client", target)
     address = attempt.route and attempt.route.source
-    closed = attempt.path.side is Side.PEER and attempt.reply.outcome is Outcome.CLOSED
+    closed = attempt.path.side is Port.PEER and attempt.reply.outcome is Reach.CLOSED
     if not (closed and address and check.shown) or any(map(target.setup.is_on, SKIP_SAN)):
         return None
     if admitted(address, check.shown[0].names):

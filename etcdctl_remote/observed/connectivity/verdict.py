@@ -14,48 +14,48 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from . import path_rules, start_rules, tls_files, tls_rules
-from .cause import Cause
-from .evidence import Evidence, MemberFacts
+from .cause import ConnectionCause
+from .evidence import ConnectionEvidence, MemberFacts
 from .firewall_rules import firewall_causes
 from .path_rules import Hop
-from .setup import Side
+from .setup import Port
 
 
-def find_causes(evidence: Evidence, explained: Collection[str] = ()) -> list[Cause]:
+def find_causes(evidence: ConnectionEvidence, explained: Collection[str] = ()) -> list[ConnectionCause]:
     """List the causes, those between the members first. The `explained` nodes have a known cause, and are left out."""
     members = [member for member in evidence.members.values() if member.node not in explained]
     own = [cause for member in members for cause in _own_causes(evidence, member)]
     own += (cause for cause in start_rules.other_clusters(evidence) if cause.node not in explained)
     certificates = list(tls_rules.certificate_causes(evidence))
-    causes = own + _follow(evidence, Side.PEER, {*explained, *_nodes(own, Side.PEER)}, certificates)
-    causes += _follow(evidence, Side.CLIENT, {*explained, *_nodes(causes, *Side)}, certificates)
+    causes = own + _follow(evidence, Port.PEER, {*explained, *_nodes(own, Port.PEER)}, certificates)
+    causes += _follow(evidence, Port.CLIENT, {*explained, *_nodes(causes, *Port)}, certificates)
     victims = {node for cause in causes for node in cause.victims}
     unexplained = (member for member in members if member.node not in victims)
     causes += filter(None, (start_rules.stalled_cause(evidence, member) for member in unexplained))
-    return sorted(_distinct(causes), key=lambda cause: cause.side is Side.CLIENT)
+    return sorted(_distinct(causes), key=lambda cause: cause.side is Port.CLIENT)
 
 
-def _own_causes(evidence: Evidence, member: MemberFacts) -> list[Cause]:
+def _own_causes(evidence: ConnectionEvidence, member: MemberFacts) -> list[ConnectionCause]:
     """Find what is wrong on a member's own host. A file that cannot be loaded explains its exit."""
     files = list(tls_files.unloadable_files(member))
-    start = None if _nodes(files, Side.PEER) else start_rules.start_cause(evidence, member)
+    start = None if _nodes(files, Port.PEER) else start_rules.start_cause(evidence, member)
     return [*files, *filter(None, (path_rules.no_room(member), start))]
 
 
-def _nodes(causes: Iterable[Cause], *sides: Side) -> set[str]:
+def _nodes(causes: Iterable[ConnectionCause], *sides: Port) -> set[str]:
     return {cause.node for cause in causes if cause.side in sides}
 
 
 def _follow(
-    evidence: Evidence, side: Side, settled: Collection[str], certificates: list[Cause]
-) -> list[Cause]:
+    evidence: ConnectionEvidence, side: Port, settled: Collection[str], certificates: list[ConnectionCause]
+) -> list[ConnectionCause]:
     """Judge the connections of one side. A wrong certificate explains a failed handshake, unless its URL is wrong."""
     causes = []
     blocked = []
     certificates = [cause for cause in certificates if cause.side is side]
     with_wrong_certificate = _nodes(certificates, side)
     for hop in _hops(evidence, side, settled):
-        ends = {hop.source.node, hop.target.node} if side is Side.PEER else {hop.target.node}
+        ends = {hop.source.node, hop.target.node} if side is Port.PEER else {hop.target.node}
         cause = path_rules.proxy(hop) if hop.attempt.works else path_rules.first_fault(hop)
         is_consequence = cause is not None and cause.tls and bool(ends & with_wrong_certificate)
         from_own_host = hop.source is hop.target and len(evidence.members) > 1
@@ -70,15 +70,15 @@ def _follow(
     return [*causes, *firewall_causes(blocked, side), *kept]
 
 
-def _with_peers(evidence: Evidence, cause: Cause) -> Cause:
+def _with_peers(evidence: ConnectionEvidence, cause: ConnectionCause) -> ConnectionCause:
     """A member that rejects its peers' certificates, or whose own they reject, may leave them without a quorum."""
     has_quorum = any(member.observed.health.serves_reads for member in evidence.members.values())
-    if cause.side is Side.CLIENT or has_quorum:
+    if cause.side is Port.CLIENT or has_quorum:
         return cause
     return replace(cause, victims=frozenset(name for name, member in evidence.members.items() if member.runs))
 
 
-def _hops(evidence: Evidence, side: Side, settled: Collection[str]) -> Iterator[Hop]:
+def _hops(evidence: ConnectionEvidence, side: Port, settled: Collection[str]) -> Iterator[Hop]:
     """List the connections to judge. A client URL works if one other host gets in: a firewall may admit only some."""
     attempts = [attempt for attempt in evidence.attempts if attempt.path.side is side]
     from_others = [attempt for attempt in attempts if attempt.path.source != attempt.path.target] or attempts
@@ -88,18 +88,18 @@ def _hops(evidence: Evidence, side: Side, settled: Collection[str]) -> Iterator[
         path = attempt.path
         if path.target in settled:
             continue
-        if side is Side.CLIENT and (path.target, path.url) in reached:
+        if side is Port.CLIENT and (path.target, path.url) in reached:
             continue
-        if side is Side.PEER and path.source in settled:
+        if side is Port.PEER and path.source in settled:
             continue
-        if side is Side.PEER and not attempt.works and (path.source, path.target) in linked:
+        if side is Port.PEER and not attempt.works and (path.source, path.target) in linked:
             continue  # etcd goes on to the member's next URL
         yield Hop(evidence, attempt)
 
 
-def _distinct(causes: Iterable[Cause]) -> list[Cause]:
+def _distinct(causes: Iterable[ConnectionCause]) -> list[ConnectionCause]:
     """Keep the first cause for each node and topic, with the victims of all."""
-    first: dict[tuple[str, str], Cause] = {}
+    first: dict[tuple[str, str], ConnectionCause] = {}
     for cause in causes:
         kept = first.setdefault((cause.node, cause.topic), cause)
         first[cause.node, cause.topic] = replace(kept, victims=kept.victims | cause.victims)

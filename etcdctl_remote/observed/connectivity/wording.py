@@ -8,18 +8,20 @@ from ...values.codes import Coded
 from ...values.quantities import counted, enumerated
 from ..diagnosis.remedies import Remedy, Wording
 from . import differences
-from .attempt import Outcome
-from .cause import DATA_DIR, Cause
-from .evidence import Evidence
-from .setup import Side
+from .attempt import Reach
+from .cause import DATA_DIR, ConnectionCause
+from .evidence import ConnectionEvidence
+from .setup import Port
 
 QUOTED = 3
 """How many different errors of a member are quoted."""
 
 
-def advice(evidence: Evidence, causes: Iterable[Cause], wording: Wording) -> Iterator[Coded]:
+def advice(
+    evidence: ConnectionEvidence, causes: Iterable[ConnectionCause], wording: Wording
+) -> Iterator[Coded]:
     """Say each cause once, for all the nodes that have it."""
-    groups: dict[tuple[str, str, str], list[Cause]] = {}
+    groups: dict[tuple[str, str, str], list[ConnectionCause]] = {}
     for cause in causes:
         groups.setdefault((cause.symptom.code, cause.topic, cause.fix), []).append(cause)
     first_closed = next((key for key in groups if key[0] == "client-port-closed"), None)
@@ -29,7 +31,7 @@ def advice(evidence: Evidence, causes: Iterable[Cause], wording: Wording) -> Ite
         yield sentence(evidence, group, wording)
 
 
-def sentence(evidence: Evidence, group: Sequence[Cause], wording: Wording) -> Coded:
+def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> Coded:
     """Say a cause as the first of these nodes has it, and its fix."""
     first, *rest = group
     also = f" It is the same on {enumerated(cause.node for cause in rest)}." if rest else ""
@@ -37,8 +39,8 @@ def sentence(evidence: Evidence, group: Sequence[Cause], wording: Wording) -> Co
     return first.symptom.reworded(f"{first.symptom}.{also} {fix[0].upper()}{fix[1:]}")
 
 
-def _closed_ports(evidence: Evidence) -> Coded:
-    failed = [each.path for each in evidence.attempts if each.path.side is Side.CLIENT and each.is_blocked]
+def _closed_ports(evidence: ConnectionEvidence) -> Coded:
+    failed = [each.path for each in evidence.attempts if each.path.side is Port.CLIENT and each.is_blocked]
     reached = {each.path.target for each in evidence.attempts if each.works and each.is_from_client_elsewhere}
     closed = [path for path in failed if path.target not in reached] or failed
     targets = ", ".join(dict.fromkeys(path.target for path in closed))
@@ -49,11 +51,11 @@ def _closed_ports(evidence: Evidence) -> Coded:
     )
 
 
-def _describe_fix(evidence: Evidence, group: Sequence[Cause], wording: Wording) -> str:
+def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> str:
     """Say what to change, and which task makes etcd notice it."""
     first = group[0]
     members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
-    if first.ours and any(member.setup.managed for member in members):
+    if first.ours and any(member.setup.from_inventory for member in members):
         return first.ours
     if not first.restart:
         return first.fix
@@ -65,7 +67,7 @@ def _describe_fix(evidence: Evidence, group: Sequence[Cause], wording: Wording) 
     return f"{first.fix}, then {wording.say(remedy, first.node if len(group) == 1 else '')}"
 
 
-def without_cause(evidence: Evidence, nodes: Collection[str]) -> Coded:
+def without_cause(evidence: ConnectionEvidence, nodes: Collection[str]) -> Coded:
     """Say what was tested and what could not be, and what these unhealthy nodes show."""
     lines = [f"no cause was found for {enumerated(nodes)}. Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
@@ -82,25 +84,25 @@ def without_cause(evidence: Evidence, nodes: Collection[str]) -> Coded:
     return Coded("no-cause-found", ". ".join(lines))
 
 
-def _describe_tested(evidence: Evidence) -> str:
-    def working(side: Side) -> str:
+def _describe_tested(evidence: ConnectionEvidence) -> str:
+    def working(side: Port) -> str:
         attempts = [each for each in evidence.attempts if each.path.side is side]
-        tried = [each for each in attempts if each.outcome is not Outcome.UNTRIED]
+        tried = [each for each in attempts if each.outcome is not Reach.UNTRIED]
         return f"{sum(each.works for each in tried)} of {counted(len(tried), f'new {side} connection')}"
 
     files = f"the settings, ports and certificates of {enumerated(evidence.members) or 'no member'}"
-    return f"{files}; {working(Side.PEER)} and {working(Side.CLIENT)} work"
+    return f"{files}; {working(Port.PEER)} and {working(Port.CLIENT)} work"
 
 
-def _describe_untested(evidence: Evidence) -> Iterator[str]:
+def _describe_untested(evidence: ConnectionEvidence) -> Iterator[str]:
     yield from (f"{node}, because {why}" for node, why in evidence.untested.items())
     reasons: dict[str, list[str]] = {}
     for attempt in evidence.attempts:
-        if attempt.reply.outcome is Outcome.UNTRIED:
+        if attempt.reply.outcome is Reach.UNTRIED:
             reasons.setdefault(attempt.reply.detail, []).append(str(attempt.path.url))
     yield from (f"{enumerated(urls)}, because {why}" for why, urls in reasons.items())
     if keyless := [
-        each.path.source for each in evidence.attempts if each.anonymous and each.path.side is Side.PEER
+        each.path.source for each in evidence.attempts if each.anonymous and each.path.side is Port.PEER
     ]:
         yield f"TLS from {enumerated(keyless)} to the peers, because its key was not available"
     if blind := [name for name, member in evidence.members.items() if member.host.listeners is None]:

@@ -25,8 +25,6 @@ BLANK = (
     f'see {_PAGE}, "All hosts lost their data"'
 )
 
-ALL_RUN = "all members run, so none can be started. `status` tests why they have no quorum"
-
 HOLDS = {
     Data.ABSENT: "does not exist",
     Data.EMPTY: "is empty",
@@ -41,6 +39,10 @@ FOREIGN_FILES_ADVICE = (
     "move them away or choose another `paths.data`"
 )
 """What to add about etcd's files without a log, on a host that this cluster was not deployed to."""
+
+
+class NoneToStart(str):
+    """The advice when all members run. Its callers tell it by this class."""
 
 
 def describe_shared_directory(cluster: ClusterSpec, path: str) -> str:
@@ -297,7 +299,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
     ]
     if able >= needed and len(waiting) >= max(voters, able):
-        return ALL_RUN
+        return NoneToStart("all members run, so none can be started. `status` tests why they have no quorum")
     if able >= needed or is_new:
         return task
     if state.unreachable:

@@ -214,7 +214,9 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return lost
     if description := describe_cause(cluster, state, name):
         return _coded_cause(cluster, host, f"{name} {description}")
-    if name in state.stalled and (state.has_quorum or (row.unresponsive and fix == data_loss.ALL_RUN)):
+    if name in state.stalled and (
+        state.has_quorum or (row.unresponsive and isinstance(fix, data_loss.NoneToStart))
+    ):
         return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, state, name)}")
     if not row.unresponsive or name in data_loss.unowned_data(state):
         return None

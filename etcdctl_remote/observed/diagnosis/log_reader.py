@@ -51,7 +51,7 @@ class Failure:
 
 
 @dataclass(frozen=True)
-class Complaint:
+class LogComplaint:
     """The last of several log lines that say the same."""
 
     text: str
@@ -116,7 +116,7 @@ def find_failure(
     return None
 
 
-def complaints(journal: Iterable[str], now: float) -> tuple[Complaint, ...]:
+def complaints(journal: Iterable[str], now: float) -> tuple[LogComplaint, ...]:
     """Count the warnings and errors of the last minutes, the most frequent first. Their numbers may differ."""
     alike: dict[str, list[Line]] = {}
     for line in filter(None, map(parse, journal)):
@@ -125,7 +125,7 @@ def complaints(journal: Iterable[str], now: float) -> tuple[Complaint, ...]:
         )
         if is_trouble and line.at >= now - 5 * RECENT and not NORMAL_STOP_ERRORS.search(line.summary):
             alike.setdefault(re.sub(r"\b[0-9a-f]*[0-9][0-9a-z.]*", "#", line.summary), []).append(line)
-    found = (Complaint(_short(lines[-1]), len(lines)) for lines in alike.values())
+    found = (LogComplaint(_short(lines[-1]), len(lines)) for lines in alike.values())
     return tuple(sorted(found, key=lambda complaint: -complaint.count))
 
 

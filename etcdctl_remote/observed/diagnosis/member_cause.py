@@ -113,7 +113,9 @@ def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     def has_own_cause(host: HostState) -> bool:
         in_the_way = obstacles(host) or host.missing or host.unit.frozen or data_loss.describe_damage(host)
         elsewhere = describe_clone(state, host.node) or describe_other_data(state, host) or serves_alone(host)
-        managed_cause = cluster.managed and (find_cause(cluster, state, host.node) or lost_address(host))
+        managed_cause = allows(cluster, "deploy") and (
+            find_cause(cluster, state, host.node) or lost_address(host)
+        )
         return bool(in_the_way or elsewhere or managed_cause)
 
     moved = data_loss.readdressed_nodes(cluster, state)

@@ -141,7 +141,7 @@ def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[
         yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
     elif not state.endpoints:
         fix = data_loss.advise_start_or_replace(cluster, state)
-        if fix == data_loss.ALL_RUN:
+        if isinstance(fix, data_loss.NoneToStart):
             yield Coded("no-quorum", "no member responds, although all of them run")
         else:
             yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")

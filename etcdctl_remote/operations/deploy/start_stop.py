@@ -47,7 +47,8 @@ BY_HAND = "To stop anyway, run `sudo systemctl stop etcd` on each host"
 DEADLINE = 300.0
 """Seconds for all members to serve again: large databases take their time to load."""
 NEW_CLUSTER = Coded(
-    "loses-writes", "the members start as a new, empty cluster. If it ever had data, run `restore` instead"
+    "loses-writes",
+    "the members start as a new, empty cluster. If it ever had data, do not confirm: see `status`",
 )
 
 

@@ -8,13 +8,12 @@ from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.connectivity import Connectivity, follow_connections
 from ...engine.session.session import Session
 from ...observed.connectivity import wording
-from ...observed.connectivity.cause import Cause
-from ...observed.connectivity.setup import Side
+from ...observed.connectivity.cause import ConnectionCause
+from ...observed.connectivity.evidence import Attempt
+from ...observed.connectivity.setup import Port
 from ...observed.diagnosis.member_cause import describe_cause, nodes_with_own_cause
 from ...observed.host.findings import Finding, Grade
 from ...observed.state import ClusterState
-
-_CHECKS = {Side.PEER: "peers", Side.CLIENT: "clients"}
 
 
 def check_attached(session: Session) -> tuple[Finding, ...]:
@@ -27,10 +26,14 @@ def check_attached(session: Session) -> tuple[Finding, ...]:
     return (*found, *_connection_findings(test, explained | {cause.node for cause in test.causes}))
 
 
-def _finding(test: Connectivity, cause: Cause) -> Finding:
+def _finding(test: Connectivity, cause: ConnectionCause) -> Finding:
     """A fault on the clients' side may be on purpose, unless the member listens and lets nobody in."""
-    grade = Grade.FAIL if cause.side is Side.PEER or cause.shuts_out else Grade.WARN
-    return Finding(cause.node, _CHECKS[cause.side], grade, test.by_node([cause])[cause.node])
+    grade = Grade.FAIL if cause.side is Port.PEER or cause.shuts_out else Grade.WARN
+    return _port_finding(cause.node, cause.side, grade, test.by_node([cause])[cause.node])
+
+
+def _port_finding(node: str, side: Port, grade: Grade, message: str) -> Finding:
+    return Finding(node, "peers" if side is Port.PEER else "clients", grade, message)
 
 
 def _member_findings(
@@ -54,17 +57,13 @@ def _member_findings(
 
 def _connection_findings(test: Connectivity, with_cause: set[str]) -> Iterator[Finding]:
     """Say for each member without a cause who gets in, and who was not seen to."""
-    for name in (name for name in test.evidence.members if name not in with_cause):
-        for side, check in _CHECKS.items():
-            attempts = [
-                each for each in test.evidence.attempts if (each.path.target, each.path.side) == (name, side)
-            ]
-            if attempts:
-                failed = [each for each in attempts if not each.works and each.path.source not in with_cause]
-                shown = failed or [each for each in attempts if each.works]
-                message = "; ".join(
-                    f"{each.path.url} from {each.path.source}: {each.result}" for each in shown
-                )
-                yield Finding(
-                    name, check, Grade.WARN if failed or not shown else Grade.PASS, message or "not reached"
-                )
+    by_port: dict[tuple[str, Port], list[Attempt]] = {}
+    for attempt in test.evidence.attempts:
+        if with_cause.isdisjoint((attempt.path.source, attempt.path.target)):
+            by_port.setdefault((attempt.path.target, attempt.path.side), []).append(attempt)
+    for (name, side), attempts in by_port.items():
+        failed = [each for each in attempts if not each.works]
+        message = "; ".join(
+            f"{each.path.url} from {each.path.source}: {each.result}" for each in failed or attempts
+        )
+        yield _port_finding(name, side, Grade.WARN if failed else Grade.PASS, message)

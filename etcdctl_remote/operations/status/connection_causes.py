@@ -7,10 +7,10 @@ from collections.abc import Collection
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.connectivity import Connectivity, follow_connections
 from ...engine.session.session import Session
-from ...observed.connectivity.attempt import Outcome
-from ...observed.connectivity.cause import DATA_DIR, IDENTITY, Cause
-from ...observed.connectivity.evidence import Evidence
-from ...observed.connectivity.setup import Side
+from ...observed.connectivity.attempt import Reach
+from ...observed.connectivity.cause import DATA_DIR, IDENTITY, ConnectionCause
+from ...observed.connectivity.evidence import ConnectionEvidence
+from ...observed.connectivity.setup import Port
 from ...observed.connectivity.wording import without_cause
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
 from ...observed.state import ClusterState, quorum
@@ -30,7 +30,7 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     victims = {node for cause in causes for node in cause.victims if _is_unhealthy(state, node)}
     if victims and not state.has_quorum:
         victims.update(state.stalled)  # they wait for a quorum
-    urgent = [cause for cause in new if cause.side is Side.PEER or cause.shuts_out or cause.victims & victims]
+    urgent = [cause for cause in new if cause.side is Port.PEER or cause.shuts_out or cause.victims & victims]
     leftovers = _without_cause(
         session.cluster, state, test, {*victims, *elsewhere, *known.expired, *known.readdressed}
     )
@@ -44,13 +44,13 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     )
 
 
-def _would_mislead(cause: Cause, known: Known, lost_data: Collection[str]) -> bool:
+def _would_mislead(cause: ConnectionCause, known: Known, lost_data: Collection[str]) -> bool:
     """Whether to leave a cause out. A member that has lost its data must not be helped to start without it."""
     exits_without_data = cause.symptom.code == "unhealthy" and cause.node in lost_data
     return exits_without_data or (known.restoring and cause.topic in (IDENTITY, DATA_DIR))
 
 
-def _is_said(cause: Cause, known: Known) -> bool:
+def _is_said(cause: ConnectionCause, known: Known) -> bool:
     """Whether other advice has this cause already, with the command that renews a certificate or replaces an address."""
     if cause.symptom.code == "certificate-expired":
         return cause.node in known.expired
@@ -62,7 +62,7 @@ def _is_unhealthy(state: ClusterState, node: str) -> bool:
 
 
 def _may_have_lost_data(
-    cluster: ClusterSpec, evidence: Evidence, causes: Collection[Cause], node: str
+    cluster: ClusterSpec, evidence: ConnectionEvidence, causes: Collection[ConnectionCause], node: str
 ) -> bool:
     """Whether a node without data may have been a member. That must be said too, whatever else is wrong there."""
     member = evidence.members.get(node)
@@ -80,7 +80,7 @@ def _without_cause(
     cluster: ClusterSpec, state: ClusterState, test: Connectivity, explained: Collection[str]
 ) -> list[Coded]:
     """Report the members and links that fail although enough members run, and nothing was found."""
-    if explained or any(cause.side is Side.PEER for cause in test.causes):
+    if explained or any(cause.side is Port.PEER for cause in test.causes):
         return []
     running = sum(host.unit.running for host in state.hosts.values())
     enough = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
@@ -92,11 +92,11 @@ def _without_cause(
     return []
 
 
-def _links(evidence: Evidence) -> dict[tuple[str, str], str]:
+def _links(evidence: ConnectionEvidence) -> dict[tuple[str, str], str]:
     """Take the best outcome for each pair: a member may have several peer URLs."""
-    to_peers = [attempt for attempt in evidence.attempts if attempt.path.side is Side.PEER]
+    to_peers = [attempt for attempt in evidence.attempts if attempt.path.side is Port.PEER]
     links = {
         (attempt.path.source, attempt.path.target): attempt.outcome
         for attempt in sorted(to_peers, key=lambda attempt: attempt.works)
     }
-    return {} if set(links.values()) <= {Outcome.OK, Outcome.UNTRIED} else dict(links)
+    return {} if set(links.values()) <= {Reach.OK, Reach.UNTRIED} else dict(links)

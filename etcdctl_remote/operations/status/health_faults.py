@@ -9,7 +9,7 @@ from ...desired.inventory.abilities import has_programs
 from ...engine.session.client_urls import doubts_client_urls, try_client_urls
 from ...engine.session.session import Session
 from ...local.background import start_in_background
-from ...observed.connectivity.setup import Side
+from ...observed.connectivity.setup import Port
 from ...observed.diagnosis.split import describe_split, serves_alone
 from ...observed.health import HealthAnswer
 from ...observed.host.addresses import AddressFault
@@ -74,7 +74,7 @@ def _with_client_faults(
     """Fail each member that listens at its advertised URL and lets no client in. Warn of other faults on the way there."""
     from ...engine.session.connectivity import follow_connections  # noqa: PLC0415 (needed only for a doubt)
 
-    test = follow_connections(session, state, explained, [Side.CLIENT])
+    test = follow_connections(session, state, explained, [Port.CLIENT])
     corrected = dict(answers)
     for cause in (cause for cause in test.causes if cause.shuts_out and cause.node in answers):
         read, status = corrected[cause.node]

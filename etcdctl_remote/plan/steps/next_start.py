@@ -60,7 +60,7 @@ class TryNextStart:
         return f"check that etcd accepts the settings of {self.unit}"
 
     def run(self, host: Host, progress: Progress) -> str | None:
-        values = (Layout.TRIAL, UNIT, self.unit, self.data)
+        values = (Layout.TRIAL, UNIT, self.unit, self.data, Layout.UNITS)
         trial = Command(scripts.load("attach/trial"), values, timeout=90.0)
         folder = DirSpec(Layout.TRIAL, 0o711)
         command, payload = files.build_write_command(

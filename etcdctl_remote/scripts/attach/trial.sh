@@ -1,8 +1,8 @@
 #!/bin/sh
 # Have `install/trial.sh` start a copy of another tool's unit, with `attach/trial_etcd.sh` in the place of etcd.
 # Print the files that hold the unit's settings. The exit codes are named in `plan/steps/next_start.py`.
-# Arguments: $1 the trial's directory, $2 its unit, $3 the member's unit, $4 its data directory; then the entries of
-# `lib/write.sh`; a tar on standard input.
+# Arguments: $1 the trial's directory, $2 its unit, $3 the member's unit, $4 its data directory, $5 the directory of the
+# operator's units; then the entries of `lib/write.sh`; a tar on standard input.
 # Writes: that directory and the trial's unit; both are removed at the end.
 
 . lib/edited_unit.sh
@@ -76,7 +76,8 @@ trial=$1
 trial_unit=$2
 service=$3
 data=$4
-shift 4
+units=$5
+shift 5
 receive "$@"
 put_in_place "$@"
 set +e
@@ -87,7 +88,6 @@ set +e
 } | tr '\n' ' '
 load_state=$(property LoadState)
 [ "$load_state" = loaded ] || end_trial 1 "systemd reports it as $load_state"
-units=/etc/systemd/system
 shown=$(systemctl show -p Names -p FragmentPath -p DropInPaths -p NeedDaemonReload -- "$service")
 outdated=
 ! is_edited "$service" || outdated=yes

@@ -101,10 +101,12 @@ def test_the_trial_takes_the_edited_files(host, tmp_path, more, code):
     install(host, tmp_path, f"User={getpass.getuser()}\nExecStart=/gone/etcd", drop_in, noticed="no")
     host.add("mount")
     host.add("umount")
-    trial = Command(scripts.load("attach/trial"), (str(place), "t.service", "store.service", "data"))
+    trial = Command(
+        scripts.load("attach/trial"), (str(place), "t.service", "store.service", "data", str(tmp_path))
+    )
     sent = [FileSpec(f"{place}/{name}", b"") for name in ("last", "config")]
     command, payload = files.build_write_command(sent, (), (), "0", trial)
-    swapped = dict.fromkeys(("/run/systemd/system", "/etc/systemd/system"), tmp_path)
+    swapped = {"/run/systemd/system": tmp_path}
     result = host.run("attach/trial", *command.args, swapped=swapped, given=payload)
     assert result[0] == code, result
     if code == NOT_LOADED:

@@ -40,7 +40,10 @@ def test_a_unit_is_tried_if_it_only_starts_etcd(host, tmp_path, start, tried):
     host.add("mount")
     host.add("umount")
     host.add("systemctl", f"cd {tmp_path}\n{SYSTEMCTL}")
-    trial = Command(scripts.load("attach/trial"), (str(place), "t.service", "etcd@a.service", "data"))
+    trial = Command(
+        scripts.load("attach/trial"),
+        (str(place), "t.service", "etcd@a.service", "data", "/etc/systemd/system"),
+    )
     sent = [FileSpec(f"{place}/{name}", b"") for name in ("last", "config")]
     command, payload = files.build_write_command(sent, (), (), "0", trial)
     result = host.run("attach/trial", *command.args, swapped={"/run/systemd/system": tmp_path}, given=payload)

@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ....errors import Refused, unchanged
-from ....observed.connectivity.setup import Side
+from ....observed.connectivity.setup import Port
 from ....observed.state import ClusterState
 from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
@@ -66,7 +66,7 @@ def broken_connections(
 
     Wrong certificates count only with `tls`. Connections that cannot be tested do not count.
     """
-    test = follow_connections(session, state, sides=[Side.PEER])
+    test = follow_connections(session, state, sides=[Port.PEER])
     in_network = [
         cause for cause in test.causes if not (cause.tls or cause.restart) and cause.victims & set(nodes)
     ]

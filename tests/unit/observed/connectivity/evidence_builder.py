@@ -12,11 +12,11 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from etcdctl_remote.observed.connectivity import wording
-from etcdctl_remote.observed.connectivity.attempt import Outcome, Reply
-from etcdctl_remote.observed.connectivity.evidence import Attempt, Evidence, MemberFacts
-from etcdctl_remote.observed.connectivity.host_facts import FileState, HostFacts, Listener
-from etcdctl_remote.observed.connectivity.routes import Route
-from etcdctl_remote.observed.connectivity.setup import MemberSetup, Side
+from etcdctl_remote.observed.connectivity.attempt import Reach, Reply
+from etcdctl_remote.observed.connectivity.evidence import Attempt, ConnectionEvidence, MemberFacts
+from etcdctl_remote.observed.connectivity.host_facts import FileState, HostFacts, ListeningSocket
+from etcdctl_remote.observed.connectivity.routes import IpRoute
+from etcdctl_remote.observed.connectivity.setup import MemberSetup, Port
 from etcdctl_remote.observed.connectivity.sockets import as_address
 from etcdctl_remote.observed.connectivity.verdict import find_causes
 from etcdctl_remote.observed.diagnosis.log_reader import Failure
@@ -61,7 +61,7 @@ def _member(node):
         "data-dir": "/data",
         "initial-cluster": ",".join(f"{name}=https://{address_of(name)}:2380" for name in NAMES),
     }
-    for side, port, stem in ((Side.PEER, 2380, "peer"), (Side.CLIENT, 2379, "server")):
+    for side, port, stem in ((Port.PEER, 2380, "peer"), (Port.CLIENT, 2379, "server")):
         flags |= dict.fromkeys((side.listen, side.advertise), f"https://{address}:{port}")
         files = {"cert-file": f"/{stem}.pem", "key-file": f"/{stem}.key", "trusted-ca-file": "/ca.pem"}
         flags |= {side.flag(name): path for name, path in files.items()}
@@ -116,7 +116,7 @@ class Cluster:
 
     def evidence(self):
         members = {node: self._listening(member) for node, member in self.members.items()}
-        evidence = Evidence(members, rules=self.rules)
+        evidence = ConnectionEvidence(members, rules=self.rules)
         return replace(evidence, attempts=tuple(self._attempt(members, path) for path in evidence.paths()))
 
     def advice(self):
@@ -125,18 +125,20 @@ class Cluster:
         return list(wording.advice(evidence, find_causes(evidence), AttachedWording(hosts)))
 
     def _listening(self, member):
-        urls = [url for side in Side for url in member.setup.urls(side.listen)] if member.runs else []
-        own = (Listener(as_address(url.host) or as_address("127.0.0.1"), url.port, "etcd") for url in urls)
+        urls = [url for side in Port for url in member.setup.urls(side.listen)] if member.runs else []
+        own = (
+            ListeningSocket(as_address(url.host) or as_address("127.0.0.1"), url.port, "etcd") for url in urls
+        )
         return replace(member, host=replace(member.host, listeners=(*own, *(member.host.listeners or ()))))
 
     def _attempt(self, members, path):
-        direct = Route(as_address(path.url.host), as_address(address_of(path.source)))
+        direct = IpRoute(as_address(path.url.host), as_address(address_of(path.source)))
         route = self.routes.get((path.source, path.url.host), direct)
         if route is None:
-            return Attempt(path, None, Reply(Outcome.UNTRIED), unresolved=True)
+            return Attempt(path, None, Reply(Reach.UNTRIED), unresolved=True)
         target = members[path.target]
         if route.address not in target.host.addresses:
-            return Attempt(path, route, Reply(Outcome.UNTRIED))
+            return Attempt(path, route, Reply(Reach.UNTRIED))
         listens = any(listener.takes(route.address, path.url.port) for listener in target.host.listeners)
-        outcome = Outcome.OK if listens else Outcome.REFUSED
+        outcome = Reach.OK if listens else Reach.REFUSED
         return Attempt(path, route, Reply(self.replies.get((path.source, path.target, path.side), outcome)))

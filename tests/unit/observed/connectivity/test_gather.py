@@ -68,9 +68,9 @@ def test_routes_script_shows_addresses_sources_and_missing_routes(host):
     )
     names = ["known.test", "unknown.test", "10.9.0.1"]
     assert routes.parse(host.run("connectivity/routes", *names)[1], names) == {
-        "known.test": (routes.Route(as_address("10.0.0.2"), as_address("10.0.0.1")),),
+        "known.test": (routes.IpRoute(as_address("10.0.0.2"), as_address("10.0.0.1")),),
         "unknown.test": (),
-        "10.9.0.1": (routes.Route(as_address("10.9.0.1"), exists=False),),
+        "10.9.0.1": (routes.IpRoute(as_address("10.9.0.1"), exists=False),),
     }
 
 

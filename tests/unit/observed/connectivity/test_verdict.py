@@ -9,14 +9,14 @@ from itertools import permutations
 import pytest
 
 from etcdctl_remote.observed.connectivity import firewall, wording
-from etcdctl_remote.observed.connectivity.attempt import Outcome
+from etcdctl_remote.observed.connectivity.attempt import Reach
 from etcdctl_remote.observed.connectivity.evidence import SYSTEM_CAS
-from etcdctl_remote.observed.connectivity.host_facts import FileState, Listener
-from etcdctl_remote.observed.connectivity.routes import Route
-from etcdctl_remote.observed.connectivity.setup import Side
+from etcdctl_remote.observed.connectivity.host_facts import FileState, ListeningSocket
+from etcdctl_remote.observed.connectivity.routes import IpRoute
+from etcdctl_remote.observed.connectivity.setup import Port
 from etcdctl_remote.observed.connectivity.sockets import as_address
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
-from etcdctl_remote.observed.diagnosis.log_reader import Complaint
+from etcdctl_remote.observed.diagnosis.log_reader import LogComplaint
 from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data
 from tests.unit.observed.host_states import LIST, NAMES, member
@@ -53,15 +53,15 @@ def test_the_same_wrong_listener_on_all_members_is_one_cause_and_no_firewall(clu
 
 def test_a_firewall_is_blamed_where_its_rule_is_if_something_listens(cluster):
     cluster.rules["n2"] = firewall.read(["iptables -A OUTPUT -p tcp --dport 2380 -j DROP"])
-    cluster.replies["n2", "n1", Side.PEER] = Outcome.TIMEOUT
+    cluster.replies["n2", "n1", Port.PEER] = Reach.TIMEOUT
     command = "`sudo iptables -I OUTPUT -s 10.0.0.12 -d 10.0.0.11 -p tcp --dport 2380 -j ACCEPT`"
     assert only(cluster, "port 2380 of n1 cannot be reached from n2", "drops", command).startswith("n2: ")
 
 
 def test_a_client_port_is_closed_only_if_no_other_host_gets_in(cluster):
-    cluster.replies["n1", "n3", Side.CLIENT] = Outcome.REFUSED
+    cluster.replies["n1", "n3", Port.CLIENT] = Reach.REFUSED
     assert cluster.advice() == []
-    cluster.replies["n2", "n3", Side.CLIENT] = Outcome.REFUSED
+    cluster.replies["n2", "n3", Port.CLIENT] = Reach.REFUSED
     summary, fix = cluster.advice()
     assert (summary.code, fix.code) == ("client-port-closed", "client-port-closed")
     assert "port 2379 of n3," in summary
@@ -93,7 +93,7 @@ def test_a_wrong_client_url_is_blamed_and_not_the_certificate(cluster, url, word
     [
         (None, "n1 cannot resolve two.test"),
         (
-            Route(as_address("127.0.1.1"), hosts_line="2"),
+            IpRoute(as_address("127.0.1.1"), hosts_line="2"),
             "resolves to 127.0.1.1 on n1 (line 2 of /etc/hosts)",
         ),
     ],
@@ -123,7 +123,7 @@ def test_a_name_is_blamed_on_the_host_where_it_leads_astray(cluster, route, word
 def test_a_wrong_certificate_explains_its_failed_handshakes(cluster, path, flag, addresses, options, words):
     cluster.put("n2", path, issue("n2", addresses, **options))
     if path == "/peer.pem":
-        cluster.replies |= {("n2", other, Side.PEER): Outcome.CLOSED for other in ("n1", "n3")}
+        cluster.replies |= {("n2", other, Port.PEER): Reach.CLOSED for other in ("n1", "n3")}
     only(cluster, f"n2: {path} ({flag} in the unit)", words)
 
 
@@ -132,9 +132,7 @@ def test_a_rebuilt_host_with_a_new_ca_of_the_old_name_is_one_cause(cluster):
     cluster.put("n3", "/ca.pem", namesake)
     for path in ("/peer.pem", "/server.pem"):
         cluster.put("n3", path, issue("n3", [address_of("n3")], namesake))
-    cluster.replies |= {
-        (*pair, Side.PEER): Outcome.REJECTED for pair in permutations(NAMES, 2) if "n3" in pair
-    }
+    cluster.replies |= {(*pair, Port.PEER): Reach.REJECTED for pair in permutations(NAMES, 2) if "n3" in pair}
     only(cluster, "n3 has another CA", "/ca.pem", "same name", "replace n3's certificates")
 
 
@@ -145,14 +143,16 @@ def test_a_second_ca_beside_the_usual_one_is_no_fault(cluster):
 
 def test_a_peer_that_connects_from_another_address_is_closed_out(cluster):
     for other in ("n1", "n3"):
-        cluster.routes["n2", address_of(other)] = Route(as_address(address_of(other)), as_address("10.9.0.2"))
-        cluster.replies["n2", other, Side.PEER] = Outcome.CLOSED
+        cluster.routes["n2", address_of(other)] = IpRoute(
+            as_address(address_of(other)), as_address("10.9.0.2")
+        )
+        cluster.replies["n2", other, Port.PEER] = Reach.CLOSED
     only(cluster, "n2: /peer.pem", "lacks 10.9.0.2")
 
 
 def test_a_rejection_of_good_certificates_names_the_restriction(cluster):
     cluster.set("n2", "peer-cert-allowed-cn", "etcd")
-    cluster.replies["n1", "n2", Side.PEER] = Outcome.REJECTED
+    cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
     only(cluster, "n2 rejects", "--peer-cert-allowed-cn in the unit is etcd on n2, but not set on n1")
 
 
@@ -170,7 +170,7 @@ def test_leaked_connections_name_the_limit_and_who_holds_them(cluster):
     )
     assert cluster.advice() == []
     cluster.on_host("n1", connections={2379: Counter({"10.0.0.7": 1000})})
-    cluster.replies |= {(source, "n1", Side.CLIENT): Outcome.SILENT for source in NAMES}
+    cluster.replies |= {(source, "n1", Port.CLIENT): Reach.SILENT for source in NAMES}
     only(cluster, "LimitNOFILE=1024 in /etc/x.conf", "10.0.0.7 holds 1000")
 
 
@@ -214,7 +214,7 @@ def test_a_harmless_difference_is_not_blamed_for_an_exit_with_a_known_cause(clus
 
 def test_a_taken_port_names_the_process(cluster):
     cluster.crash("n2", "bind: address already in use")
-    cluster.on_host("n2", listeners=(Listener(None, 2380, "nginx"),))
+    cluster.on_host("n2", listeners=(ListeningSocket(None, 2380, "nginx"),))
     only(cluster, "the process nginx listens on port 2380")
 
 
@@ -246,7 +246,7 @@ def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
 def test_without_a_cause_the_tests_the_differences_and_the_errors_are_shown(cluster):
     cluster.stall("n2")
     cluster.set("n2", "heartbeat-interval", "1")
-    cluster.change("n2", complaints=(Complaint("warn: dropped a message", 12),))
+    cluster.change("n2", complaints=(LogComplaint("warn: dropped a message", 12),))
     assert cluster.advice() == []
     said = wording.without_cause(replace(cluster.evidence(), untested={"n4": "it is unreachable"}), ["n2"])
     assert "6 of 6 new peer connections and 9 of 9 new client connections work" in said
@@ -285,7 +285,7 @@ def test_a_dead_peer_url_beside_one_that_works_is_no_fault(cluster):
 
 
 def test_a_rejection_that_no_rule_explains_is_still_reported(cluster):
-    cluster.replies["n1", "n2", Side.PEER] = Outcome.REJECTED
+    cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
     only(cluster, "n2 rejects a connection with n1's peer certificate", "`logs --node n2")
 
 

@@ -313,9 +313,7 @@ def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) ->
     hangs = replace(now.hosts["n3"], endpoint=None, members=None, listed_by=None)
     todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n3": hangs}))
     assert (bool(todo), todo.left_out, todo.incomplete) == (False, (), True)
-    assert todo.notes[0].startswith(
-        "n3 is running but unhealthy: etcd does not respond (active). It may only be slow"
-    )
+    assert todo.notes[0].startswith("n3 is running but unhealthy: etcd does not respond (active). See `logs")
 
 
 @pytest.mark.parametrize("wal", [Data.ABSENT, Data.EMPTY, Data.OTHER])

@@ -54,7 +54,7 @@ def test_every_endpoint_has_a_line() -> None:
         "unhealthy",
     ]
     assert found.endpoints == (
-        EndpointHealth("n1", "https://10.0.0.1:2379", True, 1.383097, ""),
+        EndpointHealth("n1", "https://10.0.0.1:2379", True, 1.383097, "", asked_at="https://10.0.0.1:2379"),
         EndpointHealth("n2", "https://10.0.0.2:2379", False, 3.05, "Active Alarm(s): NOSPACE "),
         EndpointHealth("n3", "https://10.0.0.3:2379", False, None, "no route to host", asked=False),
         EndpointHealth(
