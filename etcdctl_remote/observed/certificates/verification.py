@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from ...pki import chain
@@ -48,7 +49,14 @@ def has_namesake(shown: Bundle, trusted: Bundle) -> bool:
 
 
 def usual_bundle(bundles: Iterable[Bundle]) -> Bundle:
-    """Return the CAs that more than half of the members trust."""
-    known = [bundle for bundle in bundles if bundle]
-    counts = Counter(ca for bundle in known for ca in set(bundle))
-    return [ca for ca, count in counts.items() if 2 * count > len(known)]
+    """Return the CAs that more than half of the members trust. A CA that was issued again with its key is the same."""
+    known = [{_identity(ca): ca for ca in bundle} for bundle in bundles if bundle]
+    counts = Counter(identity for cas in known for identity in cas)
+    by_identity = {identity: ca for cas in known for identity, ca in cas.items()}
+    return [by_identity[identity] for identity, count in counts.items() if 2 * count > len(known)]
+
+
+def _identity(ca: Leaf) -> tuple[str, bytes]:
+    return ca.subject, ca.certificate.public_key().public_bytes(
+        Encoding.DER, PublicFormat.SubjectPublicKeyInfo
+    )

@@ -23,6 +23,7 @@ _USUAL = {"level", "ts", "logger", "caller", "msg", "error", "reason", "stacktra
 """The fields that are not appended when a fatal line is shown."""
 _PLACES = {"remote-peer-id", "remote-addr", "ip-addresses", "dir", "path"}
 """The only fields that are appended when a warning is shown."""
+_PRIORITIES = {"2": "fatal", "3": "error", "4": "warn"}
 _FAILED = re.compile("Failed with result")
 _DIED = re.compile(r"panic: |fatal error: |.*(?:Main|Control) process exited")
 """What Go and systemd log when etcd dies. These lines are not JSON."""
@@ -184,10 +185,16 @@ def parse(entry: str) -> Line | None:
         fields = json.loads(message) if message.startswith("{") else {}
     except (ValueError, RecursionError):
         fields = {}
-    plain = LogEntry.read(message) if not fields else None
-    if plain and plain.text != message and plain.reaches("warn"):  # the text form of etcd 3.4
-        return Line(start, message, plain.level, at=at)
-    return Line(start, message, str(fields.get("level", "")), fields, at)
+    level = str(fields.get("level", "")) if fields else _plain_level(message, record)
+    return Line(start, message, level, fields, at)
+
+
+def _plain_level(message: str, record: Mapping[str, object]) -> str:
+    """Find the level of a warning or error of etcd 3.4. It gives the level to journald, or else writes it as a letter."""
+    plain = LogEntry.read(message)
+    if plain.text != message:
+        return plain.level if plain.reaches("warn") else ""
+    return "" if record.get("_PID") == "1" else _PRIORITIES.get(str(record.get("PRIORITY")), "")
 
 
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:

@@ -86,7 +86,7 @@ def test_members_behind_a_closed_peer_port_get_the_commands_that_open_it(cluster
 
 def test_leaked_connections_fail_health_and_status_names_the_limit_and_their_source(cluster):
     limited = {name: replace(setup, limits={"LimitNOFILE": 1024}) for name, setup in cluster.working.items()}
-    attach_working(cluster, changed=limited)
+    attach_working(cluster, OLDEST, changed=limited)  # newer versions close a connection without a handshake
     url = oracle.advertised(cluster, "n2")
     plant(cluster.client, "perl", "-MIO::Socket::INET", "-e", LEAK, url.removeprefix("https://"))
     until(lambda: list(oracle.ask(cluster).unusable) == ["n2"], "n2 without room for a connection")
