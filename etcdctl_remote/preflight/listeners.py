@@ -7,14 +7,17 @@ connection to us through SSH: nothing is written, nothing is installed.
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
 from .. import scripts
+from ..desired.host.listeners import client_urls, peer_urls
+from ..desired.inventory.model import ClusterSpec
 from ..errors import ConnectionLost, Problem
 from ..local.background import start_thread
 from ..observed.certificates.tls import Contexts, answer
+from ..observed.connectivity.setup import urls_in
 from ..remote.host import Command, HeldCommand, Host, Listener, Tunnel
 from ..values import untrusted
 from .facts import Facts
@@ -45,14 +48,14 @@ class Listeners:
                 resource.close()
 
 
-def open_listeners(
-    host: Host, bind: str, ports: Mapping[str, int], facts: Facts, contexts: Contexts | None
-) -> Listeners:
+def open_listeners(host: Host, cluster: ClusterSpec, facts: Facts, contexts: Contexts | None) -> Listeners:
     """Open each port of a node that is free and that etcd is not about to use.
 
     Without `contexts` no connection is answered.
     """
     listeners = Listeners(host.name)
+    bind = cluster.node(host.name).bind
+    ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     tls = facts.unit.tls
     for kind, port in ports.items():
         without_tls = tls and (tls.plain_peers if kind == "peer" else tls.plain_clients)
@@ -80,40 +83,53 @@ def open_listeners(
             free_ports, "the test needs systemd-socket-activate, which is not installed"
         )
         return listeners
+    sockets = {kind: _sockets(cluster, host.name, kind, port) for kind, port in free_ports.items()}
     try:
-        _listen(listeners, host, bind, free_ports=free_ports, facts=facts, contexts=contexts)
+        _listen(
+            listeners, host, sockets, contexts if "systemd-socket-proxyd" in facts.optional_commands else None
+        )
     except Problem as problem:
         listeners.unprobed_reasons |= dict.fromkeys(free_ports, problem.message)
     return listeners
 
 
+def _sockets(cluster: ClusterSpec, name: str, kind: str, port: int) -> list[str]:
+    """List where etcd will listen for other hosts on this port, each as `ADDRESS:PORT`."""
+    node = cluster.node(name)
+    urls = urls_in(*(peer_urls if kind == "peer" else client_urls)(cluster, node))
+    on_port = [url for url in urls if url.port == port and url.is_address]
+    everywhere = [url.host for url in on_port if url.is_everywhere]
+    addresses = everywhere[:1] or [node.bind, *(url.host for url in on_port if not url.is_local)]
+    return [
+        f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+        for address in dict.fromkeys(addresses)
+    ]
+
+
 def _listen(
-    listeners: Listeners,
-    host: Host,
-    bind: str,
-    free_ports: Mapping[str, int],
-    facts: Facts,
-    contexts: Contexts | None,
+    listeners: Listeners, host: Host, sockets: Mapping[str, Sequence[str]], contexts: Contexts | None
 ) -> None:
-    targets = dict.fromkeys(free_ports, "-")
-    if contexts and "systemd-socket-proxyd" in facts.optional_commands:
+    if not sockets:
+        return
+    targets = dict.fromkeys(sockets, "-")
+    if contexts:
         with suppress(PermissionError):  # sshd forbids forwarding: TCP only
-            for kind in free_ports:
+            for kind in sockets:
                 listener = host.listen_back()
                 listeners._resources.append(listener)
                 targets[kind] = f"127.0.0.1:{listener.port}"
                 _serve(listeners, listener, contexts, kind)
-    address = f"[{bind}]" if ":" in bind else bind
-    args = (str(TTL), *(f"{address}:{port} {targets[kind]}" for kind, port in free_ports.items()))
-    if not free_ports:
-        return
-    command = Command(scripts.load("preflight/listen"), args, about=f"listen on {address}", timeout=10)
+    words = (f"{socket} {targets[kind]}" for kind in sockets for socket in sockets[kind])
+    command = Command(
+        scripts.load("preflight/listen"), (str(TTL), *words), about="listen on etcd's ports", timeout=10
+    )
     process = host.hold(command)
     listeners._resources.insert(0, process)
-    # The lines come in any order, so each failure is matched by its port.
+    # The lines come in any order, so each failure is matched by its socket.
     failed = [untrusted.line(text, 200) for text in process.first_line.split("|")[1:] if text]
-    for kind, port in free_ports.items():
-        why = next((text for text in failed if text.startswith(f"{address}:{port}:")), None)
+    for kind in sockets:
+        beginnings = tuple(f"{socket}:" for socket in sockets[kind])
+        why = next((text for text in failed if text.startswith(beginnings)), None)
         if why is None:
             listeners.open[kind] = "plain" if targets[kind] == "-" else "tls"
         else:

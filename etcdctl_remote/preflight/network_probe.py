@@ -12,14 +12,15 @@ without TLS (see `connections.split`).
 from __future__ import annotations
 
 import ssl
-import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
+from http.client import RemoteDisconnected
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import Problem, describe_error
-from ..observed.certificates.tls import Contexts, call, contexts
+from ..errors import Problem
+from ..observed.certificates.tls import Contexts, contexts
+from ..observed.connectivity.attempt import Destination, PortRequest, Reach, Reply, kept_open
 from ..observed.connectivity.bash_dial import dial, retry_with_bash, trial_from_bash
 from ..observed.connectivity.connections import DIAL_SECONDS, Connection, Trial, among, split
 from ..pki.generation import Generation
@@ -82,8 +83,14 @@ def probe(
     def shake_hands(
         conns: Sequence[Connection], listeners: Mapping[str, Listeners], stack: ExitStack
     ) -> list[Trial]:
-        trials = _try_all(fleet, conns, listeners, tls_contexts, done)
-        stack.callback(_close, trials)
+        def try_one(conn: Connection) -> Trial:
+            listener = listeners[conn.target].open[conn.kind]
+            try:
+                return _try(conn, hosts[conn.source], listener, tls_contexts[conn.source], stack)
+            finally:
+                done()
+
+        trials = _try_all(fleet, conns, try_one)
         return retry_with_bash(fleet, hosts, trials, stack)
 
     def connect(conns: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
@@ -140,8 +147,7 @@ class _Network:
         ports = {"client": self.cluster.ports.client, "peer": self.cluster.ports.peer}
 
         def open_one(host: Host) -> Listeners:
-            bind = self.cluster.node(host.name).bind
-            return open_listeners(host, bind, ports, self.facts[host.name], tls_contexts.get(host.name))
+            return open_listeners(host, self.cluster, self.facts[host.name], tls_contexts.get(host.name))
 
         answers = self.fleet.spread(self.hosts, open_one, HOSTS)
         listeners: dict[str, Listeners] = {}
@@ -172,69 +178,39 @@ def reason(error: Exception) -> str:
 
 
 def _try_all(
-    fleet: Fleet,
-    conns: Sequence[Connection],
-    listeners: Mapping[str, Listeners],
-    tls_contexts: Mapping[str, Contexts],
-    done: Callable[[], None],
+    fleet: Fleet, conns: Sequence[Connection], try_one: Callable[[Connection], Trial]
 ) -> list[Trial]:
-    def try_and_count(conn: Connection) -> Trial:
-        try:
-            return _try(
-                conn,
-                fleet.hosts[conn.source],
-                listeners[conn.target].open[conn.kind],
-                tls_contexts[conn.source],
-            )
-        finally:
-            done()
-
-    answers = fleet.spread({str(number): conn for number, conn in enumerate(conns)}, try_and_count)
+    answers = fleet.spread({str(number): conn for number, conn in enumerate(conns)}, try_one)
     return [
         Trial(conn, "unknown", reason(result)) if isinstance(result, Exception) else result
         for conn, result in zip(conns, answers.values(), strict=True)
     ]
 
 
-def _try(conn: Connection, host: Host, listener: str, tls_contexts: Contexts) -> Trial:
-    """Connect, then do the TLS handshake. The tunnel stays open so that the tables can be read."""
-    began = time.monotonic()
-    try:
-        tunnel = host.dial(conn.host, conn.port, DIAL_SECONDS)
-    except PermissionError as error:
-        return Trial(conn, "unknown", str(error.strerror or error))
-    except TimeoutError as error:
-        # If two channels are refused at once, paramiko gives a reason for only one. The other fails quickly.
-        late = time.monotonic() - began > DIAL_SECONDS * 0.9
-        if late:
-            return Trial(conn, "lost", f"no response in {DIAL_SECONDS:g} s")
-        return Trial(conn, "unknown", str(error))
-    except OSError as error:
-        return Trial(conn, "refused", str(error.strerror or error))
-    if listener in ("plain", "http"):
-        return Trial(conn, "tcp" if listener == "plain" else "connected", "", tunnel)
-    try:
-        call(tunnel, tls_contexts.dial[conn.kind], conn.host, TLS_SECONDS)
-    except ssl.SSLCertVerificationError as error:
-        if listener == "former" and error.verify_code in _OTHER_NAME:
-            return Trial(conn, "tls", "", tunnel)
-        return Trial(conn, "certificate", error.verify_message, tunnel)
-    except ssl.SSLError as error:
-        return Trial(conn, "certificate", error.reason or str(error), tunnel)
-    except TimeoutError:
-        return Trial(
-            conn,
-            "waiting" if listener in ("etcd", "former") else "broken",
-            "the TLS handshake got no response",
-            tunnel,
-        )
-    except (OSError, EOFError) as error:
-        return Trial(conn, "broken", describe_error(error), tunnel)
-    return Trial(conn, "tls", "", tunnel)
+def _try(conn: Connection, host: Host, listener: str, tls_contexts: Contexts, stack: ExitStack) -> Trial:
+    """Connect, then do the TLS handshake. The connection stays open as long as the stack, so that the tables show it."""
+    has_tls = listener not in ("plain", "http")
+    request = PortRequest(tls_contexts.dial[conn.kind], seconds=TLS_SECONDS) if has_tls else None
+    destination = Destination(conn.host, conn.port, DIAL_SECONDS, may_relay=False)
+    return Trial(conn, *_judge(stack.enter_context(kept_open(host, destination, request)), listener))
 
 
-def _close(trials: Sequence[Trial]) -> None:
-    for trial in trials:
-        if trial.tunnel:
-            with suppress(OSError, EOFError):
-                trial.tunnel.close()
+def _judge(reply: Reply, listener: str) -> tuple[str, str]:
+    """Give a trial's outcome and reason."""
+    error = reply.error
+    if reply.outcome is Reach.OK:
+        return {"plain": "tcp", "http": "connected"}.get(listener, "tls"), ""
+    if reply.outcome is Reach.TIMEOUT:
+        return "lost", f"no response in {DIAL_SECONDS:g} s"
+    if not reply.connected:
+        return "refused" if reply.outcome is Reach.REFUSED else "unknown", reply.detail
+    if reply.outcome is Reach.SILENT:
+        return "waiting" if listener in ("etcd", "former") else "broken", "the TLS handshake got no response"
+    if isinstance(error, ssl.SSLCertVerificationError):
+        is_expected = listener == "former" and error.verify_code in _OTHER_NAME
+        return ("tls", "") if is_expected else ("certificate", error.verify_message)
+    if isinstance(error, ssl.SSLError):
+        return "certificate", error.reason or str(error)
+    if isinstance(error, RemoteDisconnected):
+        return "broken", "the connection was closed after the TLS handshake"
+    return "broken", reply.detail

@@ -300,7 +300,7 @@ def test_a_new_connection_tells_how_far_it_got(member: Member) -> None:
         return connect(ThisHost(), side, Url(scheme, "127.0.0.1", port), "127.0.0.1", own)
 
     as_peer = reply(Port.PEER, member.peer_port, "n1", Kind.PEER)
-    assert [entry.started for entry in listed_by_peer_port(as_peer.members)] == [True]
+    assert [entry.started for entry in listed_by_peer_port(as_peer.body)] == [True]
     assert as_peer.chain[0].fingerprint == member.generation.leaf("n1", Kind.PEER).fingerprint
     assert reply(Port.CLIENT, member.client_port, "n1", Kind.CLIENT).outcome is Reach.OK
     assert reply(Port.CLIENT, free_port(), "n1", Kind.CLIENT).outcome is Reach.REFUSED

@@ -19,15 +19,13 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
-from ...etcd_api.stream import Stream, stream_over
+from ...etcd_api.stream import Stream
 from ...pki import chain
 from ...pki.authority import Credential
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Tunnel
 
-REQUEST = b"GET /version HTTP/1.1\r\nHost: probe\r\n\r\n"
-"""A request that both of etcd's ports answer without a quorum."""
 CURVE = "prime256v1"
 """A key exchange group that etcd supports too. If OpenSSL 3.0 may choose, a handshake takes 7 ms longer."""
 _NO_CHECK_TIME = 0x200000
@@ -178,12 +176,3 @@ def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:
         stream.handshake()
         if stream.receive():
             stream.send(ANSWER)
-
-
-def call(tunnel: Tunnel, context: ssl.SSLContext | None, host: str, timeout: float) -> None:
-    """Act as a client of `host`: do the handshake and send a request. ConnectionError if no response comes."""
-    stream = stream_over(tunnel, context, host, timeout)
-    stream.handshake()
-    stream.send(REQUEST)
-    if not stream.receive().startswith(b"HTTP/1."):
-        raise ConnectionResetError("the connection was closed after the TLS handshake")

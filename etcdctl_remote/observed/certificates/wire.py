@@ -8,21 +8,17 @@ from __future__ import annotations
 
 import http.client
 import re
-import ssl
-import zlib
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping
 from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import describe_error
-from ...etcd_api.responses import DIAL_SECONDS, body_of
-from ...etcd_api.stream import AnyStream, stream_over
+from ...etcd_api.responses import DIAL_SECONDS
 from ...local.background import start_in_background
 from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot
 from ...pki.profiles import Kind
-from ...remote.host import Host, Tunnel
+from ...remote.host import Host
+from ..connectivity.attempt import Destination, PortRequest, Reach, try_port
 from ..member.member_state import Served, Wire
 from .tls import unverified_context
 
@@ -30,8 +26,6 @@ LINK_SECONDS = 1.2
 """The timeout when only a member's links are needed: a safety check uses no observation older than two seconds."""
 
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
-_REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
-"""The request asks for gzip. On a slow line, three members' uncompressed metrics take too long for a safety check."""
 
 
 def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
@@ -96,37 +90,26 @@ def request_port(
     In TLS 1.3 the server's certificate comes first, so it is seen even if the server refuses `own` or gets
     none. In TLS 1.2 only the refusal is seen.
     """
-    pem = b""
-    carried = None
-    text = ""
-    error = ""
-    closed = False
     seconds = seconds or DIAL_SECONDS
-    try:
-        tunnel = open_tunnel(host, address, port, seconds)
-    except TimeoutError:
-        return Served(
-            error=f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
-        ), ""
-    except OSError as failure:
-        return Served(error=describe_error(failure)), ""
-    try:
-        stream = stream_over(tunnel, None if plain else unverified_context(own), address, seconds)
-        stream.handshake()
-        carried = _intermediates_pem(stream.chain)
-        pem = b"" if plain else _pem(stream.certificate or b"")
-        stream.begin()
-        _send_request(stream, path)
-        text = body_of(stream)
-    except TimeoutError:
+    request = PortRequest(None if plain else unverified_context(own), path, seconds)
+    reply = try_port(host, Destination(address, port, seconds), request)
+    error = reply.detail
+    if reply.outcome is Reach.SILENT:
         error = f"no response in {seconds:g} s"
-    except (OSError, EOFError, http.client.HTTPException, zlib.error) as failure:
-        error = describe_error(failure)
-        closed = isinstance(failure, http.client.RemoteDisconnected) or not str(failure)
-    finally:
-        with suppress(OSError, EOFError):
-            tunnel.close()
-    return Served(pem, accepted=not error, error=error, carried=carried, closed=closed, plain=plain), text
+    elif isinstance(reply.error, TimeoutError):
+        error = f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
+    if not reply.connected:
+        return Served(error=error), ""
+    without_a_word = isinstance(reply.error, http.client.RemoteDisconnected) or not str(reply.error)
+    served = Served(
+        reply.certificate,
+        accepted=reply.outcome is Reach.OK,
+        error=error,
+        carried=reply.intermediates,
+        closed=reply.outcome is Reach.CLOSED and without_a_word,
+        plain=plain,
+    )
+    return served, reply.body
 
 
 def request_peer_url(
@@ -145,14 +128,6 @@ def request_peer_url(
     )
 
 
-def _intermediates_pem(chain: Sequence[bytes] | None) -> bytes | None:
-    return None if chain is None else b"".join(map(_pem, chain[1:]))
-
-
-def _pem(der: bytes) -> bytes:
-    return ssl.DER_cert_to_PEM_cert(der).encode()
-
-
 def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) -> bool:
     """Whether a server responds at a peer URL. If `own` is None, a refusal in the handshake counts too.
 
@@ -160,24 +135,6 @@ def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) 
     """
     served, _ = request_peer_url(host, peer_url, own, "/version", seconds)
     return served.accepted or (own is None and served.refused)
-
-
-def open_tunnel(host: Host, address: str, port: int, seconds: float | None = None) -> Tunnel:
-    """Connect from the host: through its sshd, or through a relay program if sshd forbids forwarding."""
-    try:
-        return host.dial(address, port, seconds or DIAL_SECONDS)
-    except PermissionError:
-        return host.relay(address, port)
-
-
-def _send_request(stream: AnyStream, path: str) -> None:
-    """Send a request. If the other side has already closed, what it sent before can still be read."""
-    try:
-        stream.send(_REQUEST.format(path=path).encode())
-    except (ssl.SSLError, TimeoutError):
-        raise
-    except OSError:
-        return
 
 
 def parse_cluster_version(answer: str) -> str:

@@ -1,6 +1,7 @@
-"""Make one new connection from a host to a port of etcd, and see how far it gets. Sends no request that changes anything.
+"""Make one new connection from a host to a port, and see how far it gets. Sends no request that changes anything.
 
-Any certificate is accepted at first and judged afterwards, so that a wrong one can be named.
+Every test of a connection is made here: before a first deploy, before a restart, for a new or a revoked certificate,
+and for `status`. What a `Reply` means is left to each caller's rules.
 """
 
 from __future__ import annotations
@@ -8,9 +9,12 @@ from __future__ import annotations
 import http.client
 import ssl
 import zlib
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from functools import cached_property
+from time import monotonic
 
 from ...errors import Problem, describe_error
 from ...etcd_api.responses import DIAL_SECONDS, body_of
@@ -22,12 +26,19 @@ from ..certificates.leaf_checks import parse_bundle
 from ..certificates.tls import HTTP1, HTTP2, unverified_context
 from .setup import Port, Url
 
-_MEMBERS = b"GET /members HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
-"""The peer port answers this from memory, also without a quorum."""
+VERSION = "/version"
+"""Both ports answer this without a quorum."""
+MEMBERS = "/members"
+"""The peer port answers this from memory, also before the member is ready."""
+
+_GET = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
+"""It asks for gzip. On a slow line, three members' uncompressed metrics take too long for a safety check."""
 _HTTP2_GREETING = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 """What a gRPC client sends first: the preface, and an empty SETTINGS frame."""
 _SETTINGS_TYPE = b"\x04"
 """The fourth byte of a SETTINGS frame, which an HTTP/2 server sends first."""
+_EARLY = 0.9
+"""A timeout within this share of its time belongs to another channel of the SSH connection."""
 
 
 class Reach(StrEnum):
@@ -49,66 +60,164 @@ BLOCKED = (Reach.REFUSED, Reach.TIMEOUT)
 
 
 @dataclass(frozen=True)
+class Destination:
+    """Where to connect."""
+
+    address: str
+    port: int
+    seconds: float = DIAL_SECONDS
+    may_relay: bool = True
+    """Whether the host's bash carries the connection if sshd forbids forwarding."""
+
+
+@dataclass(frozen=True)
+class PortRequest:
+    """What to say once TCP works."""
+
+    context: ssl.SSLContext | None
+    """None for a port without TLS."""
+    path: str | None = VERSION
+    """What to GET. None greets as a gRPC client does."""
+    seconds: float = DIAL_SECONDS
+    server_name: str = ""
+    """The name to ask TLS for, if it is not the address."""
+
+
+@dataclass(frozen=True)
 class Reply:
     """What came back."""
 
     outcome: Reach
     detail: str = ""
-    chain: tuple[Leaf, ...] = ()
-    """The certificates that the port showed. In TLS 1.2 a port that rejects us is not seen to show any."""
-    members: str = ""
-    """The JSON of a peer port's member list."""
+    error: Exception | None = None
+    certificate: bytes = b""
+    """The PEM that the port showed. In TLS 1.2 a port that rejects us is not seen to show any."""
+    intermediates: bytes | None = None
+    """The PEM that it sent after its own; None if unknown."""
+    body: str = ""
     relayed: bool = False
     """Whether sshd forbids forwarding. A connection that failed then looks as if it was closed, or silent."""
 
+    @property
+    def connected(self) -> bool:
+        return self.outcome not in (*BLOCKED, Reach.UNTRIED)
+
+    @property
+    def is_garbled(self) -> bool:
+        """Whether something came that is no answer of etcd."""
+        return isinstance(self.error, http.client.HTTPException) and not isinstance(self.error, OSError)
+
+    @cached_property
+    def chain(self) -> tuple[Leaf, ...]:
+        return parse_bundle(self.certificate + (self.intermediates or b""))
+
 
 def connect(host: Host, side: Port, url: Url, address: str, own: Credential | None) -> Reply:
-    """Connect to `address` as a peer or a client of `url` would. Never raises."""
+    """Connect to `address` as a peer or a client of `url` would. Never raises.
+
+    Any certificate is accepted here and judged afterwards, so that a wrong one can be named.
+    """
+    is_peer = side is Port.PEER
     try:
-        context = unverified_context(own, HTTP1 if side is Port.PEER else HTTP2) if url.has_tls else None
+        context = unverified_context(own, HTTP1 if is_peer else HTTP2) if url.has_tls else None
     except (ssl.SSLError, ValueError) as error:
         return Reply(Reach.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
+    request = PortRequest(context, MEMBERS if is_peer else None, DIAL_SECONDS, url.host)
     try:
-        tunnel, relayed = _open(host, address, url.port)
-    except TimeoutError:
-        return Reply(Reach.TIMEOUT)
-    except OSError:
-        return Reply(Reach.REFUSED)
-    except (Problem, EOFError) as error:
+        return try_port(host, Destination(address, url.port, DIAL_SECONDS), request)
+    except (Problem, ValueError) as error:
         return Reply(Reach.UNTRIED, describe_error(error))
+
+
+def try_port(host: Host, destination: Destination, request: PortRequest | None = None) -> Reply:
+    """Connect, and make the request if there is one. Raises only if the SSH connection fails."""
+    with kept_open(host, destination, request) as reply:
+        return reply
+
+
+@contextmanager
+def kept_open(host: Host, destination: Destination, request: PortRequest | None) -> Iterator[Reply]:
+    """Like `try_port`, but the connection stays in the hosts' tables until the block ends."""
+    began = monotonic()
     try:
-        return replace(_exchange(stream_over(tunnel, context, url.host, DIAL_SECONDS), side), relayed=relayed)
-    except ValueError as error:
-        return Reply(Reach.UNTRIED, describe_error(error))
+        tunnel, relayed = _open(host, destination)
+    except (OSError, EOFError) as error:
+        yield _failed(
+            _why_unconnected(error, waited=monotonic() - began > destination.seconds * _EARLY), error
+        )
+        return
+    try:
+        reply = exchange(tunnel, destination.address, request) if request else Reply(Reach.OK)
+        yield replace(reply, relayed=relayed)
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()
 
 
-def _open(host: Host, address: str, port: int) -> tuple[Tunnel, bool]:
+def open_tunnel(host: Host, address: str, port: int) -> Tunnel:
+    """Connect from the host: through its sshd, or through its bash if sshd forbids forwarding."""
+    return _open(host, Destination(address, port))[0]
+
+
+def _open(host: Host, destination: Destination) -> tuple[Tunnel, bool]:
     try:
-        return host.dial(address, port, DIAL_SECONDS), False
+        return host.dial(destination.address, destination.port, destination.seconds), False
     except PermissionError:
-        return host.relay(address, port), True
+        if not destination.may_relay:
+            raise
+        return host.relay(destination.address, destination.port), True
 
 
-def _exchange(stream: AnyStream, side: Port) -> Reply:
-    chain: tuple[Leaf, ...] = ()
+def _why_unconnected(error: Exception, *, waited: bool) -> Reach:
+    if isinstance(error, TimeoutError):
+        return Reach.TIMEOUT if waited else Reach.UNTRIED
+    return Reach.UNTRIED if isinstance(error, PermissionError | EOFError) else Reach.REFUSED
+
+
+def _failed(outcome: Reach, error: Exception, so_far: Reply | None = None) -> Reply:
+    return replace(so_far or Reply(outcome), outcome=outcome, detail=describe_error(error), error=error)
+
+
+def exchange(tunnel: Tunnel, address: str, request: PortRequest) -> Reply:
+    """Make the handshake and the request on an open connection."""
+    reply = Reply(Reach.OK)
+    stream = stream_over(tunnel, request.context, request.server_name or address, request.seconds)
     try:
         stream.handshake()
-        shown = filter(None, stream.chain or (stream.certificate,))
-        chain = parse_bundle("".join(map(ssl.DER_cert_to_PEM_cert, shown)).encode())
-        if side is Port.PEER:
-            stream.send(_MEMBERS)
-            return Reply(Reach.OK, chain=chain, members=body_of(stream))
-        stream.send(_HTTP2_GREETING)
-        answered = stream.receive()[3:4] == _SETTINGS_TYPE
-        return Reply(Reach.OK if answered else Reach.CLOSED, chain=chain)
-    except TimeoutError:
-        return Reply(Reach.SILENT, chain=chain)
-    except ssl.SSLEOFError:
-        return Reply(Reach.CLOSED, chain=chain)
+        intermediates = None if stream.chain is None else b"".join(map(_pem, stream.chain[1:]))
+        reply = replace(reply, certificate=_pem(stream.certificate), intermediates=intermediates)
+        stream.begin()
+        return replace(reply, body=_ask(stream, request.path))
+    except TimeoutError as error:
+        return _failed(Reach.SILENT, error, reply)
     except ssl.SSLError as error:
-        return Reply(Reach.REJECTED, describe_error(error), chain)
-    except (OSError, EOFError, http.client.HTTPException, zlib.error):
-        return Reply(Reach.CLOSED, chain=chain)
+        return _failed(Reach.CLOSED if isinstance(error, ssl.SSLEOFError) else Reach.REJECTED, error, reply)
+    except (OSError, EOFError, http.client.HTTPException, zlib.error) as error:
+        return _failed(Reach.CLOSED, error, reply)
+
+
+def _pem(der: bytes | None) -> bytes:
+    return ssl.DER_cert_to_PEM_cert(der).encode() if der else b""
+
+
+def _ask(stream: AnyStream, path: str | None) -> str:
+    if path is not None:
+        _send(stream, _GET.format(path=path).encode())
+        return body_of(stream)
+    _send(stream, _HTTP2_GREETING)
+    answer = stream.receive()
+    if not answer:
+        raise http.client.RemoteDisconnected("the connection was closed without a response")
+    if answer[3:4] != _SETTINGS_TYPE:
+        raise http.client.UnknownProtocol("its response is not HTTP/2")
+    return ""
+
+
+def _send(stream: AnyStream, data: bytes) -> None:
+    """Send a request. If the other side has already closed, what it sent before can still be read."""
+    try:
+        stream.send(data)
+    except (ssl.SSLError, TimeoutError):
+        raise
+    except OSError:
+        return

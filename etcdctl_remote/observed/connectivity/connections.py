@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
-from ...remote.host import Tunnel
 
 DIAL_SECONDS = 2.0
 """Enough for a SYN and one retransmission. A slower network is not suitable for etcd."""
@@ -53,7 +52,6 @@ class Trial:
     """
     reason: str = ""
     """The reason for a failure, for the operator."""
-    tunnel: Tunnel | None = field(default=None, repr=False, compare=False)
 
 
 def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:

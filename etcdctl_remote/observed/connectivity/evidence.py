@@ -127,7 +127,8 @@ class Attempt:
 
     @property
     def result(self) -> str:
-        return f"{self.outcome} ({self.reply.detail})" if self.reply.detail else str(self.outcome)
+        has_reason = self.reply.detail and self.reply.outcome in (Reach.UNTRIED, Reach.REJECTED)
+        return f"{self.outcome} ({self.reply.detail})" if has_reason else str(self.outcome)
 
     @property
     def is_blocked(self) -> bool:

@@ -167,7 +167,7 @@ def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> t
     address = next(iter(own), "") if url.is_everywhere else url.host
     if address not in (*own, "127.0.0.1", "localhost", "::1"):
         return ()
-    return etcdctl.listed_by_peer_port(connect(host, Port.PEER, url, address, peer).members)
+    return etcdctl.listed_by_peer_port(connect(host, Port.PEER, url, address, peer).body)
 
 
 # -- the connections -------------------------------------------------------------------------
@@ -232,7 +232,7 @@ def _leads_to(evidence: ConnectionEvidence, path: Path, route: IpRoute) -> bool:
 
 def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[Attempt, ...]:
     """Have the hosts repeat the relayed connections that got no answer. Only they can tell whether there was one."""
-    unclear = (each for each in attempts if each.reply.relayed and not (each.works or each.reply.chain))
+    unclear = (each for each in attempts if each.reply.relayed and not (each.works or each.reply.certificate))
     repeated = {each.path: _connection(each) for each in unclear}
     with ExitStack() as stack:
         results = bash_dial.dial(fleet, fleet.hosts, list(repeated.values()), stack)

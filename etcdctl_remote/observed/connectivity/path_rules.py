@@ -90,8 +90,7 @@ class Hop:
 
 def first_fault(hop: Hop) -> ConnectionCause | None:
     """Follow a connection that has failed, and return the first thing that is wrong. Firewalls are judged later."""
-    connected = not (hop.attempt.is_blocked or hop.attempt.reply.outcome is Reach.UNTRIED)
-    rules = (_listener, _answer) if connected else (_name, _address, _listener, _route)
+    rules = (_listener, _answer) if hop.attempt.reply.connected else (_name, _address, _listener, _route)
     return next(filter(None, (rule(hop) for rule in rules)), None)
 
 

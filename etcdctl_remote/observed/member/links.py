@@ -13,7 +13,6 @@ Where sshd forbids forwarding, or a host gives no clear answer, the metrics are 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import permutations
 from urllib.parse import urlsplit
@@ -23,8 +22,9 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.fleet import Fleet
 from ...remote.host import Host
-from ..certificates.tls import call, peer
+from ..certificates.tls import peer
 from ..certificates.wire import LINK_SECONDS, credential_to_present
+from ..connectivity.attempt import Destination, PortRequest, Reach, try_port
 from ..state import ClusterState, HostState, clock
 
 CONNECT_SECONDS = 5.0
@@ -112,42 +112,25 @@ def _is_up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
 
 def _accepted(host: Host, url: str, generation: Generation) -> bool:
     """Whether the peer accepts the host's certificate and presents a valid one."""
-    parts = urlsplit(url)
-    with suppress(Problem, OSError, EOFError):
-        tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
-        try:
-            call(
-                tunnel,
-                peer(generation, host.name) if parts.scheme == "https" else None,
-                parts.hostname or "",
-                LINK_SECONDS,
-            )
-            return True
-        finally:
-            with suppress(OSError, EOFError):
-                tunnel.close()
-    return False
+    context = peer(generation, host.name) if urlsplit(url).scheme == "https" else None
+    return _try(host, url, PortRequest(context, seconds=LINK_SECONDS)) is Reach.OK
 
 
 def _closed(host: Host, url: str) -> bool:
     """Whether it is certain that the host does not reach this address."""
-    parts = urlsplit(url)
     for _ in range(ATTEMPTS):
-        began = clock()
-        try:
-            tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
-        except (Problem, PermissionError, EOFError):
-            return False
-        except TimeoutError:
-            if clock() - began <= LINK_SECONDS * 0.9:  # a timeout this early belongs to another channel
-                return False
-        except OSError:
-            return True
-        else:
-            with suppress(OSError, EOFError):
-                tunnel.close()
-            return False
+        if (outcome := _try(host, url)) is not Reach.TIMEOUT:
+            return outcome is Reach.REFUSED
     return True
+
+
+def _try(host: Host, url: str, request: PortRequest | None = None) -> Reach:
+    parts = urlsplit(url)
+    destination = Destination(parts.hostname or "", parts.port or 2380, LINK_SECONDS, may_relay=False)
+    try:
+        return try_port(host, destination, request).outcome
+    except Problem:
+        return Reach.UNTRIED
 
 
 def _with_link(host: HostState, id: int, *, up: bool) -> HostState:

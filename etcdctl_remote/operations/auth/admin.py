@@ -16,9 +16,9 @@ from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, close
 from ...etcd_api.grpc import Grpc
 from ...etcd_api.responses import LIMIT
 from ...observed.certificates import tls
-from ...observed.certificates.wire import open_tunnel
 from ...observed.clients import accounts
 from ...observed.clients.accounts import Accounts
+from ...observed.connectivity.attempt import open_tunnel
 from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.authority import Credential

@@ -18,7 +18,7 @@ from ...errors import in_full, message_without_host
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...local.background import start_in_background
 from ...observed.certificates.tls import HTTP1
-from ...observed.certificates.wire import open_tunnel
+from ...observed.connectivity.attempt import open_tunnel
 from ...observed.data.wal_size import WalSize, measure
 from ...observed.member import log_events, metrics
 from ...observed.member.log_events import Log

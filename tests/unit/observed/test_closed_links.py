@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.errors import TimedOut
+from etcdctl_remote.observed.connectivity import attempt
 from etcdctl_remote.observed.member import links
 from etcdctl_remote.observed.member.links import (
     MAX_MEMBERS_FOR_ALL_LINKS,
@@ -81,6 +82,7 @@ class Passing(Dials):
 def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
+    monkeypatch.setattr(attempt, "monotonic", lambda: host.now)
     probe = LinkProbe(Fleet({"n1": host}))
     now = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
@@ -94,6 +96,7 @@ def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
 def test_single_timeout_does_not_drop_a_link(monkeypatch):
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
+    monkeypatch.setattr(attempt, "monotonic", lambda: host.now)
     dial = host.dial
 
     def once(*words):

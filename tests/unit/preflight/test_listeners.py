@@ -7,13 +7,14 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.desired.inventory.model import ListenSpec, PortsSpec
 from etcdctl_remote.observed.certificates.tls import Contexts
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.listeners import open_listeners
 from etcdctl_remote.remote.host import Command
 
-from .host_facts import deployed_facts, fresh_facts
+from .host_facts import cluster, deployed_facts, fresh_facts
 
 PORTS = {"client": 2379, "peer": 2380}
 
@@ -41,8 +42,8 @@ class Listening:
         raise PermissionError
 
 
-def opened(host: Any, facts: Facts) -> tuple[dict[str, str], dict[str, str]]:
-    listeners = open_listeners(host, "10.226.82.11", PORTS, facts, Contexts({}, {}))
+def opened(host: Any, facts: Facts, spec=None) -> tuple[dict[str, str], dict[str, str]]:
+    listeners = open_listeners(host, spec or cluster(), facts, Contexts({}, {}))
     return listeners.open, listeners.unprobed_reasons
 
 
@@ -74,21 +75,36 @@ def test_a_running_etcd_is_probed_as_it_is() -> None:
 
 
 def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
-    host: Any = Listening()
-    ports = {"client": 2379, "peer": 2390}
-    listeners = open_listeners(host, "10.226.82.11", ports, deployed_facts(), Contexts({}, {}))
-    assert listeners.open == {"client": "etcd"}
-    assert listeners.unprobed_reasons["peer"].startswith("etcd is running but not listening on it")
+    open, why = opened(Listening(), deployed_facts(), replace(cluster(), ports=PortsSpec(peer=2390)))
+    assert open == {"client": "etcd"}
+    assert why["peer"].startswith("etcd is running but not listening on it")
 
 
 def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
-    host: Any = Listening()
+    host = Listening()
+    first, *others = cluster().nodes
+    moved = replace(cluster(), nodes=(replace(first, address="10.226.82.99"), *others))
     moving = replace(deployed_facts(), etcd_on_other_ports=True)
-    assert open_listeners(host, "10.226.82.99", PORTS, moving, Contexts({}, {})).open == dict.fromkeys(
-        PORTS, "plain"
-    )
+    assert opened(host, moving, moved)[0] == dict.fromkeys(PORTS, "plain")
     assert opened(host, moving)[0] == dict.fromkeys(PORTS, "former")
-    findings = open_listeners(
-        host, "10.226.82.99", PORTS, deployed_facts(), Contexts({}, {})
-    ).unprobed_reasons
-    assert "`readdress` moves it to the address in the inventory" in findings["peer"]
+    _, why = opened(host, deployed_facts(), moved)
+    assert "`readdress` moves it to the address in the inventory" in why["peer"]
+
+
+@pytest.mark.parametrize(
+    ("listen", "sockets"),
+    [
+        ((), ["10.226.82.11:2380"]),
+        (("[::]",), ["[::]:2380"]),
+        (
+            ("address", "192.168.0.11", "127.0.0.1", "address:2390"),
+            ["10.226.82.11:2380", "192.168.0.11:2380"],
+        ),
+    ],
+)
+def test_ports_are_opened_wherever_etcd_will_listen_for_other_hosts(listen, sockets) -> None:
+    """Otherwise a connection to another advertised address is refused, and a firewall is blamed."""
+    host = Listening()
+    opened(host, fresh_facts(), replace(cluster(), listen=ListenSpec(peer=listen)))
+    (command,) = host.asked
+    assert command.args[1:] == ("10.226.82.11:2379 -", *(f"{socket} -" for socket in sockets))

@@ -11,7 +11,7 @@ from ....desired.inventory.model import ClusterSpec
 from ....etcd_api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, close_on_failure
 from ....etcd_api.grpc import Grpc
 from ....observed.certificates.tls import HTTP1, HTTP2
-from ....observed.certificates.wire import open_tunnel
+from ....observed.connectivity.attempt import open_tunnel
 from ....observed.data import keys
 from ....observed.member.answers import TIMEOUT, MemberConnections
 from ....remote.host import Host

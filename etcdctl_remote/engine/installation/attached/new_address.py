@@ -10,6 +10,7 @@ from ....desired.inventory.model import ClusterSpec
 from ....observed.certificates.attached import wrong_names
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.wire import LINK_SECONDS
+from ....observed.connectivity.attempt import Destination, try_port
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, launch
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS, AddressFault, addresses_in
 from ....observed.host.owners_files import read_files
@@ -103,11 +104,7 @@ class AddressCheck:
 
 
 def _is_silent(source: Host, address: str, port: int) -> bool:
-    try:
-        source.dial(address, port, LINK_SECONDS).close()
-    except OSError:
-        return True
-    return False
+    return not try_port(source, Destination(address, port, LINK_SECONDS, may_relay=False)).connected
 
 
 def _client_url(etcd: FoundEtcd, addresses: Collection[str]) -> str:

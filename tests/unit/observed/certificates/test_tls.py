@@ -14,7 +14,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
 from etcdctl_remote.etcd_api.stream import Stream
-from etcdctl_remote.observed.certificates.tls import answer, call, contexts
+from etcdctl_remote.observed.certificates.tls import answer, contexts
+from etcdctl_remote.observed.connectivity.attempt import PortRequest, Reach, exchange
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.authority import load_key
 from etcdctl_remote.pki.generation import Due
@@ -105,8 +106,8 @@ def test_a_certificate_with_the_subject_of_a_ca_that_did_not_sign_it_is_rejected
 def test_a_server_that_says_nothing_is_a_timeout() -> None:
     """A live etcd that waits for its quorum takes connections and does not answer."""
     ours, _theirs = (SshTunnel(end) for end in socket.socketpair())
-    with pytest.raises(TimeoutError):
-        call(ours, ROLES["n1"].dial["client"], "10.226.82.11", 0.1)
+    request = PortRequest(ROLES["n1"].dial["client"], seconds=0.1)
+    assert exchange(ours, "10.226.82.11", request).outcome is Reach.SILENT
 
 
 def test_closed_connection_fails_the_handshake() -> None:

@@ -13,7 +13,8 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import PkiSpec
 from etcdctl_remote.etcd_api.stream import Stream
-from etcdctl_remote.observed.certificates.tls import answer, call
+from etcdctl_remote.observed.certificates.tls import answer
+from etcdctl_remote.observed.connectivity.attempt import PortRequest, exchange
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
@@ -32,7 +33,8 @@ def connect_tls(serve: ssl.SSLContext, dial: ssl.SSLContext, host: str) -> None:
     thread = threading.Thread(target=server, daemon=True)
     thread.start()
     try:
-        call(ours, dial, host, PATIENCE)
+        if error := exchange(ours, host, PortRequest(dial, seconds=PATIENCE)).error:
+            raise error
     finally:
         ours.close()
         thread.join(PATIENCE)
