@@ -14,6 +14,7 @@ _WRITES = (4, 5)
 """The fields of a put and a deletion."""
 _TRANSACTION = 6
 _LEASE_REVOCATION = 9
+_NEW_USER = 1100
 _BRANCHES = (2, 3)
 _WRITES_IN_TRANSACTION = (2, 3)
 _NESTED = 4
@@ -34,6 +35,10 @@ def may_raise_revision(request: bytes) -> bool:
     """Whether a request may write keys, or ends a lease and so deletes its keys."""
     ends_lease = any(number == _LEASE_REVOCATION for number, _ in _messages(request))
     return ends_lease or any(True for _ in written_keys(request))
+
+
+def adds_user(request: bytes) -> bool:
+    return any(number == _NEW_USER for number, _ in _messages(request))
 
 
 def writes_v2_key(request: bytes) -> bool:

@@ -27,6 +27,7 @@ _ENTRY_DATA = 4
 # The fields of a change of the members, and the kind that removes one.
 _CHANGE_KIND = 2
 _CHANGE_MEMBER = 3
+_CHANGE_CONTEXT = 4
 _REMOVAL = 1
 _VERSION = re.compile(rb"\x053\.([0-9])\.0")
 """The cluster's version, in the request that sets it."""
@@ -126,6 +127,13 @@ class MemberLog:
             elif index < changed_at <= self.committed:
                 members -= {member}
         return members
+
+    def member_descriptions(self, member: int) -> Iterator[bytes]:
+        """List the JSON that each change of this member has, oldest first."""
+        for index, (_, changed) in sorted(self.member_changes.items()):
+            if changed == member:
+                entry = dict(protobuf.fields(self.entry_at(index)))
+                yield bytes_at(dict(protobuf.fields(bytes_at(entry, _ENTRY_DATA))), _CHANGE_CONTEXT)
 
     @property
     def had_leader(self) -> bool:

@@ -169,6 +169,11 @@ class HostState:
         return Health(self.unit, self.endpoint, self.members is not None, self.denied)
 
     @property
+    def shows_keys(self) -> bool:
+        """Whether its member answers that a key was written. Keys of the v2 API do not show."""
+        return self.endpoint is not None and self.endpoint.revision > 1
+
+    @property
     def token(self) -> str | None:
         """The cluster token in the installed unit; two clusters of one name differ in it."""
         return (self.installed.token or None) if self.installed else None

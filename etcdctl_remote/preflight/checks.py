@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import CommandFailed, Problem, Refused, SudoFailed, message_without_host
+from ..errors import CommandFailed, Problem, Refused, SudoFailed, message_without_host, unchanged
 from ..observed.connectivity import firewall
 from ..observed.connectivity.connections import Trial, among
 from ..observed.host.findings import Finding, Grade
@@ -51,6 +51,8 @@ class Scope:
     """Nodes on which to lint the new unit: takes 0.1 s of CPU each."""
     joining: Mapping[str, int] = field(default_factory=dict)
     """Bytes of the database that each of these nodes will receive."""
+    ignored: Collection[str] = ()
+    """The checks whose failure forbids nothing, because the task will remove its cause."""
     cache: Path | None = None
     """The archive cache on this computer, for checking that the inventory's version is available."""
     part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
@@ -125,15 +127,21 @@ def refuse_failing(
     `cleared` nodes, whose data is about to be moved aside. For `leaving` nodes only the network check counts.
     """
     findings = run(cluster, generation, fleet, scope)
-    failures = [finding for finding in blocking(findings) if not _is_ignored(finding, cleared, leaving)]
+    failures = [
+        finding
+        for finding in blocking(findings)
+        if finding.check not in scope.ignored and not _is_ignored(finding, cleared, leaving)
+    ]
     if failures:
         by_node: dict[str, list[str]] = {}
         for finding in failures:
             by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
-        raise Refused(
-            f"{cluster.name} cannot be deployed because host checks failed; nothing was changed",
-            "fix the problems listed above; `check` shows the results of all checks",
-            {node: "\n      ".join(lines) for node, lines in by_node.items()},
+        raise unchanged(
+            Refused(
+                f"{cluster.name} cannot be deployed because host checks failed",
+                "fix the problems listed above; `check` shows the results of all checks",
+                {node: "\n      ".join(lines) for node, lines in by_node.items()},
+            )
         )
     return findings
 

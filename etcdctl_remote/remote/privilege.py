@@ -20,7 +20,7 @@ from ..errors import SudoFailed
 from ..values.secret import Secret
 from .host import Command
 
-PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
 ENVIRONMENT = f"/usr/bin/env -i PATH={PATH} LC_ALL=C"
 """Clears the login shell's variables, such as proxies and the locale. It runs again after sudo, which may set some."""
 KILL_AFTER = 2

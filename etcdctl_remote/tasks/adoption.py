@@ -134,7 +134,7 @@ def adopt(
     Example: `etcdctl-remote adopt --cluster prod --host 10.0.0.11`
     """
     from ..desired.inventory.init import SshFlags
-    from ..desired.inventory.reader import load
+    from ..desired.inventory.reader import load, refuse_ansible
     from ..operations.adoption.write_inventory import LookRequest
     from ..operations.certificates.init import Imports
 
@@ -147,6 +147,8 @@ def adopt(
         )
     ask = user_interface(screen(flags.output)).password
     password = passphrase_from(root_password, ask, "--root-password")
+    if not has_look_flags:
+        refuse_ansible(choose_inventory(flags.inventory), "adopt", "")
     if has_look_flags:
         _look(flags, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), password))
     elif undo or finish:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import dataclasses
 import functools
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -21,8 +21,10 @@ if TYPE_CHECKING:
     from .runner.running import Operation
 
 DEPLOY = Duties("deploy", clients=Job(sets_auth=True), sets_recipients=True, ends_rebuild=True)
-_ALL_MEMBERS = replace(upkeep("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True)
-START = replace(_ALL_MEMBERS, during_adoption=True, ends_rebuild=True)
+_ALL_MEMBERS = dataclasses.replace(
+    upkeep("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True
+)
+START = dataclasses.replace(_ALL_MEMBERS, during_adoption=True, ends_rebuild=True)
 
 
 @command
@@ -32,6 +34,7 @@ START = replace(_ALL_MEMBERS, during_adoption=True, ends_rebuild=True)
     version="the etcd version, for example 3.6.18 (default: the newest that etcdctl-remote knows)",
     user="the SSH user (default: from your OpenSSH configuration)",
     key="the SSH private key file (default: from your OpenSSH configuration)",
+    known_hosts="the file of known host keys (default: from your OpenSSH configuration)",
     ssh="how SSH reaches a node, as NAME=[USER@]HOST[:PORT]; can be repeated (default: at the node's address)",
     inventory="the file to write; it must not exist (default: inventory.yaml)",
     schema="print the inventory's JSON Schema for editors, and write no file",
@@ -47,6 +50,7 @@ def init(
     inventory: str = "",
     output: str = "text",
     schema: bool = False,
+    known_hosts: str = "",
 ) -> None:
     """Write an inventory file for a new cluster.
 
@@ -62,7 +66,7 @@ def init(
         screen("json").result("", json_schema())
         return
     path = operation.init(
-        inventory, cluster=cluster, nodes=node, version=version, login=SshFlags(user, key, ssh)
+        inventory, cluster=cluster, nodes=node, version=version, login=SshFlags(user, key, ssh, known_hosts)
     )
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(output)
@@ -123,7 +127,7 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     from .runner.open_session import open_session
 
     out = screen(output)
-    duties = replace(DEPLOY, task="plan", mode="read", needs_users=False)
+    duties = dataclasses.replace(DEPLOY, task="plan", mode="read", needs_users=False)
     with open_session(choose_inventory(inventory), duties, ui=user_interface(out)) as session:
         deploy_plan = perform(session, consent_on(out, yes=False, dry_run=True), duties, operation)
     show_plan(out, deploy_plan)
@@ -132,7 +136,8 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
 
 @changing
-def deploy(context: Context, flags: ChangeFlags, unshared: bool = False) -> None:
+@helps(replace="first move aside the etcd of another installation, if no key was ever written to it")
+def deploy(context: Context, flags: ChangeFlags, unshared: bool = False, replace: bool = False) -> None:
     """Install the cluster, or apply inventory changes.
 
     Shows the plan and asks once. The first deploy starts all members together.
@@ -145,6 +150,10 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False) -> None
 
     @Deferred
     def operation() -> Operation:
+        if replace:
+            from ..operations.reinstall.reinstall import reinstall
+
+            return reinstall
         from ..operations.deploy.deploy import deploy
 
         return deploy
@@ -152,7 +161,8 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False) -> None
     on_success = (
         "every member is healthy. Next: `health`, `status`; `certs.backup` saves a copy of the certs folder"
     )
-    change(replace(DEPLOY, unshared=unshared), operation, flags, on_success)
+    duties = dataclasses.replace(DEPLOY, unshared=unshared, replaces_other=replace)
+    change(duties, operation, flags, on_success, journal_flags={"replace": True} if replace else None)
 
 
 @command
@@ -199,7 +209,7 @@ def stop(
 
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
     change(
-        replace(_ALL_MEMBERS, task="stop", needs_all_hosts=True),
+        dataclasses.replace(_ALL_MEMBERS, task="stop", needs_all_hosts=True),
         operation,
         flags,
         "every member is stopped. Next: `start`",
@@ -311,7 +321,7 @@ def destroy(
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
-    duties = replace(
+    duties = dataclasses.replace(
         rebuilding("destroy", outdated=outdated),
         keeps_schedule=False,
         unshared=True,
@@ -335,7 +345,7 @@ def destroy(
     )
     run = functools.partial(operation, delete_data=delete_data, outdated=outdated)
     change(
-        replace(duties, writes_units=False, clients=None),
+        dataclasses.replace(duties, writes_units=False, clients=None),
         run,
         flags,
         on_success,

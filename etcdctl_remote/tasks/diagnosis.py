@@ -94,11 +94,16 @@ def usage(
 
 
 def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> FetchedBackup:
-    """Fetch a backup of any cluster. Only a host's copy needs a connection."""
+    """Fetch a backup of any cluster. A plain file needs no inventory, and only a host's copy a connection."""
     from ..console.run.progress import progress
+    from ..console.run.transfer_progress import transfer_progress
+    from ..operations.backups.fetch import fetch_file, is_plain_file
     from ..operations.backups.fetch_from_host import HostCopy, at_hand
     from .runner.open_session import open_session
 
+    if is_plain_file(source):
+        with transfer_progress(out, "fetch the backup") as count_bytes:
+            return fetch_file(source, folder, count_bytes)
     chosen = choose_backup(inventory, out, source, folder, foreign=True)
     if not isinstance(chosen, HostCopy):
         return chosen

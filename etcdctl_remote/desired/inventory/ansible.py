@@ -1,4 +1,4 @@
-"""Recognise an Ansible inventory, in INI or YAML, and spell the `init` command for its etcd hosts."""
+"""Recognise an Ansible inventory, in INI or YAML, and spell the command that writes one of ours for its etcd hosts."""
 
 from __future__ import annotations
 
@@ -31,16 +31,18 @@ class Group:
     children: list[str] = field(default_factory=list)
 
 
-def refuse(text: str, data: object, path: Path) -> None:
-    """Refuse an Ansible inventory, and say how to convert it. `data` is `text` as YAML has read it."""
+def refuse(text: str, data: object, path: Path, task: str = "", name: str = "") -> None:
+    """Refuse an Ansible inventory, and say how to convert it. `data` is `text` as YAML has read it.
+
+    `task` is `init`, `attach` or `adopt` if the operator has typed that, and `name` the cluster's name if it was given.
+    """
     groups: dict[str, Group] = {}
     _read_yaml(_as_map(data), groups)
     if not any(group.hosts for group in groups.values()):
         groups = _read_ini(text)
     if hosts := _etcd_hosts(groups):
-        raise UsageError(
-            f"{path}: this is an Ansible inventory; etcdctl-remote needs one of its own", _advice(hosts)
-        )
+        message = f"{path}: this is an Ansible inventory; etcdctl-remote needs one of its own"
+        raise UsageError(message, _advice(hosts, task, name))
 
 
 def _read_yaml(data: dict[str, Any], groups: dict[str, Group]) -> None:
@@ -158,9 +160,10 @@ def _unused_names() -> tuple[str, str]:
     return cluster, file
 
 
-def _advice(hosts: dict[str, Variables]) -> str:
-    """Name the `init` command that writes an inventory for these hosts."""
-    cluster, file = _unused_names()
+def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
+    """Name the command that writes an inventory for these hosts. Without a `task`, they may or may not have a cluster."""
+    unused, file = _unused_names()
+    cluster = name if value_checks.NAME.fullmatch(name) else unused
     flags = _flags(hosts)
     try:
         init.new_inventory(
@@ -168,19 +171,29 @@ def _advice(hosts: dict[str, Variables]) -> str:
         )
     except UsageError:
         flags = {"node": ["n1=10.0.0.11"]}
-    arguments = shlex.join(
-        word for flag, values in flags.items() for value in values for word in (f"--{flag}", value)
+
+    def command(task: str) -> str:
+        chosen = flags if task == "init" else _as_host_flags(flags)
+        words = (word for flag, values in chosen.items() for value in values for word in (f"--{flag}", value))
+        return f"`{task} --cluster {cluster} {shlex.join(words)} --inventory {file}`"
+
+    commands = (
+        command(task) if task else f"{command('attach')} if they have a cluster, or else {command('init')}"
     )
-    command = f"`init --cluster {cluster} {arguments} --inventory {file}`"
     if len(flags) == 1:
-        return f"write one with a --node for each etcd host, for example {command}"
+        return f"write one that names each etcd host, for example with {commands}"
     has_jump_host = any(
         re.search("Proxy|-J", host_variables.get("ansible_common_args", ""))
         for host_variables in hosts.values()
     )
-    return f"write it with {command}" + (
-        "; then set your jump host as `ssh.jump` in it" if has_jump_host else ""
-    )
+    jump = ". Your jump host must be in your OpenSSH configuration, or in `ssh.jump`" if has_jump_host else ""
+    return f"write it for the etcd hosts with {commands}{jump}"
+
+
+def _as_host_flags(flags: dict[str, list[str]]) -> dict[str, list[str]]:
+    """Turn the flags of `init` into those of `attach` and `adopt`, which name the hosts as SSH reaches them."""
+    targets = dict(value.split("=", 1) for value in (*flags["node"], *flags.get("ssh", ())))
+    return {"user": flags.get("user", []), "key": flags.get("key", []), "host": list(targets.values())}
 
 
 def _flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:

@@ -149,17 +149,22 @@ def _paths(data: object) -> Iterator[InventoryFault]:
             if (key, other) == ("wal", "data"):  # the log may lie beside etcd's own files
                 inside = f"{path}/".startswith(f"{outer}/member/")
             is_duplicate = path == outer and key > other  # report each pair only once
-            if key in paths and (inside or is_duplicate):
+            if not (inside or is_duplicate):
+                continue
+            if key in paths:
                 where = "the same as" if path == outer else "inside"
                 yield InventoryFault(
                     ("paths", key), f"{path} is {where} `{other}`; expected a separate directory"
                 )
+            else:
+                text = f"{outer} {'is' if path == outer else 'contains'} the default of `{key}`, {path}"
+                yield InventoryFault(("paths", other), f"{text}; expected a separate directory")
 
 
 def _directories(data: object) -> dict[str, str]:
     """Return the directories under `paths`, with the defaults for those not given."""
     named = {key: path.rstrip("/") for key, path in mapping(data, "paths").items() if isinstance(path, str)}
-    return {"config": Layout().config, "data": Layout().data} | named
+    return {"bin": Layout().bin, "config": Layout().config, "data": Layout().data} | named
 
 
 def _release(data: object) -> Iterator[InventoryFault]:

@@ -75,9 +75,8 @@ def new_inventory(
         mistakes.append("--node is missing; give --node NAME=ADDRESS once for each node")
     if mistakes:
         raise errors.UsageError("\n".join(mistakes), EXAMPLE)
-    ssh = "".join(
-        f"  {key}: {quoted(text)}\n" for key, text in (("user", login.user), ("key", login.key)) if text
-    )
+    ssh_keys = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
+    ssh = "".join(f"  {key}: {quoted(text)}\n" for key, text in ssh_keys.items() if text)
     return TEXT.format(
         count=len(pairs),
         member="member" if len(pairs) == 1 else "members",

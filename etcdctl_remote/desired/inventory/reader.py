@@ -83,6 +83,19 @@ def _describe_bad_byte(error: UnicodeDecodeError) -> str:
     return f"{line}:{column}: not {error.encoding.upper()} text (byte {error.start}); expected YAML"
 
 
+def refuse_ansible(path: Path, task: str, name: str) -> None:
+    """Refuse an Ansible inventory as the file that `task` is to write, with the command that was meant."""
+    from . import ansible  # noqa: PLC0415 (its advice needs the code that writes inventories)
+
+    try:
+        text = _read_text(path) if path.is_file() else ""
+    except errors.UsageError:
+        return
+    data = read_tree(text).data
+    if not isinstance(data, dict) or "version" not in data:
+        ansible.refuse(text, data, path, task, name)
+
+
 def parse(text: str, path: Path) -> ClusterSpec:
     """Read the text of an inventory; `path` names it in messages and anchors relative paths."""
     tree = read_tree(text)

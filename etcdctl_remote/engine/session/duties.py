@@ -11,6 +11,7 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Literal
 
 from ...desired.inventory.abilities import allows
+from ...desired.inventory.other_installation import advise_attaching, advise_replacing
 from ...errors import Refused
 from ...values.codes import Coded
 
@@ -100,6 +101,8 @@ class Duties:
     """Whether the task may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False
     """Whether hosts may have an etcd of another installation."""
+    replaces_other: bool = False
+    """Whether the task itself judges the etcd of another installation, and moves it aside."""
     outdated: bool | None = None
     """Whether `--outdated` was given; None if the task has no such flag."""
     unshared: bool | None = None
@@ -155,4 +158,7 @@ def refuse_attached(cluster: ClusterSpec, task: str) -> None:
     """Refuse a task that needs our own installation."""
     if not allows(cluster, task):
         message = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
-        raise Refused(Coded("not-managed", message), "`help attached` lists the tasks that work")
+        hint = "`help attached` lists the tasks that work"
+        if task == "deploy":
+            hint = f"to mend its etcd, {advise_attaching(cluster)}; {hint}. {advise_replacing(cluster)}"
+        raise Refused(Coded("not-managed", message), hint)

@@ -60,6 +60,15 @@ def urls_in(*texts: str) -> tuple[Url, ...]:
     )
 
 
+def founders_in(initial_cluster: str) -> dict[str, set[Url]]:
+    """Read the peer URLs of each name."""
+    by_name: dict[str, set[Url]] = {}
+    for entry in filter(None, initial_cluster.split(",")):
+        name, url = untrusted.name_and_value(entry.strip())
+        by_name.setdefault(name, set()).update(urls_in(url))
+    return by_name
+
+
 def public(urls: tuple[Url, ...]) -> tuple[Url, ...]:
     """Select the URLs that are meant for other hosts. Those on the loopback count only if there is no other."""
     return tuple(url for url in urls if not url.is_local) or urls
@@ -90,7 +99,7 @@ class Port(StrEnum):
         return f"peer-{name}" if self is Port.PEER else name
 
 
-_DEFAULTS = {
+DEFAULT_URLS = {
     **dict.fromkeys((Port.PEER.listen, Port.PEER.advertise), "http://localhost:2380"),
     **dict.fromkeys((Port.CLIENT.listen, Port.CLIENT.advertise), "http://localhost:2379"),
 }
@@ -123,7 +132,7 @@ class MemberSetup:
     """Whether its settings and files come from our inventory and store. Its keys then never leave its host."""
 
     def urls(self, flag: str) -> tuple[Url, ...]:
-        return urls_in(self.flags.get(flag, _DEFAULTS.get(flag, "")))
+        return urls_in(self.flags.get(flag, DEFAULT_URLS.get(flag, "")))
 
     def is_on(self, flag: str) -> bool:
         return self.flags.get(flag) == "true"
@@ -134,11 +143,7 @@ class MemberSetup:
     @property
     def founders(self) -> dict[str, set[Url]]:
         """The peer URLs of each name in `initial-cluster`."""
-        by_name: dict[str, set[Url]] = {}
-        for entry in filter(None, self.flags.get("initial-cluster", "").split(",")):
-            name, url = untrusted.name_and_value(entry.strip())
-            by_name.setdefault(name, set()).update(urls_in(url))
-        return by_name
+        return founders_in(self.flags.get("initial-cluster", ""))
 
     def file(self, flag: str) -> str:
         """Name a file together with the setting that chooses it."""

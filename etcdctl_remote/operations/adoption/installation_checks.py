@@ -12,6 +12,7 @@ from ...desired.etcd import logs
 from ...desired.inventory import reader
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.other_installation import advise_both_ways
 from ...desired.layout import Layout
 from ...engine.installation.discovery.certificate_files import PORTS
 from ...engine.rollout.checks import host_setup
@@ -77,12 +78,22 @@ def refuse(
     if common or hosts:
         message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
+        if _may_have_failed(surveyed):
+            hint = f"{advise_both_ways(cluster)}. Otherwise, {hint}"
         log_directories = [member.wal for member in surveyed.running.values() if member.wal]
         if any(path in line for path in log_directories for line in (*common, *hosts.values())):
             hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"
         refusal = Refused(Coded("not-adoptable", message), hint, hosts)
         refusal.code = next(filter(None, map(code_of, common)), refusal.code)
         raise refusal
+
+
+def _may_have_failed(surveyed: HostSurvey) -> bool:
+    """Whether this looks like a first installation that has failed: members are down or apart, and none shows keys."""
+    members = [etcd.member for etcd in surveyed.running.values() if not etcd.unasked]
+    is_whole = not surveyed.unfit and all(member.health.ok for member in members)
+    is_one = len({member.cluster_id for member in members}) <= 1
+    return not (is_whole and is_one) and not any(member.shows_keys for member in members)
 
 
 def _with_member_list(etcd: RunningEtcd, running: RunningMembers) -> RunningEtcd:

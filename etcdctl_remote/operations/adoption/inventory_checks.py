@@ -9,9 +9,9 @@ from urllib.parse import urlsplit
 from ...desired.host.build_host_spec import BOOTSTRAP_ONLY, Membership, flags
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...desired.inventory.other_installation import look_command
 from ...desired.layout import Layout
 from ...engine.rollout.checks import host_setup
-from ...engine.rollout.checks.identity import look_command
 from ...engine.rollout.desired_state import DesiredState
 from ...errors import Refused
 from ...observed.state import ClusterState

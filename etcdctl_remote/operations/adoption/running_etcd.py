@@ -192,7 +192,7 @@ def require_one_running(scan: HostScan) -> FoundEtcd:
         if not candidate.facts.get("database", "").startswith(drill_folder)
     ]
     if not running:
-        raise ValueError("no etcd is running here: start the member, or name another host")
+        raise ValueError("no etcd is running here")
     if len(running) > 1:
         raise ValueError(f"{len(running)} etcd processes run here, and only hosts with one can be adopted")
     (process,) = running

@@ -130,6 +130,7 @@ def _look_at(named: ClusterSpec, request: LookRequest, ui: UserInterface) -> Fou
 
 def parse_named_hosts(task: str, path: Path, request: LookRequest) -> ClusterSpec:
     """Check the flags of a task, and return a cluster that is enough to connect. Its nodes are named `HOST[:PORT]`."""
+    reader.refuse_ansible(path, task, request.name)
     example = f"for example: `{task} --cluster prod --host 10.0.0.11 --host 10.0.0.12 --host 10.0.0.13`"
     login = request.login
     if not (request.name and request.hosts):

@@ -20,6 +20,7 @@ from ... import scripts
 from ...desired.etcd import versions
 from ...desired.inventory import value_checks
 from ...desired.inventory.model import AttachSpec, ClusterSpec, MemberPlace, Version
+from ...desired.inventory.other_installation import advise_attaching, advise_replacing
 from ...desired.inventory.ssh_target import SshTarget
 from ...engine.installation.attached.connections import AttachedConnections, AttachedMember
 from ...engine.installation.attached.first_identity import KeepsFirstIdentity, examine_identity
@@ -86,7 +87,7 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
         state = session.observe()
         if alone := _find_first_identities(session, members, state):
             state = session.without(alone).observe()
-        cluster_id = _choose_cluster_id(members, state)
+        cluster_id = _choose_cluster_id(named, members, state)
         version = cast("AttachedObserver", session.observer).version(state) or _read_stored_version(
             session, members
         )
@@ -182,7 +183,7 @@ def _without_empty(**values: Any) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value}
 
 
-def _choose_cluster_id(members: Members, state: ClusterState) -> int | None:
+def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState) -> int | None:
     """Take the id that most hosts have. `status` then reports a host of another cluster.
 
     Return None for members that have not formed their cluster: the ID may change when their settings are corrected.
@@ -205,9 +206,14 @@ def _choose_cluster_id(members: Members, state: ClusterState) -> int | None:
         return id
     if peer_settings.are_peers(_settings(members)):
         return None
+    hint = "name only the hosts of one cluster"
+    if not any(host.shows_keys for host in state.hosts.values()):
+        hint += (
+            f", or give them all the same initial-cluster and run the task again. {advise_replacing(named)}"
+        )
     raise Refused(
         "the hosts belong to different clusters; nothing was written",
-        "name only the hosts of one cluster",
+        hint,
         {
             name: f"has a member of the cluster {host_cluster_id:x}"
             for name, host_cluster_id in ids.items()
@@ -324,12 +330,20 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
     }
 
 
+def _may_have_failed(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether this looks like a first installation that has failed: a member has never started, and none shows keys."""
+    unformed = cluster.cluster_id is None or not all(member.started for member in state.last_members)
+    return unformed and not any(host.shows_keys for host in state.hosts.values())
+
+
 def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitResult]) -> Iterator[str]:
     if cluster.cluster_id is None:
         yield (
             "the members have no data of a common cluster, so the inventory has no `cluster_id`. The first task that "
             "changes the working cluster adds it"
         )
+    if _may_have_failed(cluster, state):
+        yield f"to mend this etcd, {advise_attaching(cluster)}. {advise_replacing(cluster)}"
     for host, why in state.unreachable.items():
         if keeps_first_identity(state, host):
             yield f"{host} is outside the cluster: {why}. `status` says what to do"

@@ -7,11 +7,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from ... import scripts
-from ...backups import packed
 from ...backups.local_files import explain_errors
 from ...backups.programs import unpack_local_programs
-from ...backups.spool import refuse_full
 from ...desired.etcd import versions
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import Version
@@ -19,19 +16,16 @@ from ...desired.layout import Layout
 from ...engine.session.cache import cache_dir
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, unchanged
+from ...errors import Refused, unchanged
 from ...etcd_files.wal_entries import MemberLog
 from ...observed.data.v2_store import is_v2_on
 from ...observed.state import ClusterState, quorum
-from ...remote.exchange import ErrorTail
-from ...remote.host import Command
-from ...salvage.files import MemberFiles, unpack_member_files
 from ...salvage.findings import Examination, examine
 from ...salvage.method import Outcome
 from ...salvage.replay import replay_on_host
 from ...salvage.salvage import Salvaged, TemporaryEtcd, describe, salvage
-from ...values.untrusted import line
 from .drill import DrillSite
+from .member_download import DOWNLOAD, download_member_files
 from .surviving_logs import version_on
 
 
@@ -114,39 +108,11 @@ def _shares_past(log: MemberLog, chosen: MemberLog) -> bool:
 
 def examine_files(session: Session, node: str, places: tuple[str, str], folder: Path) -> Examination:
     """Download a member's files into a new folder, and find what is sound."""
-    files = _download_files(session, node, folder, places)
+    folder.mkdir()
+    with single_stage(session, DOWNLOAD, 0, node) as sent:
+        files = download_member_files(session.fleet.hosts[node], places, folder, sent)
     with single_stage(session, f"check the files of {node}", files.size) as sent:
         return examine(files, sent)
-
-
-def _download_files(session: Session, node: str, folder: Path, places: tuple[str, str]) -> MemberFiles:
-    """Copy a member's files into a new folder. `places` are the directories of its data, and of its log or nothing."""
-    folder.mkdir()
-    data, _ = places
-    about = "download a copy of the database and the log"
-    command = Command(scripts.load("salvage/send_files"), places, about, writes=False)
-    archive = folder / f"{node}.tar"
-    errors = ErrorTail()
-    with single_stage(session, about, 0, node) as sent, archive.open("wb") as file:
-
-        def take(piece: bytes) -> None:
-            refuse_full(folder, packed.SPARE)
-            sent(file.write(piece))
-
-        if session.fleet.hosts[node].stream(command, None, take, errors.take):
-            raise Failed(
-                f"{node}: its files cannot be copied: {line(errors)}; nothing was changed",
-                f"if permission is denied, run `sudo chown -R --reference={data} {data}/member` on {node}. "
-                "If a file has changed, stop etcd there. Then run the task again",
-                rerun=True,
-            )
-    files = (
-        unpack_member_files(archive, folder, lambda size: None, folders=[""])
-        if archive.stat().st_size
-        else MemberFiles({})
-    )
-    archive.unlink()
-    return files
 
 
 def replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:

@@ -24,7 +24,7 @@ from ...backups.seal import unseal
 from ...backups.spool import refuse_full
 from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.backup_locations import is_address
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.session.duties import BackupRecord
 from ...errors import Damaged, Problem, Refused, UsageError, message_without_host, unchanged
 from ...etcd_files.stored_cluster import stored_cluster
@@ -227,6 +227,19 @@ class Fetcher:
                 f"use the inventory of {manifest.cluster}. Add `--foreign` if you mean to restore it into "
                 f"{self.cluster.name}",
             )
+
+
+def is_plain_file(text: str) -> bool:
+    """Whether `--from` names an unencrypted file on this computer."""
+    is_path = Path(text).expanduser().is_file() or ("/" in text and ":" not in text)
+    return is_path and not text.endswith(SEALED)
+
+
+def fetch_file(text: str, folder: Path, sent: Sent) -> FetchedBackup:
+    """Fetch such a file without an inventory. Its origin is then not proven, so it is only fit to be read."""
+    no_cluster = ClusterSpec("unknown", Version(0, 0, 0), (), folder / "inventory.yaml")
+    stores, name = locate_backup(no_cluster, text)
+    return Fetcher(no_cluster, stores, folder, sent, foreign=True).take(name)
 
 
 def usable_stores(cluster: ClusterSpec, without: Collection[str] = ()) -> Iterator[BackupStore]:

@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.other_installation import advise_both_ways, look_command
 from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
 from ...engine.rollout.checks.identity import (
     CONTINUE,
     advise_attached_repair,
     describe_adoption,
-    look_command,
     refuse_adoption,
     refuse_early_repair,
 )
@@ -20,20 +20,16 @@ from ...engine.session import ownership
 from ...engine.session.duties import Duties
 from ...engine.session.session import Session
 from ...errors import NotOurs, split_answers
-from ...local.installed import page
 from ...observed.host.answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Host
 from ..unfinished.traces import has_traces, trace_paths
 
-UNUSED_PACKAGE_PAGE = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
-OTHER_INSTALLATION_HINT = (
-    "to take that cluster over, run {}. Otherwise leave that etcd as it is; no other task changes it. "
-    "For a new cluster, put other hosts in `nodes` (or choose another "
-    "`paths.data`, if only its data is left). To copy its data to a new cluster on other hosts, save a snapshot with "
-    "its own etcdctl, then run `restore --from FILE --foreign`. If it came with a package and was never used, "
-    f"see {UNUSED_PACKAGE_PAGE}"
+LEAVE_HINT = (
+    "Otherwise leave that etcd as it is, and put other hosts in `nodes` (or choose another `paths.data`, if only its "
+    "data is left). To copy its data to those, save a snapshot with its own etcdctl, then run "
+    "`restore --from FILE --foreign`"
 )
 OTHER_CLUSTER_HINT = (
     "to manage another cluster, use its own inventory (`-i FILE`) and certs folder; "
@@ -51,7 +47,8 @@ def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeo
     other_installations = {
         name: reason
         for name, host in hosts.items()
-        if not duties.adopts and (reason := ownership.other_installation_reason(cluster, host))
+        if not (duties.adopts or duties.replaces_other)
+        and (reason := ownership.other_installation_reason(cluster, host))
     }
     _refuse_open_adoption(cluster, duties, hosts, has_other_installation=bool(other_installations))
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in hosts.items()}
@@ -73,7 +70,8 @@ def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeo
             other_installations,
         )
     is_half_adopted = describe_adoption(hosts) and foreign.keys() == other_installations.keys()
-    hint = CONTINUE if is_half_adopted else _advise(cluster, foreign, other_installations)
+    formed = any(host.marker for host in hosts.values())
+    hint = CONTINUE if is_half_adopted else _advise(cluster, foreign, other_installations, formed=formed)
     if not duties.needs_all_hosts and foreign.keys() != hosts.keys():
         return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in foreign.items()})
     foreign_data = {
@@ -101,10 +99,15 @@ def _refuse_open_adoption(
         refuse_adoption(hosts)
 
 
-def _advise(cluster: ClusterSpec, foreign: Mapping[str, str], other_installations: Mapping[str, str]) -> str:
+def _advise(
+    cluster: ClusterSpec, foreign: Mapping[str, str], other_installations: Mapping[str, str], *, formed: bool
+) -> str:
     """Say what to do about the `foreign` hosts: those with `other_installations`, and those of another cluster."""
     adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
-    hints = [OTHER_INSTALLATION_HINT.replace("{}", adopt, 1)] if other_installations else []
+    ways = f"to take that cluster over, run {adopt}"
+    if not formed:
+        ways = f"{advise_both_ways(cluster)}. To take a working cluster over, run {adopt}"
+    hints = [f"{ways}. {LEAVE_HINT}"] if other_installations else []
     if foreign.keys() != other_installations.keys():
         hints.append(OTHER_CLUSTER_HINT)
     return "; ".join(hints)

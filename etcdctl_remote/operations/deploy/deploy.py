@@ -27,21 +27,21 @@ from ...plan.step import Plan
 from ...preflight.packages import package_warnings
 from . import enable_tls
 from .former_backups import backups_note
+from .other_units import naming_other_units
 from .past_destroys import destroyed_note
 
 
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
-    desired = DesiredState(
-        require_addresses(session.cluster), session.certs.prepare(), defer_replacements=True, enables_tls=True
-    )
+    desired = desired_state(session)
     packages = start_in_background(package_warnings, desired.cluster, session.fleet)
     state = apply.observe(session, desired)
 
-    apply.refuse(enable_tls.first_state(desired, state), state)
+    with naming_other_units(session, state):
+        apply.refuse(enable_tls.first_state(desired, state), state)
 
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
-    plan = _plan(session, desired, state, packages.result())
+    plan = plan_with_notes(session, desired, state, packages.result())
     if consent.dry_run:
         return plan
     if not plan:
@@ -61,11 +61,17 @@ def deploy(session: Session, consent: Consent) -> Plan:
         if restarts_twice:
             enable_tls.run_second_restart(session, replace(signed, generation=session.certs.prepare()))
 
-    apply.check(session, enable_tls.first_state(desired, state), state, plan)
+    with naming_other_units(session, state):
+        apply.check(session, enable_tls.first_state(desired, state), state, plan)
     if not consent.confirm:  # the watch takes seconds, and only serves the question
         plan = enable_tls.with_plain_clients(plan, session, desired, state)
     carry_out(session, consent, plan, state, run)
     return plan
+
+
+def desired_state(session: Session) -> DesiredState:
+    cluster = require_addresses(session.cluster)
+    return DesiredState(cluster, session.certs.prepare(), defer_replacements=True, enables_tls=True)
 
 
 def _former_cluster_note(session: Session, desired: DesiredState, state: ClusterState) -> str:
@@ -74,7 +80,9 @@ def _former_cluster_note(session: Session, desired: DesiredState, state: Cluster
     return destroyed or backups_note(desired.cluster)
 
 
-def _plan(session: Session, desired: DesiredState, state: ClusterState, package_notes: Iterable[str]) -> Plan:
+def plan_with_notes(
+    session: Session, desired: DesiredState, state: ClusterState, package_notes: Iterable[str]
+) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
     first = enable_tls.first_state(desired, state)
     plan = enable_tls.with_second_restart(planner.plan(first, state), first, desired, state)

@@ -15,6 +15,7 @@ from ...errors import UsageError
 def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: SshFlags) -> Path:
     """Write the inventory and return its path."""
     target = Path(path or "inventory.yaml").expanduser()
+    reader.refuse_ansible(target, "init", cluster)
     text = new_inventory(cluster, nodes, version or None, anchored(login, target))
     try:
         reader.parse(text, target)

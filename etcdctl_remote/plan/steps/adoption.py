@@ -112,6 +112,25 @@ class ReplaceOldUnit:
 
 
 @dataclass(frozen=True)
+class RetireUnit:
+    """Disable the stopped unit of an installation that is not taken over, and rename its files."""
+
+    host: str
+    unit: str
+    files: tuple[str, ...]
+    stamp: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"disable {self.unit}, and append .{self.stamp} to what no package owns of {', '.join(self.files)}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (self.unit, Layout.UNIT, self.stamp, *self.files)
+        about = f"move {self.unit} aside"
+        host.run(Command(scripts.load("adoption/retire"), words, about=about, timeout=300))
+
+
+@dataclass(frozen=True)
 class GiveBack:
     """Put the old unit back, and restart the member. The stage's gate must be a `Permit`."""
 

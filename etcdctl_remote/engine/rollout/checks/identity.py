@@ -5,11 +5,10 @@ Each check returns a sentence for every host that fails it. `ownership` decides 
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 
 from ....desired.inventory.model import ClusterSpec
-from ....desired.inventory.ssh_target import SshTarget
+from ....desired.inventory.other_installation import advise_attaching, new_inventory_path
 from ....errors import Refused, unchanged
 from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
@@ -25,34 +24,13 @@ from ..membership import lost_data
 CONTINUE = "run `adopt` to finish it, or `adopt --undo` to give the members back"
 
 
-def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
-    """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `more`."""
-    return f"`adopt --cluster {cluster.name} {_host_flags(cluster, more)} -i {_new_inventory(cluster, 'adopted')}`"
-
-
 def advise_attached_repair(cluster: ClusterSpec) -> str:
     """Say how to repair a cluster whose adoption has not given every host our files."""
-    inventory = _new_inventory(cluster, "attached")
+    inventory = new_inventory_path(cluster, "attached")
     return (
-        "repair the cluster under its old units: run "
-        f"`attach --cluster {cluster.name} {_host_flags(cluster)} -i {inventory}`, then `status -i {inventory}`, which "
-        "names the repair. Only if no host has any data left, start the old units before you attach, and afterwards run "
-        f"`restore --from FILE -i {inventory}`"
+        f"repair the cluster under its old units: {advise_attaching(cluster)}. Only if no host has any data left, start "
+        f"the old units before you attach, and afterwards run `restore --from FILE -i {inventory}`"
     )
-
-
-def _new_inventory(cluster: ClusterSpec, suffix: str) -> str:
-    return shlex.quote(str(cluster.source.with_name(f"{cluster.source.stem}-{suffix}.yaml")))
-
-
-def _host_flags(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
-    ssh = cluster.nodes[0].ssh
-    login = {"--user": ssh.user, "--key": ssh.key, "--known-hosts": ssh.known_hosts}
-    words = [word for flag, value in login.items() if value for word in (flag, str(value))]
-    for target in map(SshTarget.of, cluster.nodes):
-        words += ["--host", target.endpoint if target.user == ssh.user else str(target)]
-    words += [word for host in more for word in ("--host", host)]
-    return shlex.join(words)
 
 
 def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:

@@ -115,7 +115,11 @@ class AttachedHost(MemberHosts):
         join_obstacles = () if self._successor(state, change) else self._obstacles_to_join(state, change)
         if reasons := "; ".join((*data_obstacles, *join_obstacles)):
             raise unchanged(
-                Refused(f"{self.node} cannot join again", "follow the advice above", {self.node: reasons})
+                Refused(
+                    f"{self.node} cannot join again",
+                    "mend that, then run the task again",
+                    {self.node: reasons},
+                )
             )
 
     def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
@@ -191,7 +195,8 @@ class AttachedHost(MemberHosts):
         disk = state.hosts[self.node].disk
         needed = state.largest_database + MARGIN
         if disk and disk.free < needed:
-            yield f"{disk.mount} has {size(disk.free)} free, but the new data needs {size(needed)} beside the old"
+            lack = f"{disk.mount} has {size(disk.free)} free, but the new data needs {size(needed)} beside the old"
+            yield f"{lack}: free up {size(needed - disk.free)} there, or enlarge the disk"
         # Root does no file work in another user's directory, so the temporary etcd runs as that user.
         owner = self.surroundings.get("owner")
         if owner and owner != self.surroundings.get("user") and (key := etcd.flags.get("peer-key-file")):

@@ -58,7 +58,7 @@ def converted(text: str, name: str = "hosts") -> ClusterSpec:
     with pytest.raises(UsageError, match="is an Ansible inventory") as caught:
         reader.load(Path(name))
     assert "not shown" not in caught.value.hint
-    words = shlex.split(caught.value.hint.split("`")[1])
+    words = shlex.split(caught.value.hint.split("`")[3])
     done = run(*words, folder=Path.cwd())
     assert done.returncode == 0, done.stderr
     assert Path(name).read_text() == text

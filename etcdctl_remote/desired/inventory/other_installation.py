@@ -1,0 +1,86 @@
+"""Spell the commands for hosts that have the etcd of another installation: mend it, replace it, or adopt it."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable
+from itertools import count
+
+from . import value_checks
+from .abilities import allows
+from .model import ClusterSpec
+from .ssh_target import SshTarget
+
+
+def advise_both_ways(cluster: ClusterSpec) -> str:
+    """Name the two ways out of an installation that does not work."""
+    return f"to mend that etcd, {advise_attaching(cluster)}. {advise_replacing(cluster)}"
+
+
+def advise_attaching(cluster: ClusterSpec) -> str:
+    if not allows(cluster, "deploy"):
+        return "run `status`, which names the repair"
+    inventory = new_inventory_path(cluster, "attached")
+    return (
+        f"run `attach --cluster {cluster.name} {_host_flags(cluster)} -i {inventory}`, then `status -i {inventory}`, "
+        "which names the repair"
+    )
+
+
+def advise_replacing(cluster: ClusterSpec) -> str:
+    """Say, as a sentence, how to start again. Only an inventory of ours needs no `init`."""
+    commands = "`deploy --replace`"
+    if not (allows(cluster, "deploy") and cluster.source.exists()):
+        inventory = new_inventory_path(cluster, "new")
+        init = f"init --cluster {cluster.name} {_node_flags(cluster)} -i {inventory}"
+        commands = f"`{init}`, then `deploy --replace -i {inventory}`"
+    return f"If no key was ever written to it, you can instead move it aside and start again: run {commands}"
+
+
+def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
+    """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `more`."""
+    return f"`adopt --cluster {cluster.name} {_host_flags(cluster, more)} -i {new_inventory_path(cluster, 'adopted')}`"
+
+
+def new_inventory_path(cluster: ClusterSpec, suffix: str) -> str:
+    """Choose a file that does not exist. That is the cluster's own, if the task has not written it."""
+    path = cluster.source
+    numbers = count(2)
+    stem = f"{path.stem}-{suffix}"
+    name = stem
+    while path.exists():
+        path = path.with_name(f"{name}.yaml")
+        name = f"{stem}-{next(numbers)}"
+    return shlex.quote(str(path))
+
+
+def _login_words(cluster: ClusterSpec) -> list[str]:
+    ssh = cluster.nodes[0].ssh
+    login = {"--user": ssh.user, "--key": ssh.key, "--known-hosts": ssh.known_hosts}
+    return [word for flag, value in login.items() if value for word in (flag, str(value))]
+
+
+def _targets(cluster: ClusterSpec) -> list[str]:
+    usual_user = cluster.nodes[0].ssh.user
+    targets = map(SshTarget.of, cluster.nodes)
+    return [target.endpoint if target.user == usual_user else str(target) for target in targets]
+
+
+def _host_flags(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
+    hosts = (word for host in (*_targets(cluster), *more) for word in ("--host", host))
+    return shlex.join((*_login_words(cluster), *hosts))
+
+
+def _node_flags(cluster: ClusterSpec) -> str:
+    """Spell the nodes for `init`. Where SSH goes through forwarded ports, only the operator knows the addresses."""
+    words = _login_words(cluster)
+    addresses = [node.address or node.dns_name or node.host for node in cluster.nodes]
+    rows = zip(cluster.nodes, addresses, _targets(cluster), strict=True)
+    for number, (node, known, target) in enumerate(rows, 1):
+        name = f"n{number}" if node.name == SshTarget.of(node).endpoint else node.name
+        is_forwarded = value_checks.is_loopback(known) or addresses.count(known) > 1
+        address = "ADDRESS" if is_forwarded and len(addresses) > 1 else known
+        words += ["--node", f"{name}={address}"]
+        if target != address:
+            words += ["--ssh", f"{name}={target}"]
+    return shlex.join(words)

@@ -1,0 +1,56 @@
+"""Copy a member's database and log to this computer. They are only read."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from ... import scripts
+from ...backups import packed
+from ...backups.spool import refuse_full
+from ...errors import Failed, unchanged
+from ...remote.exchange import ErrorTail
+from ...remote.host import Command, Host
+from ...salvage.files import MemberFiles, unpack_member_files
+from ...values.untrusted import line
+
+DOWNLOAD = "download a copy of the database and the log"
+
+
+def download_member_files(
+    host: Host,
+    places: tuple[str, str],
+    folder: Path,
+    sent: Callable[[int], None],
+    *,
+    as_they_are: bool = False,
+) -> MemberFiles:
+    """Copy the files into an empty folder. `places` are the directories of the data, and of the log or nothing.
+
+    With `as_they_are`, etcd may be running, and what the disk cannot read is an error instead of zeros.
+    """
+    data, _ = places
+    words = (*places, "as-they-are") if as_they_are else places
+    command = Command(scripts.load("salvage/send_files"), words, DOWNLOAD, writes=False)
+    archive = folder / f"{host.name}.tar"
+    errors = ErrorTail()
+    with archive.open("wb") as file:
+
+        def take(piece: bytes) -> None:
+            refuse_full(folder, packed.SPARE)
+            sent(file.write(piece))
+
+        if host.stream(command, None, take, errors.take):
+            hint = (
+                f"if permission is denied, run `sudo chown -R --reference={data} {data}/member` on {host.name}. "
+                "If a file has changed, stop etcd there. Then run the task again"
+            )
+            raise unchanged(
+                Failed(f"{host.name}: its files cannot be copied: {line(errors)}", hint, rerun=True)
+            )
+    is_empty = not archive.stat().st_size
+    files = (
+        MemberFiles({}) if is_empty else unpack_member_files(archive, folder, lambda size: None, folders=[""])
+    )
+    archive.unlink()
+    return files

@@ -1,0 +1,77 @@
+"""Find the etcd of other installations that a first deploy would collide with, whether it runs or not. Only reads."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.other_installation import advise_both_ways
+from ...engine.installation.discovery.files import read_settings
+from ...engine.installation.discovery.found import FoundEtcd
+from ...engine.installation.discovery.locate import search
+from ...engine.session.session import Session
+from ...errors import Problem, Refused
+from ...observed.connectivity.setup import DEFAULT_URLS, Port, urls_in
+from ...observed.host.foreign import Foreign
+from ...observed.state import ClusterState
+from ...remote.host import Host
+from ...values.quantities import enumerated
+
+
+@dataclass(frozen=True)
+class OtherEtcd:
+    """One etcd that we did not install."""
+
+    node: str
+    etcd: FoundEtcd
+    is_started: bool
+    """Whether it runs, or systemd keeps trying to start it."""
+    addresses: frozenset[str] = frozenset()
+    """Those of its host."""
+
+    def in_the_way(self, cluster: ClusterSpec) -> bool:
+        urls = urls_in(*(self.etcd.flags.get(side.listen, DEFAULT_URLS[side.listen]) for side in Port))
+        ports = frozenset(url.port for url in urls)
+        return Foreign(self.etcd.data, unit=self.etcd.runner.service, ports=ports).in_the_way(cluster)
+
+
+def find_others(session: Session, nodes: Collection[str]) -> list[OtherEtcd]:
+    """List every other etcd on those of these hosts where one is in the way."""
+
+    def on_host(host: Host) -> list[OtherEtcd]:
+        others = read_others(host)
+        return others if any(other.in_the_way(session.cluster) for other in others) else []
+
+    by_node = session.fleet.each(on_host, sorted(nodes), doing="look for another etcd") if nodes else {}
+    return [other for name in sorted(by_node) for other in by_node[name]]
+
+
+def read_others(host: Host) -> list[OtherEtcd]:
+    scan = search(host)
+    idle = {service.name for service in scan.services if service.is_idle}
+    addresses = frozenset(str(interface.ip) for interface in scan.network.interfaces)
+    return [
+        OtherEtcd(host.name, read_settings(host, etcd), etcd.runner.service not in idle, addresses)
+        for etcd in scan.candidates()
+        if not etcd.ours
+    ]
+
+
+@contextmanager
+def naming_other_units(session: Session, state: ClusterState) -> Iterator[None]:
+    """Add the ways out to the refusal of a first deploy, if the hosts have another etcd. It may never have made data."""
+    try:
+        yield
+    except Refused as refusal:
+        with suppress(Problem):
+            if not state.formed and (
+                others := find_others(session, refusal.hosts.keys() & state.hosts.keys())
+            ):
+                nodes = enumerated(other.node for other in others)
+                both_ways = advise_both_ways(session.cluster)
+                refusal.hint = (
+                    f"there is another installation on {nodes}: {both_ways}. Otherwise, {refusal.hint}"
+                )
+        raise

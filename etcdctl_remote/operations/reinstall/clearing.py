@@ -1,0 +1,116 @@
+"""Plan to take another installation out of the way, and forecast the hosts without it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import PurePosixPath
+from typing import cast
+
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...observed.state import ClusterState, Data, HostState
+from ...plan.permit import permit_to_stop_all
+from ...plan.step import Stage, Step
+from ...plan.steps.adoption import LinkLog, RetireUnit
+from ...plan.steps.data import MoveAside
+from ...plan.steps.node import StartEtcd, StopEtcd
+from ...remote.runners import Unit
+from ..adoption.host_progress import program_paths
+from ..deploy.other_units import OtherEtcd
+
+
+def stop_stage(state: ClusterState, others: Sequence[OtherEtcd]) -> Stage:
+    steps = tuple(StopEtcd(other.node, runner=_unit(other)) for other in others)
+    return Stage("Stop the other installation", steps, gate=permit_to_stop_all(state))
+
+
+def start_stage(others: Sequence[OtherEtcd]) -> Stage:
+    steps = tuple(StartEtcd(other.node, runner=_unit(other)) for other in others if other.is_started)
+    return Stage("Start the other installation again", steps)
+
+
+def move_stage(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherEtcd], stamp: str) -> Stage:
+    """The units go last, because the next run finds the data through them."""
+
+    def still_stopped(later: ClusterState) -> str | None:
+        running = (
+            f"etcd runs again on {name}: stop the service that starts it"
+            for name, host in later.hosts.items()
+            if any(etcd.runs and etcd.in_the_way(cluster) for etcd in host.foreign)
+        )
+        return "; ".join((*later.unreachable.values(), *running)) or None
+
+    data = [step for other in others for step in _move_data(other, stamp)]
+    units = [
+        RetireUnit(other.node, _unit(other).name, _files(cluster, state.hosts[other.node], other), stamp)
+        for other in others
+    ]
+    return Stage("Move the other installation aside", (*data, *units), gate=still_stopped)
+
+
+def _unit(other: OtherEtcd) -> Unit:
+    return cast("Unit", other.etcd.runner)
+
+
+def _move_data(other: OtherEtcd, stamp: str) -> Iterator[Step]:
+    """The log goes first. A database without a log still shows the next run that it has no keys."""
+    etcd = other.etcd
+    wal = etcd.flags.get("wal-dir", "")
+    if wal and not _is_below(wal, f"{etcd.data}/member"):
+        yield LinkLog(other.node, wal)
+        yield MoveAside(other.node, wal, stamp, holds="wal")
+    yield MoveAside(other.node, etcd.data, stamp)
+
+
+def _files(cluster: ClusterSpec, host: HostState, other: OtherEtcd) -> tuple[str, ...]:
+    """List the programs in the place of ours, the unit, its settings, and our `paths.config` if it has its files.
+
+    A path without "etcd", such as /etc/environment, may be shared. So is a drop-in for all services.
+    """
+    etcd = other.etcd
+    config = cluster.paths.config
+    programs = [path for path in program_paths(cluster) if path in host.paths]
+    unit_files = [
+        *etcd.unit_files[:1],
+        *(path for path in etcd.unit_files[1:] if PurePosixPath(path).parent.name == f"{etcd.runner}.d"),
+    ]
+    settings = [path for path in (etcd.config_file, *etcd.environment_files.values()) if "etcd" in path]
+    named = (*settings, *(path for flag, path in etcd.flags.items() if flag.endswith("-file")))
+    in_config = [config] if config in host.paths and any(_is_below(path, config) for path in named) else []
+    outside = [path for path in settings if not _is_below(path, config)]
+    return tuple(dict.fromkeys((*programs, *unit_files, *outside, *in_config)))
+
+
+def _is_below(path: str, directory: str) -> bool:
+    return PurePosixPath(path).is_relative_to(directory)
+
+
+def after(cluster: ClusterSpec, state: ClusterState, moving: Stage) -> ClusterState:
+    """Forecast the hosts after this stage. It only serves the question: the deploy is planned again."""
+    hosts = dict(state.hosts)
+    for name in moving.hosts:
+        steps = [step for step in moving.steps if step.host == name]
+        moved = [step.path for step in steps if isinstance(step, MoveAside)]
+        moved += [path for step in steps if isinstance(step, RetireUnit) for path in step.files]
+        hosts[name] = _without(cluster.paths, hosts[name], moved)
+    return replace(state, hosts=hosts)
+
+
+def _without(layout: Layout, host: HostState, moved: Sequence[str]) -> HostState:
+    def is_moved(path: str) -> bool:
+        return any(_is_below(path, each) for each in moved)
+
+    return HostState(
+        host.node,
+        arch=host.arch,
+        clock=host.clock,
+        asked_at=host.asked_at,
+        user_exists=host.user_exists,
+        releases=host.releases,
+        builds=host.builds,
+        paths={path: found for path, found in host.paths.items() if not is_moved(path)},
+        data=Data.ABSENT if is_moved(layout.data) else host.data,
+        wal=Data.ABSENT if is_moved(layout.wal or layout.data) else host.wal,
+        systemd=host.systemd,
+    )

@@ -1,0 +1,113 @@
+"""Read from a copy of a member's database and log whether it was ever used, and who its members are.
+
+A doubt counts as use. The log must reach back to its first entry: only there does a key of the v2 API leave a trace
+after it was deleted.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...etcd_files.bbolt import Database, Malformed
+from ...etcd_files.database_check import key_of
+from ...etcd_files.requests import adds_user, written_keys
+from ...etcd_files.wal_entries import MemberLog
+from ...observed.connectivity.setup import Url, urls_in
+from ...salvage.files import MemberFiles
+from ...values import untrusted
+
+_COMPACTIONS = (b"scheduledCompactRev", b"finishedCompactRev")
+_FIRST_REVISION = 1
+"""The revision of an etcd that has never had a key."""
+
+
+@dataclass(frozen=True)
+class ListedMember:
+    """A member, as a log or the setting `initial-cluster` lists it."""
+
+    name: str
+    urls: tuple[Url, ...]
+    id: int = 0
+
+    def __str__(self) -> str:
+        return " at ".join(filter(None, (self.name, ",".join(map(str, self.urls))))) or f"{self.id:x}"
+
+
+@dataclass(frozen=True)
+class MemberContents:
+    """What a member's files show."""
+
+    use: str = ""
+    """Why it may have been used; empty if it never was."""
+    member_id: int = 0
+    members: tuple[ListedMember, ...] = ()
+    """Empty if it has no log."""
+
+
+def read_contents(files: MemberFiles) -> MemberContents:
+    log = MemberLog(files.log)
+    signs = (*_in_database(files.database), *_in_log(log), *_gaps(files, log))
+    return MemberContents(next(iter(signs), ""), log.member_id, tuple(_members(log)))
+
+
+def _in_database(path: Path | None) -> Iterator[str]:
+    if path is None or not path.stat().st_size:
+        return
+    try:
+        with path.open("rb") as file:
+            for bucket, entries in Database(file).buckets():
+                signs = (_sign_in_entry(bucket, name, value) for name, value, _ in entries)
+                if sign := next(filter(None, signs), ""):
+                    yield sign
+    except Malformed as error:
+        yield f"its database cannot be read ({error})"
+
+
+def _sign_in_entry(bucket: bytes, name: bytes, value: bytes) -> str:
+    if bucket == b"key":
+        return _describe_key(key_of(name, value) if value else b"")
+    if bucket == b"authUsers":
+        return f"it has the user {untrusted.key(name)}"
+    if bucket == b"meta" and name in _COMPACTIONS and int.from_bytes(value[:8]) > _FIRST_REVISION:
+        return _describe_key(b"")
+    return ""
+
+
+def _describe_key(key: bytes) -> str:
+    return f"the key {untrusted.key(key)} was written to it" if key else "keys were written to it"
+
+
+def _in_log(log: MemberLog) -> Iterator[str]:
+    """Entries that are not committed count too: another member may have committed them."""
+    if log.last_v2_write:
+        yield "a key of the v2 API was written to it"
+    for request in log.requests(after=0):
+        yield from map(_describe_key, written_keys(request))
+        if adds_user(request):
+            yield "it has a user"
+
+
+def _gaps(files: MemberFiles, log: MemberLog) -> Iterator[str]:
+    extent = log.extent
+    if log.first_damaged or files.uncut_log or (files.log and not log.member_id):
+        yield "its log is damaged"
+    if files.received_databases or extent.end_after(0) < max(extent.reached, files.snapshot_index):
+        yield "its log does not reach back to its first entry"
+    if extent.reached and not (files.database and files.database.stat().st_size):
+        yield "it has a log, but no database"
+
+
+def _members(log: MemberLog) -> Iterator[ListedMember]:
+    for member_id in sorted(log.members_after(0, frozenset())):
+        name = ""
+        urls: tuple[Url, ...] = ()
+        for context in log.member_descriptions(member_id):
+            with suppress(ValueError, TypeError, AttributeError, RecursionError):
+                described = json.loads(context)
+                name = untrusted.line(described.get("name") or name, 64)
+                urls = urls_in(*described.get("peerURLs") or ()) or urls
+        yield ListedMember(name, urls, member_id)

@@ -1,0 +1,114 @@
+"""First installations that have failed, and an operator who types what the program prints."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import attached, drive
+from tests.cluster.follow_advice import next_command
+from tests.matrix.mistakes import oracle
+from tests.matrix.mistakes.setups import LOOPBACK
+
+ROUNDS = 5
+"""How often the operator asks `status` and does as told."""
+
+
+@dataclass(frozen=True)
+class Failure:
+    version: str
+    style: str
+    wrong: Callable
+    """Returns the wrong settings of one member, given its name and all working setups."""
+    named: str
+    """A pattern for the setting that `status` must name."""
+    keeps_identity: bool = False
+
+
+def _wrong_address(name, working):
+    right = working["n3"].host.address
+    typo = working["n3"].host.unused
+    flags = ("initial-cluster", "initial-advertise-peer-urls")
+    return {flag: working[name].settings[flag].replace(right, typo) for flag in flags}
+
+
+FAILURES = {
+    "same name": Failure("3.5.37", "variables", lambda *_: {"name": "etcd"}, "ETCD_NAME"),
+    "loopback": Failure(
+        "3.6.18", "file", lambda *_: {"listen-peer-urls": f"https://{LOOPBACK}:2380"}, "listen-peer-urls"
+    ),
+    "existing": Failure(
+        "3.4.23", "flags", lambda *_: {"initial-cluster-state": "existing"}, "initial-cluster-state"
+    ),
+    "own tokens": Failure(
+        "3.7.5",
+        "variables",
+        lambda name, _: {"initial-cluster-token": f"token-{name}"},
+        "ETCD_INITIAL_CLUSTER_TOKEN",
+        keeps_identity=True,
+    ),
+    "wrong address": Failure("3.6.18", "flags", _wrong_address, "initial-cluster", keeps_identity=True),
+}
+
+
+def fail(cluster, failure):
+    changed = {
+        name: setup.with_settings(failure.wrong(name, cluster.working))
+        for name, setup in cluster.working.items()
+    }
+    cluster.create(failure.version, failure.style, changed)
+    assert oracle.settled(cluster).broken
+
+
+def printed(done, task):
+    """Return the words of the first command for this task that a run has printed."""
+    text = " ".join(f"{done.out} {done.err}".split())
+    found = re.search(rf"`({re.escape(task)}\b[^`]*)`", text)
+    assert found, f"no `{task}` in: {done}"
+    return shlex.split(found[1])
+
+
+def typed(lab, words, *more):
+    """Run a printed command with its own inventory."""
+    place = words.index("-i") if "-i" in words else len(words)
+    inventory = Path(words[place + 1]) if "-i" in words else None
+    done = drive.run(lab, *words[:place], *words[place + 2 :], *more, inventory=inventory)
+    print(f"$ {shlex.join(words)}\n{done}")  # shown if the test then fails
+    return done
+
+
+def start_again(lab, done):
+    """Type the printed `init` and `deploy --replace`. The lab has no internet, so the inventory gets its archives."""
+    init = printed(done, "init")
+    assert typed(lab, init).code == 0
+    inventory = Path(init[-1])
+    written = yaml.safe_load(inventory.read_text())
+    inventory.write_text(yaml.safe_dump(written | {"release": {"archive": releases.pattern()}}))
+    replace = printed(done, "deploy --replace")
+    asked = typed(lab, replace, "-y")
+    assert (asked.code, f"--confirm {lab.name}" in asked.err) == (2, True), asked
+    assert typed(lab, replace, "--confirm", lab.name).code == 0
+    inventory.replace(lab.inventory)
+
+
+def follow_status(lab):
+    """Run the first command of each line of advice, until the cluster is healthy."""
+    for _ in range(ROUNDS):
+        status = attached.status(lab)
+        if status["state"] == "healthy":
+            break
+        commands = [command for line in status["advice"] if (command := next_command([line], lab))]
+        assert commands, status["advice"]
+        on_hosts = [command for command in commands if command.words[0] == "sudo"]
+        for command in on_hosts:
+            execute(lab.node(command.host), command.text)
+        if not on_hosts:
+            attached.obey(lab, commands[0].text)
+    attached.await_healthy(lab)

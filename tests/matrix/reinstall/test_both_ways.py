@@ -1,0 +1,79 @@
+"""From a failed first installation to a healthy cluster, by printed advice alone."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import adopting, attached, debian_packages, drive, installers
+from tests.cluster.configurations import PACKAGE
+from tests.matrix.mistakes import oracle
+
+from .failures import FAILURES, fail, follow_status, printed, start_again
+
+pytestmark = pytest.mark.cluster
+
+
+def assert_deployed(lab):
+    status = drive.document(lab, "status")
+    assert (status["state"], status["advice"]) == ("healthy", [])
+    drive.assert_converged(lab)
+
+
+@pytest.mark.parametrize("name", FAILURES)
+def test_the_installation_is_mended(cluster, name):
+    failure = FAILURES[name]
+    fail(cluster, failure)
+    adopting.attach(cluster.lab)
+    advice = " ".join(attached.status(cluster.lab)["advice"])
+    assert failure.named in advice
+    assert ("not enough" in advice) == failure.keeps_identity
+
+    cluster.edit(cluster.working)
+    follow_status(cluster.lab)
+    oracle.write_key(cluster)
+    attached.run(cluster.lab, "restart -y")
+    assert oracle.etcdctl(cluster, "get", oracle.KEY).split() == [oracle.KEY, "kept"]
+
+
+@pytest.mark.parametrize(("name", "first_task"), zip(FAILURES, ("attach", "adopt") * 3, strict=False))
+def test_the_installation_is_replaced(cluster, name, first_task):
+    lab = cluster.lab
+    fail(cluster, FAILURES[name])
+    done = adopting.look(lab, task=first_task)
+    printed(done, "status")
+    start_again(lab, done)
+    assert_deployed(lab)
+    for node in lab.nodes:
+        execute(node, "ls -d /etc/etcd.2*/ssl/ca.pem /var/lib/etcd.2* /etc/systemd/system/etcd.service.2*")
+        execute(node, "ls /usr/local/bin/etcd.2*")
+
+
+def test_debians_package_that_was_configured_after_its_first_start_is_mended(lab_factory, tmp_path):
+    lab = lab_factory(3)
+    with installers.installed(lab, PACKAGE, tmp_path):
+        adopting.attach(lab)
+        assert "identity of its first start" in " ".join(attached.status(lab)["advice"])
+        follow_status(lab)
+
+
+def test_the_empty_etcd_of_debians_package_is_replaced(lab_factory):
+    lab = lab_factory(3)
+
+    def install(node):
+        debian_packages.offer(node, debian_packages.fetched(lab.os))
+        execute(node, "apt-get update -qq && apt-get install -qq -y etcd-server etcd-client >/dev/null 2>&1")
+
+    each(lab.nodes, install)
+    try:
+        refused = drive.run(lab, "deploy", "-y")
+        printed(refused, "attach")
+        replaced = drive.must(lab, *printed(refused, "deploy --replace")[:2], "--confirm", lab.name)
+        assert_deployed(lab)
+        remove_scripts = printed(replaced, "sudo rm")
+        purge = printed(replaced, "sudo apt-get purge")
+        each(lab.nodes, lambda node: execute(node, f"{' '.join(remove_scripts)} && yes | {' '.join(purge)}"))
+        assert_deployed(lab)
+    finally:
+        each(lab.nodes, lambda node: execute(node, "dpkg --purge etcd-server etcd-client pipexec 2>&1; :"))

@@ -1,0 +1,101 @@
+"""`deploy --replace` beside data, and when it is killed."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab import access
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import attached, drive, terminal
+from tests.lab.fixture_types import NEWEST
+from tests.matrix.mistakes.setups import DATA, LOOPBACK
+
+pytestmark = pytest.mark.cluster
+
+PLAIN = f"http://{LOOPBACK}:2377"
+
+
+def alone(cluster, version, **settings):
+    """Start a cluster of one on each host, with a port that needs no certificate."""
+
+    def own(setup):
+        urls = f"{setup.settings['listen-client-urls']},{PLAIN}"
+        founder = f"{setup.host.name}={setup.settings['initial-advertise-peer-urls']}"
+        return setup.with_settings({"initial-cluster": founder, "listen-client-urls": urls, **settings})
+
+    cluster.create(version, "flags", {name: own(setup) for name, setup in cluster.working.items()})
+    each(cluster.lab.nodes, lambda node: execute(node, "systemctl start etcd"))
+    access.write_inventory(cluster.lab, NEWEST)
+
+
+def etcdctl(node, *words, api=3):
+    return execute(node, f'ETCDCTL_API={api} etcdctl --endpoints={PLAIN} "$@"', *words)
+
+
+def refused(lab, node, reason):
+    """Assert that only this node is named, and that no etcd was stopped."""
+    before = drive.pids(lab)
+    done = drive.run(lab, "deploy", "--replace", "--confirm", lab.name, "-o", "json")
+    error = done.json()["error"]
+    assert (done.code, error["code"], list(error["hosts"])) == (4, "not-replaceable", [node]), done
+    assert reason in error["hosts"][node]
+    assert "`attach " in error["hint"]
+    assert drive.pids(lab) == before
+
+
+def test_any_sign_of_use_on_one_host_is_refused(cluster):
+    lab = cluster.lab
+    node = lab.node("n2")
+    alone(cluster, "3.4.23", **{"enable-v2": True})
+
+    def anew():
+        execute(node, f"systemctl stop etcd && rm -r {DATA}/member && systemctl start etcd")
+
+    etcdctl(node, "put", "/only", "key")
+    refused(lab, "n2", "the key /only was written")
+    etcdctl(node, "del", "/only")
+    etcdctl(node, "compact", "--physical", "3")
+    refused(lab, "n2", "written to it")
+    anew()
+    etcdctl(node, "set", "/v2", "key", api=2)
+    refused(lab, "n2", "v2 API")
+    anew()
+    etcdctl(node, "user", "add", "root:secret")
+    refused(lab, "n2", "user")
+    anew()
+    etcdctl(node, "member", "add", "far", "--learner", f"--peer-urls=https://{cluster.client.address}:2380")
+    refused(lab, "n2", f"members on other hosts: https://{cluster.client.address}:2380")
+
+
+def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluster):
+    lab = cluster.lab
+    alone(cluster, NEWEST)
+    with terminal.session(lab, "deploy", "--replace") as screen:
+        screen.wait_for("stopped for good")
+        etcdctl(lab.node("n3"), "put", "/late", "kept")
+        screen.type(f"{lab.name}\n")
+        screen.wait_for("started again")
+    for node in lab.nodes:
+        execute(node, 'systemctl is-enabled -q etcd && [ "$(systemctl is-active etcd)" != inactive ]')
+    execute(lab.node("n3"), "systemctl start etcd")
+    assert etcdctl(lab.node("n3"), "get", "/late").split() == ["/late", "kept"]
+
+
+def test_a_run_that_is_killed_after_each_kind_of_step_is_finished_by_the_next(cluster):
+    lab = cluster.lab
+    for node in lab.nodes:
+        execute(node, "install -d -o etcd /var/lib/etcd-log")
+    alone(cluster, "3.5.37", **{"wal-dir": "/var/lib/etcd-log/wal"})
+    for step in (
+        "stop etcd",
+        "link *",
+        "move /var/lib/etcd-log/wal aside*",
+        "move /var/lib/etcd aside*",
+        "disable *",
+    ):
+        attached.kill_after(lab, step, f"deploy --replace --confirm {lab.name}")
+    drive.must(lab, "deploy", "--replace", "-y")
+    drive.assert_converged(lab)
+    for node in lab.nodes:
+        execute(node, "ls /var/lib/etcd.2*/member/snap/db /var/lib/etcd-log/wal.2*/*.wal")
