@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 import ipaddress
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import yaml
 from cryptography import x509
@@ -118,6 +118,14 @@ def installed(lab, installer, folder):
         yield
     finally:
         each(lab.nodes, lambda node: end(node, installer))
+
+
+def fail_to_install(lab, version, folder):
+    """Give all members the same name, so that none ever starts."""
+    installer = replace(INSTALLERS["percona"], version=version, name="etcd")
+    files = _certificates(lab, installer, folder)
+    preinstalled.preinstall(lab, version, releases.ensure(version))
+    each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))
 
 
 def end(node, installer):

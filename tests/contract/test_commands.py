@@ -109,7 +109,7 @@ def test_command_does_not_inherit_the_login_environment(start: Start, connect: C
     assert "proxy" not in text
     assert "LC_ALL=C\n" in text
     assert "LANG" not in text
-    assert "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n" in text
+    assert "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin\n" in text
     assert text.endswith("0022\n/\n")
 
 

@@ -1,4 +1,4 @@
-"""How a cluster begins: deployed by this version or by a released one, or by another tool and adopted or attached."""
+"""How a cluster begins: deployed by this or a released version, or by another tool and adopted, attached or replaced."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.lab.fixture_types import MIXED
 from . import access
 
 ORIGINS = (
-    {"deployed": ("3.4.23", "3.5.37", "3.6.18", "3.7.5")},
+    {"deployed": ("3.4.23", "3.5.37", "3.6.18", "3.7.5"), "replaced": ("3.5.37", "3.6.18")},
     {"kubespray": ("3.5.37", "3.6.18"), "percona": ("3.5.37", "3.6.18")},
     dict.fromkeys(released.COMMITS, (compatibility.ETCD,)),
 )
@@ -134,6 +134,11 @@ def _managed(life, birth, program):
 @contextmanager
 def _declared(life, birth):
     life.edit(nodes={access.HOST: None}, backup=_backup(life, birth))
+    if birth.origin == "replaced":
+        installers.fail_to_install(
+            replace(life.here, nodes=life.here.nodes[:3]), birth.version, life.place / "old"
+        )
+        life.run(f"deploy --replace {life.confirm}")
     yield
 
 

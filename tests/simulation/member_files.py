@@ -34,7 +34,8 @@ def revoke_lease():
 
 
 def change_member(kind, member):
-    return MEMBER_CHANGE, message({2: kind, 3: member})
+    described = b'{"name": "n%d", "peerURLs": ["https://10.0.0.%d:2380"]}' % (member, member)
+    return MEMBER_CHANGE, message({2: kind, 3: member, 4: described})
 
 
 def publish(request_id):

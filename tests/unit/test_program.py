@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.tasks.runner.flags import ENVIRONMENT
-from tests.unit.program import CHECKOUT, ROOT, environment, finish, run, start
+from tests.simulation.member_files import MemberData
+from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment, finish, run, start
 from tests.waiting import blocked, until
 
 LISTED = (
@@ -261,3 +262,25 @@ def test_help_imports_nothing_heavy(
     assert "etcdctl_remote" in found
     ours = found - loaded_by_invoke
     assert ours.isdisjoint(HEAVY), sorted(ours & HEAVY)
+
+
+@pytest.mark.parametrize("start", [PROGRAM[-1], "import tasks"])
+def test_without_fcntl_the_program_says_to_use_wsl(start: str, tmp_path: Path) -> None:
+    as_on_windows = f"import sys, invoke; sys.modules['fcntl'] = None; {start}"
+    done = run("--help", folder=tmp_path, program=(sys.executable, "-c", as_on_windows))
+    assert (done.returncode, done.stderr) == (
+        1,
+        "etcdctl-remote needs Linux or macOS: on Windows, run it in WSL\n",
+    )
+
+
+@pytest.mark.parametrize("inventory", [None, "not: ours"])
+def test_usage_reads_a_file_without_an_inventory(inventory: str | None, tmp_path: Path) -> None:
+    if inventory:
+        (tmp_path / "inventory.yaml").write_text(inventory)
+    (tmp_path / "saved.db").write_bytes(MemberData(keys=("/a/1", "/a/2", "unapplied")).database())
+    done = run("usage", "--from", "saved.db", folder=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert "/a/" in done.stdout
+    missing = run("usage", "--from", "./other.db", folder=tmp_path)
+    assert "other.db" in missing.stderr

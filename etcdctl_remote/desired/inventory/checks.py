@@ -157,7 +157,7 @@ def _paths(data: object) -> Iterator[InventoryFault]:
                     ("paths", key), f"{path} is {where} `{other}`; expected a separate directory"
                 )
             else:
-                text = f"{outer} {'is' if path == outer else 'contains'} the default of `{key}`, {path}"
+                text = f"{outer} {'is' if path == outer else 'contains'} the default of `{key}`"
                 yield InventoryFault(("paths", other), f"{text}; expected a separate directory")
 
 

@@ -11,7 +11,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.permit import permit_to_stop_all
-from ...plan.step import Stage, Step
+from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import LinkLog, RetireUnit
 from ...plan.steps.data import MoveAside
 from ...plan.steps.node import StartEtcd, StopEtcd
@@ -20,18 +20,19 @@ from ..adoption.host_progress import program_paths
 from ..deploy.other_units import OtherEtcd
 
 
-def stop_stage(state: ClusterState, others: Sequence[OtherEtcd]) -> Stage:
+def stop_plan(state: ClusterState, others: Sequence[OtherEtcd]) -> Plan:
     steps = tuple(StopEtcd(other.node, runner=_unit(other)) for other in others)
-    return Stage("Stop the other installation", steps, gate=permit_to_stop_all(state))
+    stage = Stage("Stop the other installation", steps, gate=permit_to_stop_all(state))
+    return Plan("stop the other installation", (stage,))
 
 
-def start_stage(others: Sequence[OtherEtcd]) -> Stage:
+def start_plan(others: Sequence[OtherEtcd]) -> Plan:
     steps = tuple(StartEtcd(other.node, runner=_unit(other)) for other in others if other.is_started)
-    return Stage("Start the other installation again", steps)
+    return Plan("start the other installation again", (Stage("Start its units again", steps),))
 
 
-def move_stage(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherEtcd], stamp: str) -> Stage:
-    """The units go last, because the next run finds the data through them."""
+def move_plan(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherEtcd], stamp: str) -> Plan:
+    """The units go only after all data, because the next run finds the data and its members through them."""
 
     def still_stopped(later: ClusterState) -> str | None:
         running = (
@@ -46,7 +47,11 @@ def move_stage(cluster: ClusterSpec, state: ClusterState, others: Sequence[Other
         RetireUnit(other.node, _unit(other).name, _files(cluster, state.hosts[other.node], other), stamp)
         for other in others
     ]
-    return Stage("Move the other installation aside", (*data, *units), gate=still_stopped)
+    stages = (
+        Stage("Move its data aside", tuple(data), gate=still_stopped),
+        Stage("Move its units and settings aside", tuple(units)),
+    )
+    return Plan("move the other installation aside", stages)
 
 
 def _unit(other: OtherEtcd) -> Unit:
@@ -86,8 +91,8 @@ def _is_below(path: str, directory: str) -> bool:
     return PurePosixPath(path).is_relative_to(directory)
 
 
-def after(cluster: ClusterSpec, state: ClusterState, moving: Stage) -> ClusterState:
-    """Forecast the hosts after this stage. It only serves the question: the deploy is planned again."""
+def after(cluster: ClusterSpec, state: ClusterState, moving: Plan) -> ClusterState:
+    """Forecast the hosts after this plan. It only serves the question: the deploy is planned again."""
     hosts = dict(state.hosts)
     for name in moving.hosts:
         steps = [step for step in moving.steps if step.host == name]

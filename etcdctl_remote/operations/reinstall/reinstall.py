@@ -25,7 +25,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.ownership import has_our_name
 from ...engine.session.session import Session
 from ...errors import Problem, Refused, message_without_host, unchanged
-from ...plan.step import Plan, Stage
+from ...plan.step import Plan
 from ...preflight import checks
 from ...preflight.packages import package_warnings
 from ...values.codes import Coded
@@ -58,13 +58,13 @@ def reinstall(session: Session, consent: Consent) -> Plan:
         return deploy.deploy(session, consent)
     _refuse(session, _obstacles_in_data(session, others))
 
-    stopping = clearing.stop_stage(state, others)
-    moving = clearing.move_stage(cluster, state, others, f"{datetime.now(UTC):%Y%m%dT%H%M%S}")
+    stopping = clearing.stop_plan(state, others)
+    moving = clearing.move_plan(cluster, state, others, f"{datetime.now(UTC):%Y%m%dT%H%M%S}")
     cleared = clearing.after(cluster, state, moving)
     apply.refuse(desired, cleared)
     desired = apply.with_archives(session, desired, cleared, dry_run=consent.dry_run)
     deploying = deploy.plan_with_notes(session, desired, cleared, package_warnings(cluster, session.fleet))
-    plan = Plan(deploying.title, (stopping, moving)).with_dangers([_danger(others)]).then(deploying)
+    plan = Plan(deploying.title).with_dangers([_danger(others)]).then(stopping).then(moving).then(deploying)
     if not consent.dry_run:
         scope = checks.Scope(network=False, ignored=IN_THE_WAY)
         checks.refuse_failing(cluster, desired.generation, session.fleet, scope)
@@ -72,7 +72,7 @@ def reinstall(session: Session, consent: Consent) -> Plan:
     def run(session: Session) -> None:
         signed = apply.sign_certificates(session, desired)
         _stop_unless_used(session, stopping, others)
-        session.execute(Plan(moving.title, (moving,)))
+        session.execute(moving)
         _deploy(session, signed)
 
     carry_out(session, consent, plan, cleared, run, canary=False)
@@ -135,12 +135,11 @@ def _read(session: Session, other: OtherEtcd) -> MemberContents:
         return read_contents(download_member_files(host, places, folder, limit, as_they_are=True))
 
 
-def _stop_unless_used(session: Session, stopping: Stage, others: Sequence[OtherEtcd]) -> None:
+def _stop_unless_used(session: Session, stopping: Plan, others: Sequence[OtherEtcd]) -> None:
     """Stop the units, and start them again if something has arrived since the first check."""
-    session.execute(Plan(stopping.title, (stopping,)))
+    session.execute(stopping)
     if refusal := _refusal(session, _obstacles_in_data(session, others)):
-        starting = clearing.start_stage(others)
-        take_back(session, Plan(starting.title, (starting,)))
+        take_back(session, clearing.start_plan(others))
         refusal.message += (
             ": this showed only after the stop, so its units were started again. Nothing was moved"
         )

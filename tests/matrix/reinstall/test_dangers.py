@@ -37,8 +37,8 @@ def refused(lab, node, reason):
     """Assert that only this node is named, and that no etcd was stopped."""
     before = drive.pids(lab)
     done = drive.run(lab, "deploy", "--replace", "--confirm", lab.name, "-o", "json")
-    error = done.json()["error"]
-    assert (done.code, error["code"], list(error["hosts"])) == (4, "not-replaceable", [node]), done
+    error = done.json()
+    assert (done.code, error["error_code"], list(error["hosts"])) == (4, "not-replaceable", [node]), done
     assert reason in error["hosts"][node]
     assert "`attach " in error["hint"]
     assert drive.pids(lab) == before
@@ -71,11 +71,14 @@ def test_any_sign_of_use_on_one_host_is_refused(cluster):
 def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluster):
     lab = cluster.lab
     alone(cluster, NEWEST)
-    with terminal.session(lab, "deploy", "--replace") as screen:
-        screen.wait_for("stopped for good")
+
+    def write_then_confirm():
         etcdctl(lab.node("n3"), "put", "/late", "kept")
-        screen.type(f"{lab.name}\n")
-        screen.wait_for("started again")
+        return lab.name
+
+    done = terminal.run(lab, "deploy", "--replace", answers=[("Type the name", write_then_confirm)])
+    assert done.code == 4, done
+    assert "/late" in done.out
     for node in lab.nodes:
         execute(node, 'systemctl is-enabled -q etcd && [ "$(systemctl is-active etcd)" != inactive ]')
     execute(lab.node("n3"), "systemctl start etcd")

@@ -27,6 +27,7 @@ HARMLESS = {
     "CancelDowngrade": "tells etcd which binaries it is to take; nobody restarts for it",
     "AddEntries": "changes no key",
     "EndRecord": "planned after all members are given back",
+    "RetireUnit": "its etcd is stopped, and no member of ours",
     "LinkLog": "etcd ignores the link",
     "RemoveV2Keys": "removes keys, as a client would",
     "SecureReleases": "the running etcd writes nothing there",

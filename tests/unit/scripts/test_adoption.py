@@ -71,6 +71,26 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
     assert tree(root) == before
 
 
+@runs("adoption/retire")
+@pytest.mark.usefixtures("same_user")
+@pytest.mark.parametrize("old", ["etcd.service", "etcd3.service"])
+def test_a_retired_unit_keeps_every_file_and_those_of_a_package_their_names(host, tmp_path, old):
+    host.add("systemctl", ":")
+    host.add("dpkg-query", "case $3 in */packaged) ;; *) exit 1 ;; esac")
+    host.add("rpm", "exit 1")
+    root = tmp_path / "host"
+    for name in (f"units/{old}", "config/settings", "packaged"):
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(name)
+    files = [root / name for name in ("missing", f"units/{old}", "packaged", "config")]
+
+    assert host.run("adoption/retire", old, root / "units/etcd.service", "date", *files) == (0, "", "")
+    masked = {} if old == "etcd.service" else {f"units/{old}": "/dev/null"}
+    moved = {f"units/{old}.date": f"units/{old}", "config.date/settings": "config/settings"}
+    assert tree(root) == {"packaged": "packaged", **moved, **masked}
+    assert host.calls[0] == f"systemctl disable --quiet --now -- {old}"
+
+
 @runs("adoption/describe")
 @pytest.mark.usefixtures("same_user")
 def test_a_process_is_described_with_the_timers_and_releases_of_its_host(host, tmp_path):

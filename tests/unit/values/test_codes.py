@@ -48,7 +48,7 @@ just-booted, known-bugs, learner, locks-out, log-began-anew, loses-writes, maske
 mixed-versions, needs-repair, newer-data, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
 no-cause-found, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable,
 not-compared, not-in-inventory,
-not-in-plan,
+not-in-plan, not-replaceable, replaces-installation,
 not-managed, other-manager, v2-keys, upgrade-unfinished, v2-clients,
 not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revision-fell, revisions-go-back,

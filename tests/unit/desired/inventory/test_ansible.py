@@ -97,3 +97,27 @@ def test_other_files_are_not_called_ansible(text: str) -> None:
     with pytest.raises(UsageError) as caught:
         reader.parse(text, Path("file"))
     assert "Ansible" not in caught.value.message
+
+
+@pytest.mark.parametrize(
+    ("typed", "printed"),
+    [
+        ("attach", "attach --cluster etcd"),
+        ("attach --cluster k8s --host node1", "attach --cluster k8s"),
+        ("adopt", "adopt --cluster etcd"),
+        ("status", "attach --cluster etcd"),
+    ],
+)
+def test_the_command_is_that_of_the_task_which_was_typed(typed: str, printed: str) -> None:
+    Path("hosts.yaml").write_text(KUBESPRAY_YAML)
+    done = run(*typed.split(), "-i", "hosts.yaml", folder=Path.cwd())
+    login = "--user ops --key '~/my keys/id'"
+    hosts = "--host 203.0.113.1 --host 10.0.0.2:2222"
+    assert done.returncode == 2
+    assert done.stderr.split("`")[1] == f"{printed} {login} {hosts} --inventory inventory.yaml"
+
+
+def test_init_is_given_only_its_own_command() -> None:
+    Path("hosts.ini").write_text(KUBESPRAY_INI)
+    _, command, _ = run("init", "-i", "hosts.ini", folder=Path.cwd()).stderr.split("`")
+    assert command.startswith("init --cluster etcd --node etcd1=10.0.0.1")

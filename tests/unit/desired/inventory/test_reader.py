@@ -259,6 +259,9 @@ def test_empty_sections_are_accepted() -> None:
             "paths: {wal: /var/lib/etcd/member/log}\n",
             "1:14: /var/lib/etcd/member/log is inside `data`; expected a separate directory",
         ),
+        ("paths: {config: /var/lib/etcd}\n", "1:17: /var/lib/etcd is the default of `data`;"),
+        ("paths: {config: /var/lib}\n", "1:17: /var/lib contains the default of `data`;"),
+        ("paths: {data: /usr/local/bin}\n", "1:15: /usr/local/bin is the same as `bin`;"),
         (
             "paths: {data: /home/etcd/x}\n",
             "1:15: the systemd unit hides /home/ from etcd (ProtectHome); choose another directory",

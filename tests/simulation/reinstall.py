@@ -1,0 +1,99 @@
+"""Hosts with an unused etcd of another installation, and what `deploy --replace` does to them.
+
+The world stands in for the search on the hosts. The copies of their files are real.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+from etcdctl_remote import scripts
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.observed.host.foreign import Foreign
+from etcdctl_remote.observed.state import Data
+from etcdctl_remote.operations.deploy import other_units
+from etcdctl_remote.operations.deploy.other_units import OtherEtcd
+from etcdctl_remote.plan.steps.adoption import RetireUnit
+from etcdctl_remote.plan.steps.data import MoveAside
+from etcdctl_remote.plan.steps.node import InstallUnit, StartEtcd, StopEtcd
+from etcdctl_remote.remote.runners import Unit
+from tests.simulation.fake_hosts import command_result
+from tests.simulation.machine import DATA, Machine
+from tests.simulation.member_files import MemberData
+from tests.simulation.site import SiteHost, SiteWorld
+from tests.simulation.terminal import Terminal, open_terminal
+
+OLD_UNIT = Unit("etcd3.service")
+INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}\n'
+
+
+@dataclass
+class OldInstallation:
+    """That of one host."""
+
+    data: MemberData | None
+    running: bool = True
+    has_unit: bool = True
+    aside: list = field(default_factory=list)
+
+
+class ReinstallHost(SiteHost):
+    def run(self, command, stdin=b"", *, check=True):
+        has_no_unit = command.script == scripts.load("observe/owner") and not self.machine.unit
+        return command_result() if has_no_unit else super().run(command, stdin, check=check)
+
+    def stream(self, command, stdin, out, err):
+        if data := self.world.old[self.name].data:
+            out(data.archive())
+        return 0
+
+
+@dataclass
+class ReinstallWorld(SiteWorld):
+    old: dict = field(default_factory=dict)
+
+    def host(self, name):
+        return ReinstallHost(name, self)
+
+    def others_on(self, name):
+        old = self.old[name]
+        etcd = FoundEtcd(OLD_UNIT, {"name": name, "data-dir": DATA})
+        return [OtherEtcd(name, etcd, old.running)] if old.has_unit else []
+
+    def _do(self, step):
+        old = self.old[step.host]
+        match step:
+            case StopEtcd(runner=runner) | StartEtcd(runner=runner) if runner == OLD_UNIT:
+                old.running = isinstance(step, StartEtcd)
+            case MoveAside():
+                assert not old.running, "data was taken from under a running member"
+                old.aside += filter(None, [old.data])
+                old.data = None
+            case RetireUnit():
+                assert old.data is None, "no later run would find this data"
+                old.has_unit = False
+            case InstallUnit():
+                assert not old.has_unit, "two units would compete for the ports"
+                super()._do(step)
+            case _:
+                super()._do(step)
+
+    def _host(self, machine, dialled):
+        seen = super()._host(machine, dialled)
+        old = self.old[machine.name]
+        if old.data is None:
+            return seen
+        return replace(seen, data=Data.MEMBER, foreign=(Foreign(DATA, old.running, unit=OLD_UNIT.name),))
+
+
+def failed_site(folder, monkeypatch) -> Terminal:
+    """Three members that have never had a leader, and an inventory of ours for their hosts."""
+    numbers = (1, 2, 3)
+    world = ReinstallWorld(
+        {f"n{number}": Machine(f"n{number}", f"https://10.0.0.{number}:2380") for number in numbers},
+        old={f"n{number}": OldInstallation(MemberData(member=number, birth=0)) for number in numbers},
+    )
+    terminal = open_terminal(world, folder / "work", monkeypatch)
+    monkeypatch.setattr(other_units, "read_others", lambda host: host.world.others_on(host.name))
+    (terminal.folder / "inventory.yaml").write_text(INVENTORY)
+    return terminal

@@ -1,0 +1,54 @@
+"""The commands that lead out of a failed installation can be typed as they are printed."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.init import SshFlags
+from etcdctl_remote.desired.inventory.other_installation import advise_both_ways
+from etcdctl_remote.operations.adoption.write_inventory import LookRequest, parse_named_hosts
+from tests.unit.program import run
+
+ATTACHED = """\
+cluster: pg
+managed: false
+cluster_id: "abc1"
+version: "3.5.37"
+ssh: {user: ops, known_hosts: /etc/ssh/known}
+nodes:
+  a: 10.0.0.1
+  b: {address: 10.0.0.2, host: gate.lan, ssh: {port: 2222}}
+"""
+
+
+def commands(cluster):
+    return re.findall("`([^`]+)`", advise_both_ways(cluster))
+
+
+def test_an_attached_inventory_leads_to_one_of_ours_with_the_same_logins(tmp_path):
+    (tmp_path / "pg.yaml").write_text(ATTACHED)
+    (tmp_path / "pg-new.yaml").touch()
+    attached = reader.load(tmp_path / "pg.yaml")
+    status, init, deploy = commands(attached)
+    assert (status, deploy) == ("status", f"deploy --replace -i {tmp_path}/pg-new-2.yaml")
+    assert run(*shlex.split(init), folder=tmp_path).returncode == 0
+    assert reader.load(tmp_path / "pg-new-2.yaml").nodes == attached.nodes
+
+
+@pytest.mark.parametrize(
+    ("hosts", "nodes"),
+    [
+        (["10.0.0.1", "me@10.0.0.2"], "--node n1=10.0.0.1 --node n2=10.0.0.2 --ssh n2=me@10.0.0.2"),
+        (["lan:1", "lan:2"], "--node n1=ADDRESS --ssh n1=lan:1 --node n2=ADDRESS --ssh n2=lan:2"),
+    ],
+)
+def test_hosts_without_an_inventory_get_names(tmp_path, hosts, nodes):
+    path = tmp_path / "inventory.yaml"
+    named = parse_named_hosts("adopt", path, LookRequest("pg", hosts, SshFlags(), None))
+    attach, _, init, _ = commands(named)
+    assert attach == f"attach --cluster pg --host {hosts[0]} --host {hosts[1]} -i {path}"
+    assert init == f"init --cluster pg {nodes} -i {path}"

@@ -1,0 +1,120 @@
+"""Which installations may be replaced, and which of their files are moved."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.observed.connectivity.setup import urls_in
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.foreign import Foreign
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.operations.deploy.other_units import OtherEtcd
+from etcdctl_remote.operations.reinstall import clearing
+from etcdctl_remote.operations.reinstall.contents import ListedMember, MemberContents
+from etcdctl_remote.operations.reinstall.obstacles import ExaminedEtcd, in_data, in_installation
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit
+from tests.unit.preflight.host_facts import cluster
+
+CLUSTER = cluster()
+NODES = {node.name: node.address for node in CLUSTER.nodes}
+ETCD = FoundEtcd(Unit("etcd.service"), {"name": "n1", "data-dir": "/var/lib/etcd"})
+ON_OTHER_PORTS = {"listen-client-urls": "http://[::]:4001", "listen-peer-urls": "http://[::]:4002"}
+
+
+def other(node="n1", etcd=ETCD, **flags):
+    return OtherEtcd(node, replace(etcd, flags={**etcd.flags, **flags}), is_started=True)
+
+
+@given(
+    wrong_addresses=st.sets(st.sampled_from(sorted(NODES))),
+    with_log=st.sets(st.sampled_from(sorted(NODES))),
+    same_name=st.booleans(),
+    outsider=st.sampled_from(("", "far", "n1", "etcd")),
+)
+def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
+    wrong_addresses, with_log, same_name, outsider
+):
+    names = {node: "etcd" if same_name else node for node in NODES}
+    urls = {
+        node: f"https://{f'10.9.9.{node[1:]}' if node in wrong_addresses else address}:2380"
+        for node, address in NODES.items()
+    }
+    members = [ListedMember(names[node], urls_in(urls[node]), int(node[1:])) for node in NODES]
+    members += [ListedMember(outsider, urls_in("https://10.9.9.9:2380"), 9)] if outsider else []
+    founders = ",".join(f"{member.name}={member.urls[0]}" for member in members)
+    examined = [
+        ExaminedEtcd(
+            other(node, name=names[node], **{"initial-cluster": founders}),
+            MemberContents("", int(node[1:]), tuple(members)) if node in with_log else MemberContents(),
+        )
+        for node in NODES
+    ]
+    assert dict(in_data(CLUSTER, examined)).keys() == (NODES.keys() if outsider else set())
+
+
+@pytest.mark.parametrize(
+    ("others", "foreign", "reason"),
+    [
+        ([other()], (), None),
+        ([other(etcd=replace(ETCD, runner=KUBEADM_ETCD))], (), "only a plain systemd unit"),
+        (
+            [other(etcd=replace(ETCD, runner=Container("docker", "etcd"), mounts={}))],
+            (),
+            "only a plain systemd",
+        ),
+        ([other(etcd=replace(ETCD, undeclared=("data-dir",)))], (), "does not show the data-dir"),
+        ([other(**{"data-dir": "/"})], (), "no plain paths"),
+        (
+            [],
+            (Foreign("/root/default.etcd", runs=True, unit="session-1.scope"),),
+            "Only a plain systemd unit",
+        ),
+        (
+            [
+                other(
+                    etcd=replace(ETCD, runner=Unit("events.service")),
+                    **ON_OTHER_PORTS,
+                    **{"data-dir": "/srv/e"},
+                )
+            ],
+            (),
+            "a second etcd",
+        ),
+    ],
+)
+def test_only_plain_units_are_replaced(others, foreign, reason):
+    state = ClusterState({"n1": HostState("n1", foreign=foreign)})
+    reasons = [text for _, text in in_installation(CLUSTER, state, others)]
+    assert [reason in text for text in reasons] == ([True] if reason else [])
+
+
+def test_files_that_other_programs_may_share_stay():
+    units = "/etc/systemd/system"
+    etcd = replace(
+        ETCD,
+        unit_files=(
+            f"{units}/etcd.service",
+            f"{units}/service.d/all.conf",
+            f"{units}/etcd.service.d/own.conf",
+        ),
+        environment_files={"name": "/etc/default/etcd", "data-dir": "/etc/environment"},
+    )
+    paths = dict.fromkeys(("/etc/etcd", "/usr/local/bin/etcd"), PathState("file"))
+    state = ClusterState({"n1": HostState("n1", paths=paths)})
+
+    def moved(**flags):
+        return clearing.move_plan(CLUSTER, state, [other(etcd=etcd, **flags)], "date").steps[-1].files
+
+    own = (
+        "/usr/local/bin/etcd",
+        f"{units}/etcd.service",
+        f"{units}/etcd.service.d/own.conf",
+        "/etc/default/etcd",
+    )
+    assert moved() == own
+    assert moved(**{"cert-file": "/etc/etcd/server.pem"}) == (*own, "/etc/etcd")

@@ -1,0 +1,94 @@
+"""`deploy --replace` on the simulator."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from tests.simulation.endings import commands_in
+from tests.simulation.reinstall import failed_site
+from tests.simulation.terminal import TYPED
+
+REPLACE = "deploy --replace"
+
+
+@pytest.fixture
+def terminal(tmp_path, monkeypatch):
+    return failed_site(tmp_path, monkeypatch)
+
+
+def assert_replaced(terminal):
+    world = terminal.world
+    assert world.has_quorum()
+    assert [(old.running, old.has_unit, len(old.aside)) for old in world.old.values()] == [
+        (False, False, 1)
+    ] * 3
+    assert terminal.run("plan").code == 0
+
+
+def give_key(world, name):
+    world.old[name].data = replace(world.old[name].data, birth=1, keys=("late",))
+
+
+def test_the_refusal_of_a_plain_deploy_leads_to_a_cluster_once_the_name_is_typed(terminal):
+    attach, command, *_ = commands_in(terminal.run("deploy").err.splitlines())
+    assert attach.startswith("attach --cluster demo --host 10.0.0.1")
+    terminal.must(command)
+    assert any(line.startswith(TYPED) for line in terminal.transcript)
+    assert_replaced(terminal)
+
+
+def test_a_dry_run_shows_the_whole_plan_and_changes_nothing(terminal):
+    stages = terminal.must(f"{REPLACE} -n -o json").json()["stages"]
+    titles = [stage["title"] for stage in stages]
+    assert (titles[0], titles[-1]) == ("Stop the other installation", "Start all members together")
+    assert terminal.world.done == []
+
+
+@pytest.mark.slow
+def test_a_run_that_is_killed_anywhere_is_finished_by_the_next(terminal):
+    for moment in terminal.kill_points(REPLACE):
+        terminal.return_to(moment)
+        terminal.must(REPLACE)
+        assert_replaced(terminal)
+
+
+def test_one_key_on_one_host_stops_nothing(terminal):
+    give_key(terminal.world, "n2")
+    error = terminal.run(f"{REPLACE} -o json").json()
+    assert (error["error_code"], list(error["hosts"])) == ("not-replaceable", ["n2"])
+    assert commands_in([error["hint"]])[0].startswith("attach ")
+    assert terminal.world.done == []
+
+
+def test_a_key_that_arrives_before_the_stop_starts_the_units_that_ran(terminal):
+    world = terminal.world
+    world.old["n1"].running = False
+    terminal.at_step = lambda title: give_key(world, "n3") if title.startswith("before n3: stop") else None
+    assert terminal.run(f"{REPLACE} -o json").json()["error_code"] == "not-replaceable"
+    assert [(old.running, old.has_unit, old.aside) for old in world.old.values()] == [
+        (False, True, []),
+        (True, True, []),
+        (True, True, []),
+    ]
+
+
+def test_nothing_is_moved_under_a_unit_that_was_started_again(terminal):
+    world = terminal.world
+
+    def start_again(title):
+        if title.startswith("after n3: stop"):
+            world.old["n1"].running = True
+
+    terminal.at_step = start_again
+    assert "etcd runs again on n1" in terminal.run(REPLACE).err
+    assert not any(old.aside for old in world.old.values())
+
+
+def test_on_a_cluster_of_ours_it_is_a_plain_deploy(terminal):
+    terminal.must(REPLACE)
+    terminal.world.write("kept")
+    steps = len(terminal.world.done)
+    terminal.must(REPLACE)
+    assert len(terminal.world.done) == steps
