@@ -32,6 +32,7 @@ FIND_NOTHING = (
     "etcdctl/read",
     "observe/connections",
     "data/list_aside",
+    "data/moved",
 )
 
 

@@ -18,7 +18,7 @@ def advise_both_ways(cluster: ClusterSpec) -> str:
 
 
 def advise_attaching(cluster: ClusterSpec) -> str:
-    if not allows(cluster, "deploy"):
+    if cluster.source.exists() and not allows(cluster, "deploy"):
         return "run `status`, which names the repair"
     inventory = new_inventory_path(cluster, "attached")
     return (

@@ -112,7 +112,15 @@ class Reply:
         return parse_bundle(self.certificate + (self.intermediates or b""))
 
 
-def connect(host: Host, side: Port, url: Url, address: str, own: Credential | None) -> Reply:
+def connect(
+    host: Host,
+    side: Port,
+    url: Url,
+    address: str,
+    own: Credential | None,
+    *,
+    dial_seconds: float = DIAL_SECONDS,
+) -> Reply:
     """Connect to `address` as a peer or a client of `url` would. Never raises.
 
     Any certificate is accepted here and judged afterwards, so that a wrong one can be named.
@@ -124,7 +132,7 @@ def connect(host: Host, side: Port, url: Url, address: str, own: Credential | No
         return Reply(Reach.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
     request = PortRequest(context, MEMBERS if is_peer else None, DIAL_SECONDS, url.host)
     try:
-        return try_port(host, Destination(address, url.port, DIAL_SECONDS), request)
+        return try_port(host, Destination(address, url.port, dial_seconds), request)
     except (Problem, ValueError) as error:
         return Reply(Reach.UNTRIED, describe_error(error))
 

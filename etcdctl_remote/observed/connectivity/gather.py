@@ -24,8 +24,8 @@ from ..certificates.leaf_checks import parse_bundle
 from ..certificates.verification import anchors
 from ..diagnosis import log_reader
 from ..host.owners_files import UNREACHABLE, read_files
-from ..member import etcdctl
 from ..member.member_state import Member
+from ..member.own_list import ask_own_list
 from ..state import HostState
 from . import bash_dial, firewall, host_facts, routes
 from .attempt import Reach, Reply, connect
@@ -167,7 +167,7 @@ def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> t
     address = next(iter(own), "") if url.is_everywhere else url.host
     if address not in (*own, "127.0.0.1", "localhost", "::1"):
         return ()
-    return etcdctl.listed_by_peer_port(connect(host, Port.PEER, url, address, peer).body)
+    return ask_own_list(host, url, address, peer)
 
 
 # -- the connections -------------------------------------------------------------------------

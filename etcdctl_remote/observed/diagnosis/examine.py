@@ -14,9 +14,10 @@ from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from ...remote.runners import Container, ContainerUnit
 from ..certificates import wire
+from ..connectivity.setup import Url
 from ..host.unit_state import YOUNG
-from ..member import etcdctl
 from ..member.member_state import Member
+from ..member.own_list import ask_own_list
 from ..state import ClusterState, HostState
 from .log_reader import Failure, find_failure
 from .remedies import Remedy, by_hand, command_for_lost_data, kubelet_retries, runner_on, wording_on
@@ -71,14 +72,6 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
 
 
 def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Member, ...]:
-    """Ask on the peer port, which answers from memory, even before the member is ready."""
-    credential = wire.credential_to_present(generation, (host.name, Kind.PEER))
-    _, text = wire.request_port(
-        host,
-        cluster.node(host.name).bind,
-        cluster.ports.peer,
-        credential,
-        "/members",
-        plain=cluster.tls.plain_peers,
-    )
-    return etcdctl.listed_by_peer_port(text)
+    address = cluster.node(host.name).bind
+    url = Url("http" if cluster.tls.plain_peers else "https", address, cluster.ports.peer)
+    return ask_own_list(host, url, address, wire.credential_to_present(generation, (host.name, Kind.PEER)))

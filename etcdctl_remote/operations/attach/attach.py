@@ -32,6 +32,7 @@ from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
 from ...observed.state import ClusterState
+from ...pki.keyring import Passphrase
 from ...plan.journal import Journal
 from ...plan.journal_entries import Baseline, beside
 from ...remote.fleet import Fleet
@@ -65,6 +66,18 @@ class AttachResult:
     notes: tuple[str, ...]
 
 
+@dataclass(frozen=True)
+class _Survey:
+    """What the hosts show, by `HOST[:PORT]`."""
+
+    members: Members
+    state: ClusterState
+    cluster_id: int | None
+    version: Version
+    password: Passphrase | None
+    """Where root's password comes from, if the members ask for it."""
+
+
 def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInterface) -> AttachResult:
     """Find the members, and write their inventory. An existing file is never overwritten."""
     named = parse_named_hosts("attach", path, request)
@@ -75,47 +88,51 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
         named, read_only=True, require_all=False, password=ui.password, tell=ui.tell
     )
     with closing(fleet):
-        session, members = find_members(Session(named, fleet, None, ui, unreachable))
-        session.require_a_host()
-        _refuse_other_data(members, choice.place)
-        password = (
-            request.root_password if is_denied(AttachedConnections(members, None), session.fleet) else None
-        )
-        session = connect_members(
-            replace(session, access=replace(session.access, root_password=password)), members
-        )
-        state = session.observe()
-        if alone := _find_first_identities(session, members, state):
-            state = session.without(alone).observe()
-        cluster_id = _choose_cluster_id(named, members, state)
-        version = cast("AttachedObserver", session.observer).version(state) or _read_stored_version(
-            session, members
-        )
-    peers = _peer_urls(members, state)
-    nodes = _nodes(request.targets, members, state, formed=cluster_id is not None)
+        found = _survey(Session(named, fleet, None, ui, unreachable), request.root_password, choice.place)
+    text = _inventory_text(path, request, choice, found)
+    cluster = parse_described(text, path)
+    write_new(path, text)
+    if found.cluster_id is not None:
+        _record_revision(cluster, found.state, ui)
+    notes = _notes(cluster, found.state, _peer_urls(found.members, found.state))
+    return AttachResult(cluster, found.members, found.state, tuple(notes))
+
+
+def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> _Survey:
+    session, members = find_members(session)
+    session.require_a_host()
+    _refuse_other_data(members, place)
+    password = root_password if is_denied(AttachedConnections(members, None), session.fleet) else None
+    session = connect_members(
+        replace(session, access=replace(session.access, root_password=password)), members
+    )
+    state = session.observe()
+    if alone := _find_first_identities(session, members, state):
+        state = session.without(alone).observe()
+    cluster_id = _choose_cluster_id(session.cluster, members, state)
+    version = cast("AttachedObserver", session.observer).version(state)
+    return _Survey(members, state, cluster_id, version or _read_stored_version(session, members), password)
+
+
+def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, found: _Survey) -> str:
+    members = found.members
+    nodes = _nodes(request.targets, members, found.state, formed=found.cluster_id is not None)
     remembered = {
         node: _place(members[host])
         for node, host in zip(nodes, request.targets, strict=True)
         if host in members
     }
+    password = found.password and found.password.source
     sections = {
-        "cluster_id": cluster_id and f"{cluster_id:x}",
-        "version": str(version),
+        "cluster_id": found.cluster_id and f"{found.cluster_id:x}",
+        "version": str(found.version),
         "ssh": ssh_section(anchored(request.login, path)),
         "nodes": nodes,
-        **_ports(members, peers),
-        "attach": _without_empty(
-            endpoint=choice.endpoint, root_password=password and password.source, members=remembered
-        ),
+        **_ports(members, _peer_urls(members, found.state)),
+        "attach": _without_empty(endpoint=choice.endpoint, root_password=password, members=remembered),
     }
-    text = HEAD + yaml.safe_dump(
-        {"cluster": request.name, "managed": False, **_without_empty(**sections)}, sort_keys=False
-    )
-    cluster = parse_described(text, path)
-    write_new(path, text)
-    if cluster_id is not None:
-        _record_revision(cluster, state, ui)
-    return AttachResult(cluster, members, state, tuple(_notes(cluster, state, peers)))
+    document = {"cluster": request.name, "managed": False, **_without_empty(**sections)}
+    return HEAD + yaml.safe_dump(document, sort_keys=False)
 
 
 def _refuse_other_data(members: Members, place: MemberPlace) -> None:

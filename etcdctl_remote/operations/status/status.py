@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.abilities import has_store
@@ -36,7 +36,7 @@ from ...pki.profiles import Kind
 from ...pki.rotation import unfinished_ca_notes
 from ...plan import fault_tolerance
 from ...values.codes import Coded, coded
-from ..backups.baselines import local_baselines, observed_fall, remember_fall
+from ..backups.baselines import Fall, local_baselines, observed_fall, remember_fall
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
@@ -54,9 +54,52 @@ SLOW_EVENTS = 10
 """So many slow events in a minute are worth a note. A few are normal, for example after a start."""
 
 
+@dataclass(frozen=True)
+class _Findings:
+    """All that `status` has read and tested."""
+
+    generation: Generation | None
+    doubt: DataDoubt
+    network: ConnectionFaults
+    cert_days: Mapping[str, int | None]
+    unfinished: Sequence[Coded]
+    logs: Mapping[str, Log]
+    write_faults: Sequence[WriteFault]
+    fall: Fall | None
+    auth_is_missing: bool
+
+    @property
+    def state(self) -> ClusterState:
+        return self.doubt.state
+
+
 def status(session: Session) -> Status:
     """Describe every member, including unreachable nodes and members that the inventory lacks."""
     session.require_a_host()
+    found = _look(session)
+    state = found.state
+    network = found.network
+    result = report(
+        session.cluster,
+        state,
+        cert_days=found.cert_days,
+        served=_formed_record(found.generation, state),
+        pending=(*pending_change.advice(session.cluster, state), *found.doubt.ahead, *network.explained),
+        explained=network.wrong_certificates,
+    )
+    result = _with_connection_faults(result, state, network)
+    _mention_slow_work(session, state, found.logs)
+    result = replace(
+        result, advice=_all_advice(session, found, result.advice), last_change=session.records.last
+    )
+    result = _put_first(result, _urgent_changes(state, found.unfinished))
+    told_to_stop = find_told_to_stop(session, state, found.logs)
+    result = _with_stops_and_write_faults(result, state, told_to_stop, found.write_faults)
+    return _with_doubtful_data(result, session.cluster, found)
+
+
+def _look(session: Session) -> _Findings:
+    """Read and test. Whatever needs no earlier result runs in the background."""
     cluster = session.cluster
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     generation = session.certs.readable()
@@ -78,62 +121,73 @@ def status(session: Session) -> Status:
     if fall:
         remember_fall(session, "status", reading_baselines.result(), fall)
     judging_data = start_in_background(_judge_data, session, state, revision_fell=bool(fall))
-    pending = pending_change.advice(cluster, state)
     unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
     known = Known(
         trying_urls.result(),
-        nodes=pending,
+        nodes=pending_change.advice(cluster, state),
         expired=[name for name, days in cert_days.items() if (days or 0) < 0],
         revision_fell=bool(fall),
-        restoring=any(change.code == "restore-unfinished" for change in unfinished),
+        restoring=_is_restoring(unfinished),
     )
-    network = connection_faults(session, state, certificates, known)
-    doubt = judging_data.result()
-    state = doubt.state
-    result = report(
-        cluster,
-        state,
+    return _Findings(
+        generation,
+        network=connection_faults(session, state, certificates, known),
+        doubt=judging_data.result(),
         cert_days=cert_days,
-        served=_formed_record(generation, state),
-        pending=(*pending, *doubt.ahead, *network.explained),
-        explained=network.wrong_certificates,
+        unfinished=unfinished,
+        logs=reading_logs.result(),
+        write_faults=trying_writes.result(),
+        fall=fall,
+        auth_is_missing=state.has_quorum and asking_auth.result(),
     )
-    result = _with_connection_faults(result, state, network)
-    _mention_slow_work(session, state, reading_logs.result())
-    member_changes = pending_change.unfinished(cluster, state)
+
+
+def _is_restoring(unfinished: Iterable[Coded]) -> bool:
+    return any(change.code == "restore-unfinished" for change in unfinished)
+
+
+def _all_advice(session: Session, found: _Findings, on_members: tuple[Coded, ...]) -> tuple[Coded, ...]:
+    """Put the causes before the advice on single members, and the warnings after it."""
+    state = found.state
+    network = found.network
+    member_changes = pending_change.unfinished(session.cluster, state)
     causes = (*network.advice, *member_changes)
-    urgent = _urgent_changes(state, unfinished)
-    advice = result.advice
-    if state.has_quorum and asking_auth.result():
+    advice = _with_open_changes(session.cluster, found, on_members)
+    if has_store(session.cluster):
+        learners = (change for change in found.unfinished if change.code == "learner")
+        advice = (*causes, *(_not_ours(session, state) or advice), *learners, *network.last_advice)
+        advice = _with_own_advice(session, found.generation, state, advice)
+    else:
+        advice = (*causes, *advice, *network.last_advice)
+    if member_changes:
+        advice = tuple(line for line in advice if line.code not in IN_PASSING)
+    if network.advice or network.files:
+        return advice  # a member's own certificate may be the rejected one
+    return (*advice, *rejected_clients(session, state, found.logs))
+
+
+def _with_open_changes(
+    cluster: ClusterSpec, found: _Findings, advice: tuple[Coded, ...]
+) -> tuple[Coded, ...]:
+    state = found.state
+    if found.auth_is_missing:
         advice += (Coded("auth-off", f"{AUTH_OFF}: run `deploy`"),)
-    if known.restoring:
+    if _is_restoring(found.unfinished):
         advice = advise_during_restore(cluster, state, advice)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
         # Otherwise the members that answer show mixed versions themselves.
-        advice += tuple(change for change in unfinished if change.code == "mixed-versions")
-    result = replace(result, last_change=session.records.last)
-    if has_store(cluster):
-        learners = (change for change in unfinished if change.code == "learner")
-        advice = (*causes, *(_not_ours(session, state) or advice), *learners, *network.last_advice)
-        result = replace(result, advice=_with_own_advice(session, generation, state, advice))
-    else:
-        result = replace(result, advice=(*causes, *advice, *network.last_advice))
-    if member_changes:
-        result = replace(result, advice=tuple(line for line in result.advice if line.code not in IN_PASSING))
-    if not (network.advice or network.files):  # otherwise a member's own certificate may be the rejected one
-        result = replace(
-            result, advice=(*result.advice, *rejected_clients(session, state, reading_logs.result()))
-        )
-    result = _put_first(result, urgent)
-    result = _with_stops_and_write_faults(
-        result, state, find_told_to_stop(session, state, reading_logs.result()), trying_writes.result()
-    )
-    if fall:
-        result = _put_first(
-            result, [fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
-        )
+        advice += tuple(change for change in found.unfinished if change.code == "mixed-versions")
+    return advice
+
+
+def _with_doubtful_data(result: Status, cluster: ClusterSpec, found: _Findings) -> Status:
+    """What concerns the data comes before all other advice."""
+    doubt = found.doubt
+    if found.fall:
+        rebuild = advise_rebuild(doubt.copies or CopyRanking())
+        result = _put_first(result, [found.fall.advice(cluster.name, rebuild)])
     result = _put_first(result, doubt.advice)
-    return replace(result, copies=doubt.copies, revision_fell=bool(fall or doubt.ahead))
+    return replace(result, copies=doubt.copies, revision_fell=bool(found.fall or doubt.ahead))
 
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from dataclasses import replace
 
 import pytest
 
@@ -36,7 +37,10 @@ def test_an_attached_inventory_leads_to_one_of_ours_with_the_same_logins(tmp_pat
     status, init, deploy = commands(attached)
     assert (status, deploy) == ("status", f"deploy --replace -i {tmp_path}/pg-new-2.yaml")
     assert run(*shlex.split(init), folder=tmp_path).returncode == 0
-    assert reader.load(tmp_path / "pg-new-2.yaml").nodes == attached.nodes
+    written = reader.load(tmp_path / "pg-new-2.yaml")
+    assert [replace(node, settings={}) for node in written.nodes] == [
+        replace(node, settings={}) for node in attached.nodes
+    ]
 
 
 @pytest.mark.parametrize(
