@@ -99,6 +99,7 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
 
 
 def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> _Survey:
+    named = session.cluster
     session, members = find_members(session)
     session.require_a_host()
     _refuse_other_data(members, place)
@@ -109,7 +110,7 @@ def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> 
     state = session.observe()
     if alone := _find_first_identities(session, members, state):
         state = session.without(alone).observe()
-    cluster_id = _choose_cluster_id(session.cluster, members, state)
+    cluster_id = _choose_cluster_id(named, members, state)
     version = cast("AttachedObserver", session.observer).version(state)
     return _Survey(members, state, cluster_id, version or _read_stored_version(session, members), password)
 
