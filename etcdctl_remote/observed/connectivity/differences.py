@@ -9,6 +9,8 @@ from ...values import untrusted
 from ...values.quantities import enumerated
 from .setup import MemberSetup
 
+_SHARED = ("initial-cluster", "initial-cluster-token")
+"""The flags that must be the same on all members, letter for letter."""
 _SECRET = ("discovery", "auth-token")
 """How the names of the flags begin whose value may hold a secret."""
 
@@ -27,7 +29,7 @@ def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
 
 def _comparable(setup: MemberSetup, flag: str) -> frozenset[str]:
     value = setup.flags.get(flag, "")
-    if flag != "initial-cluster":
+    if flag not in _SHARED:
         own = sorted({setup.node, *setup.addresses}, key=len, reverse=True)
         value = re.sub(rf"(?<![A-Za-z0-9])({'|'.join(map(re.escape, own))})(?![A-Za-z0-9])", "\0", value)
     return frozenset(value.split(","))

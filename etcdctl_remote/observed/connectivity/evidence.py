@@ -166,6 +166,13 @@ class ConnectionEvidence:
         lists = [member.stored for member in self.members.values() if member.stored]
         return max(lists, key=lists.count, default=())
 
+    @property
+    def never_served(self) -> bool:
+        """Whether no member's data can hold a key."""
+        return not self.untested and all(
+            member.is_new or not member.has_data for member in self.members.values()
+        )
+
     def owner_of(self, address: Address) -> str:
         """Name the node whose host has this address; empty if none has."""
         return next((name for name, member in self.members.items() if address in member.host.addresses), "")

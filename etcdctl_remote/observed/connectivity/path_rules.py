@@ -148,8 +148,10 @@ def _correct_url(hop: Hop) -> str:
     if hop.side is Port.CLIENT:
         return f"correct {setup.place(hop.side.advertise)}"
     settings = differences.places(setup, (hop.side.advertise, "initial-cluster"))
-    if all(member.is_new or not member.has_data for member in hop.evidence.members.values()):
-        return f"correct {settings}. That is not enough where etcd has made data: stop it, and move its member/ aside"
+    if hop.evidence.never_served:
+        return (
+            f"correct {settings}. That is not enough where etcd has made data: `status` then says what to do"
+        )
     return f"correct {settings}, and the member list with etcdctl's `member update`"
 
 

@@ -42,11 +42,12 @@ _LIMITS = {
 
 def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     """Explain why a member exits, or has lost sight of its data."""
-    if cause := _moved_data(evidence, member):
+    if cause := _moved_data(evidence, member) or _former_founders(evidence, member):
         return cause
     if not member.exits:
         return None
-    return _limit(member) or _taken_port(member) or _first_start(member) or _mentioned(evidence, member)
+    by_test = _limit(member) or _taken_port(member) or _first_start(member)
+    return by_test or _edited(member) or _mentioned(evidence, member)
 
 
 def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> ConnectionCause:
@@ -71,6 +72,31 @@ def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
     return ConnectionCause(
         member.node, DATA_DIR, Coded("wrong-data", problem), fix, restart=True, victims=victims
     )
+
+
+def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+    """In a cluster that has never served, the member list in the data can only come from the first start."""
+    setup = member.setup
+    stored = {url for entry in member.stored for url in urls_in(*entry.peer_urls)}
+    wanted = {url for urls in setup.founders.values() for url in urls}
+    if not (evidence.never_served and stored and wanted) or stored == wanted or setup.from_inventory:
+        return None
+    problem = (
+        f"{member.node} ignores {setup.place('initial-cluster')}: its data keeps the identity of a first start with "
+        f"the members {enumerated(sorted(stored))}"
+    )
+    symptom = Coded("first-identity", problem)
+    fix = _advise_new_start(member, ())
+    return ConnectionCause(member.node, IDENTITY, symptom, fix, victims=frozenset({member.node}))
+
+
+def _edited(member: MemberFacts) -> ConnectionCause | None:
+    """Its last words are about settings that it no longer has."""
+    runner = member.setup.runner
+    if not runner.reloads:
+        return None
+    problem = f'etcd logs "{_last_words(member)}", but systemd has not loaded the edited {runner.service}'
+    return _cause(member, "edited", problem, "check that edit")
 
 
 def _last_words(member: MemberFacts) -> str:

@@ -107,12 +107,15 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
 def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the nodes whose trouble is understood without a test of their connections.
 
-    The log of an attached member is left to that test, which can also say where its settings stand.
+    The log of an attached member is left to that test, which can also say where its settings stand. So is another
+    cluster's data among members that had not formed one when they were attached.
     """
+    in_first_start = not allows(cluster, "deploy") and cluster.cluster_id is None
 
     def has_own_cause(host: HostState) -> bool:
         in_the_way = obstacles(host) or host.missing or host.unit.frozen or data_loss.describe_damage(host)
-        elsewhere = describe_clone(state, host.node) or describe_other_data(state, host) or serves_alone(host)
+        other_data = not in_first_start and describe_other_data(state, host)
+        elsewhere = describe_clone(state, host.node) or other_data or serves_alone(host)
         managed_cause = allows(cluster, "deploy") and (
             find_cause(cluster, state, host.node) or lost_address(host)
         )

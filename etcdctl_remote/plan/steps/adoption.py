@@ -122,7 +122,8 @@ class RetireUnit:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"disable {self.unit}, and append .{self.stamp} to what no package owns of {', '.join(self.files)}"
+        files = ", ".join(self.files)
+        return f"disable {self.unit}, and rename to NAME.{self.stamp} (unless a package owns it): {files}"
 
     def run(self, host: Host, progress: Progress) -> None:
         words = (self.unit, Layout.UNIT, self.stamp, *self.files)

@@ -18,6 +18,11 @@ without_secrets() {
     -e 's/(--(agent-)?token|-secret-key)[= ][^ "]*/\1=/g'
 }
 
+# For a file of variables. The cluster's token is only a name, which all members must share.
+without_secret_lines() {
+  sed -E -e '/^ETCD_INITIAL_CLUSTER_TOKEN=/b' -e "/^[^=]*$secret=/d"
+}
+
 # $1 a process id. Adds its service to `services`.
 describe_process() {
   database=$(find "/proc/$1/fd" -lname '*/member/snap/db*' ! -lname '*/db/etcd-tmp/*' -printf '%l' -quit)
@@ -82,10 +87,10 @@ list_variable_files() {
 # systemd reads an `EnvironmentFile=` as root, too.
 describe_variable_files() {
   list_variable_files | while IFS= read -r file; do
-    [ ! -f "$file" ] || timeout 5 cat -- "$file" | grep -vE "^[^=]*$secret=" | say "file $file"
+    [ ! -f "$file" ] || timeout 5 cat -- "$file" | without_secret_lines | say "file $file"
   done
   printf '%s\n' "$shown" "$engine_lines" "$edited" | grep -oE -e '--env-file[= ]/[^ ]+' | sed 's/^--env-file.//' | while IFS= read -r file; do
-    as_user "${unit_user:-0}" grep '^ETCD_' -- "$file" | grep -vE "^[^=]*$secret=" | say "env-file $file"
+    as_user "${unit_user:-0}" grep '^ETCD_' -- "$file" | without_secret_lines | say "env-file $file"
   done
 }
 

@@ -11,6 +11,18 @@
 . lib/host_activity.sh
 . lib/section.sh
 
+# etcd lengthens even an empty database by 16 MiB, which take no room until they are written.
+database_bytes() {
+  stat -c '%s %b %B' -- "$data/member/snap/db" | {
+    read -r length blocks block_size || return
+    written=$((blocks * block_size))
+    if [ "$written" -lt "$length" ] && [ "$length" -lt $((17 << 20)) ]; then
+      length=$written
+    fi
+    echo "$length"
+  }
+}
+
 nl='
 '
 
@@ -65,7 +77,7 @@ section data
 data_holds
 disks
 section takes
-stat -c %s -- "$data/member/snap/db" 2>/dev/null
+database_bytes 2>/dev/null
 section unmounted
 unmounted
 if [ -f "$note" ]; then

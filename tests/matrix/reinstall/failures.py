@@ -33,10 +33,14 @@ class Failure:
 
 
 def _wrong_address(name, working):
-    right = working["n3"].host.address
-    typo = working["n3"].host.unused
     flags = ("initial-cluster", "initial-advertise-peer-urls")
-    return {flag: working[name].settings[flag].replace(right, typo) for flag in flags}
+    wrong = {flag: working[name].settings[flag] for flag in flags}
+    for setup in working.values():
+        wrong = {
+            flag: urls.replace(f"{setup.host.address}:", f"{setup.host.unused}:")
+            for flag, urls in wrong.items()
+        }
+    return wrong
 
 
 FAILURES = {
@@ -88,7 +92,7 @@ def start_again(lab, done):
     """Type the printed `init` and `deploy --replace`. The lab has no internet, so the inventory gets its archives."""
     init = printed(done, "init")
     assert typed(lab, init).code == 0
-    inventory = Path(init[-1])
+    inventory = Path(init[-1]) if "-i" in init else lab.inventory
     written = yaml.safe_load(inventory.read_text())
     inventory.write_text(yaml.safe_dump(written | {"release": {"archive": releases.pattern()}}))
     replace = printed(done, "deploy --replace")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import cycle
+
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
@@ -37,7 +39,7 @@ def test_the_installation_is_mended(cluster, name):
     assert oracle.etcdctl(cluster, "get", oracle.KEY).split() == [oracle.KEY, "kept"]
 
 
-@pytest.mark.parametrize(("name", "first_task"), zip(FAILURES, ("attach", "adopt") * 3, strict=False))
+@pytest.mark.parametrize(("name", "first_task"), list(zip(FAILURES, cycle(("attach", "adopt")))))
 def test_the_installation_is_replaced(cluster, name, first_task):
     lab = cluster.lab
     fail(cluster, FAILURES[name])

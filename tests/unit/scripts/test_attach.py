@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.observed.host.answer import parse, read_encoded_values
-from etcdctl_remote.observed.state import Data
+from etcdctl_remote.observed.state import EMPTY_DATABASE, Data
 from tests.shells import runs, sh
 
 PUBLIC = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
@@ -84,6 +84,31 @@ def test_a_log_directory_may_have_any_name(tmp_path):
     program(tmp_path / "systemctl", ":")
     seen = parse("n1", printed("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
     assert (seen.data, seen.unit.running) == (Data.MEMBER, False)
+
+
+@runs("attach/host")
+@pytest.mark.parametrize(("length", "is_empty"), [((16 << 20) + 4096, True), (32 << 20, False)])
+def test_the_room_that_etcd_adds_to_an_empty_database_does_not_count(tmp_path, length, is_empty):
+    database = tmp_path / "member/snap/db"
+    database.parent.mkdir(parents=True)
+    database.write_bytes(b"x" * 4096)
+    os.truncate(database, length)
+    program(tmp_path / "systemctl", ":")
+    seen = parse("n1", printed("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
+    assert (0 < seen.received <= EMPTY_DATABASE) == is_empty
+
+
+@runs("attach/find")
+def test_of_the_tokens_in_a_file_of_variables_only_the_clusters_is_read(tmp_path):
+    (tmp_path / "store.service").write_text("ExecStart=/opt/etcd\n")
+    (tmp_path / "env").write_text("ETCD_INITIAL_CLUSTER_TOKEN=shared\nETCD_DISCOVERY_TOKEN=hidden\n")
+    show = "echo Id=store.service; echo 'ExecStart={ argv[]=/opt/etcd ; ignore_errors=no }'"
+    show += f"; echo 'EnvironmentFiles={tmp_path}/env (ignore_errors=no)'"
+    program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
+    swapped = dict.fromkeys(("/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path)
+    (found,) = HostScan(printed("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)).candidates()
+    assert found.flags["initial-cluster-token"] == "shared"
+    assert "hidden" not in found.flags.values()
 
 
 @runs("attach/pod_log")

@@ -19,6 +19,7 @@ from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import LogComplaint
 from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data
+from etcdctl_remote.remote.runners import Unit
 from tests.unit.observed.host_states import LIST, NAMES, member
 
 from .evidence_builder import CA, CLIENT, Cluster, address_of, issue
@@ -267,7 +268,29 @@ def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(clust
     for node in NAMES:
         cluster.change(node, stored=listed)
         cluster.on_host(node, has_snapshot=restored)
-    assert ("aside" in only(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
+        founders = cluster.members[node].setup.flags["initial-cluster"]
+        cluster.set(node, "initial-cluster", founders.replace("10.0.0.12", "10.0.0.99"))
+    assert ("not enough" in only(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
+
+    for node in NAMES:
+        cluster.set(node, "initial-cluster", founders)
+    cluster.set("n2", "initial-advertise-peer-urls", "https://10.0.0.12:2380")
+    assert sum("`sudo" in line for line in cluster.advice()) == (len(NAMES) if moves else 0)
+
+
+def test_tokens_that_hold_each_members_name_differ(cluster):
+    for node in NAMES:
+        cluster.change(node, stored=UNSTARTED)
+        cluster.set(node, "initial-cluster-token", "token-n3" if node == "n3" else "token-n1")
+    cluster.observe("n3", written_by=(0xC2, 1))
+    only(cluster, "is token-n3 on n3, but token-n1 on n1", "not enough")
+
+
+def test_last_words_do_not_blame_settings_that_were_edited_since(cluster):
+    cluster.set("n2", "initial-cluster-state", "new")
+    cluster.crash("n2", "cannot fetch cluster info from peer urls")
+    cluster.change("n2", setup=replace(cluster.members["n2"].setup, runner=Unit("etcd.service", edited=True)))
+    assert "is new" not in only(cluster, "has not loaded the edited etcd.service", "`start")
 
 
 def test_a_member_does_not_start_empty_beside_restored_ones(cluster):
