@@ -51,8 +51,8 @@ class Scope:
     """Nodes on which to lint the new unit: takes 0.1 s of CPU each."""
     joining: Mapping[str, int] = field(default_factory=dict)
     """Bytes of the database that each of these nodes will receive."""
-    ignored: Collection[str] = ()
-    """The checks whose failure forbids nothing, because the task will remove its cause."""
+    ignored: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """By node, the checks whose failure forbids nothing, because the task will remove its cause."""
     cache: Path | None = None
     """The archive cache on this computer, for checking that the inventory's version is available."""
     part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
@@ -130,7 +130,8 @@ def refuse_failing(
     failures = [
         finding
         for finding in blocking(findings)
-        if finding.check not in scope.ignored and not _is_ignored(finding, cleared, leaving)
+        if finding.check not in scope.ignored.get(finding.node, ())
+        and not _is_ignored(finding, cleared, leaving)
     ]
     if failures:
         by_node: dict[str, list[str]] = {}

@@ -97,13 +97,13 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
     """Fetch a backup of any cluster. A plain file needs no inventory, and only a host's copy a connection."""
     from ..console.run.progress import progress
     from ..console.run.transfer_progress import transfer_progress
-    from ..operations.backups.fetch import fetch_file, is_plain_file
+    from ..operations.backups.fetch import fetch_plain_file, is_plain_file
     from ..operations.backups.fetch_from_host import HostCopy, at_hand
     from .runner.open_session import open_session
 
     if is_plain_file(source):
         with transfer_progress(out, "fetch the backup") as count_bytes:
-            return fetch_file(source, folder, count_bytes)
+            return fetch_plain_file(source, folder, count_bytes)
     chosen = choose_backup(inventory, out, source, folder, foreign=True)
     if not isinstance(chosen, HostCopy):
         return chosen

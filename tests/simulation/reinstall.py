@@ -35,17 +35,28 @@ class OldInstallation:
     running: bool = True
     has_unit: bool = True
     aside: list = field(default_factory=list)
+    unmounted: str = ""
+    is_hidden: bool = False
+    """Whether the owner of the data's directory cannot see its files."""
+
+    def listing(self):
+        holds = "empty\ndb 4096\nlog 1" if self.data else "absent"
+        mounts = f"disk.mount {self.unmounted}\n" if self.unmounted else ""
+        return f"@@data\n{holds}\n@@unmounted\n{mounts}"
 
 
 class ReinstallHost(SiteHost):
     def run(self, command, stdin=b"", *, check=True):
+        if command.script == scripts.load("adoption/other_data"):
+            return command_result(self.world.old[self.name].listing())
         has_no_unit = command.script == scripts.load("observe/owner") and not self.machine.unit
         return command_result() if has_no_unit else super().run(command, stdin, check=check)
 
     def stream(self, command, stdin, out, err):
-        if data := self.world.old[self.name].data:
-            out(data.archive())
-        return 0
+        old = self.world.old[self.name]
+        if old.data and not old.is_hidden:
+            out(old.data.archive())
+        return 0 if old.data else 1
 
 
 @dataclass
@@ -57,7 +68,8 @@ class ReinstallWorld(SiteWorld):
 
     def others_on(self, name):
         old = self.old[name]
-        etcd = FoundEtcd(OLD_UNIT, {"name": name, "data-dir": DATA})
+        founders = ",".join(f"{machine.name}={machine.peer}" for machine in self.machines.values())
+        etcd = FoundEtcd(OLD_UNIT, {"name": name, "data-dir": DATA, "initial-cluster": founders})
         return [OtherEtcd(name, etcd, old.running)] if old.has_unit else []
 
     def _do(self, step):

@@ -112,7 +112,10 @@ def _is_up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
 
 def _accepted(host: Host, url: str, generation: Generation) -> bool:
     """Whether the peer accepts the host's certificate and presents a valid one."""
-    context = peer(generation, host.name) if urlsplit(url).scheme == "https" else None
+    try:
+        context = peer(generation, host.name) if urlsplit(url).scheme == "https" else None
+    except (Problem, OSError):
+        return False
     return _try(host, url, PortRequest(context, seconds=LINK_SECONDS)) is Reach.OK
 
 

@@ -78,7 +78,7 @@ def refuse(
     if common or hosts:
         message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
-        if _may_have_failed(surveyed):
+        if _is_broken_without_keys(surveyed):
             hint = f"{advise_both_ways(cluster)}. Otherwise, {hint}"
         log_directories = [member.wal for member in surveyed.running.values() if member.wal]
         if any(path in line for path in log_directories for line in (*common, *hosts.values())):
@@ -88,7 +88,7 @@ def refuse(
         raise refusal
 
 
-def _may_have_failed(surveyed: HostSurvey) -> bool:
+def _is_broken_without_keys(surveyed: HostSurvey) -> bool:
     """Whether this looks like a first installation that has failed: members are down or apart, and none shows keys."""
     members = [etcd.member for etcd in surveyed.running.values() if not etcd.unasked]
     is_whole = not surveyed.unfit and all(member.health.ok for member in members)

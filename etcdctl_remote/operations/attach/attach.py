@@ -348,7 +348,7 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
     }
 
 
-def _may_have_failed(cluster: ClusterSpec, state: ClusterState) -> bool:
+def _has_never_formed(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether this looks like a first installation that has failed: a member has never started, and none shows keys."""
     unformed = cluster.cluster_id is None or not all(member.started for member in state.last_members)
     return unformed and not any(host.shows_keys for host in state.hosts.values())
@@ -360,7 +360,7 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
             "the members have no data of a common cluster, so the inventory has no `cluster_id`. The first task that "
             "changes the working cluster adds it"
         )
-    if _may_have_failed(cluster, state):
+    if _has_never_formed(cluster, state):
         yield f"to mend this etcd, {advise_attaching(cluster)}. {advise_replacing(cluster)}"
     for host, why in state.unreachable.items():
         if keeps_first_identity(state, host):

@@ -235,7 +235,7 @@ def is_plain_file(text: str) -> bool:
     return is_path and not text.endswith(SEALED)
 
 
-def fetch_file(text: str, folder: Path, sent: Sent) -> FetchedBackup:
+def fetch_plain_file(text: str, folder: Path, sent: Sent) -> FetchedBackup:
     """Fetch such a file without an inventory. Its origin is then not proven, so it is only fit to be read."""
     no_cluster = ClusterSpec("unknown", Version(0, 0, 0), (), folder / "inventory.yaml")
     stores, name = locate_backup(no_cluster, text)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
-from typing import cast
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
@@ -27,6 +26,7 @@ def stop_plan(state: ClusterState, others: Sequence[OtherEtcd]) -> Plan:
 
 
 def start_plan(others: Sequence[OtherEtcd]) -> Plan:
+    """The units start as they ran: an edit that systemd has not loaded stays so."""
     steps = tuple(StartEtcd(other.node, runner=_unit(other)) for other in others if other.is_started)
     return Plan("start the other installation again", (Stage("Start its units again", steps),))
 
@@ -55,7 +55,7 @@ def move_plan(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherE
 
 
 def _unit(other: OtherEtcd) -> Unit:
-    return cast("Unit", other.etcd.runner)
+    return Unit(other.etcd.runner.service)
 
 
 def _move_data(other: OtherEtcd, stamp: str) -> Iterator[Step]:

@@ -46,12 +46,13 @@ class MemberContents:
     member_id: int = 0
     members: tuple[ListedMember, ...] = ()
     """Empty if it has no log."""
+    had_leader: bool = False
 
 
 def read_contents(files: MemberFiles) -> MemberContents:
     log = MemberLog(files.log)
     signs = (*_in_database(files.database), *_in_log(log), *_gaps(files, log))
-    return MemberContents(next(iter(signs), ""), log.member_id, tuple(_members(log)))
+    return MemberContents(next(iter(signs), ""), log.member_id, tuple(_members(log)), log.had_leader)
 
 
 def _in_database(path: Path | None) -> Iterator[str]:

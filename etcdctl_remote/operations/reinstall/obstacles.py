@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.value_checks import REMOTE_PATH
 from ...observed.connectivity.setup import founders_in, names_in_inventory
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, quorum
 from ...remote.runners import Unit
 from ...values.quantities import enumerated
 from ..deploy.other_units import OtherEtcd
@@ -50,31 +51,47 @@ def in_installation(cluster: ClusterSpec, state: ClusterState, others: Sequence[
             REMOTE_PATH.fullmatch(path) for path in (etcd.data, etcd.flags.get("wal-dir", etcd.data))
         ):
             yield other.node, f"the directories of {etcd.runner} have no plain paths"
-    found = {(other.node, other.etcd.runner.service) for other in others}
+    units = {(other.node, other.etcd.runner.service) for other in others}
+    nodes = {other.node for other in others}
     for name, host in state.hosts.items():
         for foreign in host.foreign:
-            is_found = (name, foreign.unit) in found or (foreign.contained and name in dict(found))
-            if foreign.in_the_way(cluster) and not is_found:
-                yield name, f"{foreign}. Only a plain systemd unit can be replaced"
+            is_judged = (name, foreign.unit) in units or (foreign.contained and name in nodes)
+            if foreign.in_the_way(cluster) and not is_judged:
+                yield (
+                    name,
+                    f"{foreign}. Only a plain systemd unit can be replaced: stop an etcd that was started by hand",
+                )
 
 
 def in_data(cluster: ClusterSpec, examined: Sequence[ExaminedEtcd]) -> Obstacles:
-    """Find every etcd that may have been used, or whose cluster has members on other hosts."""
+    """Find every etcd that may have been used, or whose cluster has members that were not examined."""
     for each in examined:
         etcd = each.other.etcd
+        node = each.other.node
+        hosts = _hosts_of_members(cluster, each.members, examined)
         if each.contents.use:
-            yield each.other.node, f"{etcd.runner} with {etcd.data}: {each.contents.use}"
-        elif elsewhere := _members_elsewhere(cluster, each.members, examined):
+            yield node, f"{etcd.runner} with {etcd.data}: {each.contents.use}"
+        elif elsewhere := [member for member, host in hosts if not host]:
+            yield node, f"{etcd.runner} has members on other hosts: {enumerated(elsewhere)}"
+        elif each.contents.had_leader and (unseen := _unseen_majority(hosts, examined)):
             yield (
-                each.other.node,
-                f"{etcd.runner} has members on other hosts: {enumerated(map(str, elsewhere))}",
+                node,
+                f"{etcd.runner} has had a leader, and no etcd of its members on {enumerated(unseen)} was found",
             )
 
 
-def _members_elsewhere(
+def _unseen_majority(
+    hosts: Sequence[tuple[ListedMember, str]], examined: Sequence[ExaminedEtcd]
+) -> list[str]:
+    """Name the members' hosts without an examined etcd, if these could have committed a write by themselves."""
+    unseen = [host for _, host in hosts if all(each.other.node != host for each in examined)]
+    return unseen if len(unseen) >= quorum(len(hosts)) else []
+
+
+def _hosts_of_members(
     cluster: ClusterSpec, members: Sequence[ListedMember], examined: Sequence[ExaminedEtcd]
-) -> list[ListedMember]:
-    """Select the members that none of the hosts accounts for.
+) -> list[tuple[ListedMember, str]]:
+    """Find each member's node; none if it is on another host.
 
     A wrong address is a common mistake. So a member also counts as here by its ID, or else by the name of an etcd that no
     other member accounts for.
@@ -83,19 +100,20 @@ def _members_elsewhere(
     for each in examined:
         addresses[each.other.node] |= each.other.addresses
 
-    def hosts_of(member: ListedMember) -> set[str]:
-        by_id = {each.other.node for each in examined if member.id and each.contents.member_id == member.id}
-        by_url = {node for node, own in addresses.items() if any(url.host in own for url in member.urls)}
-        return by_id | by_url
+    def host_of(member: ListedMember) -> str:
+        by_id = (each.other.node for each in examined if member.id and each.contents.member_id == member.id)
+        by_url = (node for node, own in addresses.items() if any(url.host in own for url in member.urls))
+        return next(chain(by_url, by_id), "")
 
-    taken = {node for member in members for node in hosts_of(member)}
-    free_names = [each.other.etcd.flags["name"] for each in examined if each.other.node not in taken]
-    elsewhere = []
+    taken = set(map(host_of, members))
+    free = {
+        each.other.node: each.other.etcd.flags["name"] for each in examined if each.other.node not in taken
+    }
+    hosts = []
     for member in members:
-        if hosts_of(member) or any(url.is_local for url in member.urls):
-            continue
-        if member.name in free_names:
-            free_names.remove(member.name)
-        else:
-            elsewhere.append(member)
-    return elsewhere
+        host = host_of(member) or next((node for node, name in free.items() if name == member.name), "")
+        if not host and any(url.is_local for url in member.urls):
+            host = examined[0].other.node  # such a URL leads to no other host
+        free.pop(host, None)
+        hosts.append((member, host))
+    return hosts

@@ -24,8 +24,12 @@ unmounted() {
   [ ! -e "$1" ] || return 0
   set -- "$wal"/*.wal
   [ -z "$wal" ] || [ ! -e "$1" ] || [ -e "$wal/wal" ] || echo unlinked
-  # shellcheck disable=SC2086 # a path without blanks, or nothing
-  for place in $(readlink -m -- "$data" $wal); do
+  unmounted_above "$data" ${wal:+"$wal"}
+}
+
+# Directories without blanks
+unmounted_above() {
+  for place in $(readlink -m -- "$@"); do
     while [ -n "$place" ]; do
       name=$(systemd-escape -p --suffix=mount -- "$place") || return 0
       case $(systemctl show -p LoadState -p ActiveState -- "$name") in

@@ -5,15 +5,12 @@
 #
 # While systemd waits to retry a crashed unit, it only queues a start, for up to RestartSec. It takes a restart at
 # once (src/core/service.c, `service_start`), and there is no process to lose then. A unit that has started a container
-# and exited still counts as active, so it needs a restart too. So does an edited unit: systemd may just be retrying
-# it with its former settings.
+# and exited still counts as active, so it needs a restart too. So does an edited unit that is not ready:
+# systemd is just retrying it with its former settings.
 
+[ -z "${2-}" ] || systemctl daemon-reload || exit
 verb=start
-if [ -n "${2-}" ]; then
-  systemctl daemon-reload || exit
-  verb=restart
-fi
-case $(systemctl show -p SubState --value "$1") in
-  auto-restart | exited) verb=restart ;;
+case $(systemctl show -p SubState --value "$1")/${2-} in
+  auto-restart/* | exited/* | start/reload) verb=restart ;;
 esac
 exec systemctl $verb --no-block "$1"

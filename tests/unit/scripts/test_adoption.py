@@ -91,6 +91,18 @@ def test_a_retired_unit_keeps_every_file_and_those_of_a_package_their_names(host
     assert host.calls[0] == f"systemctl disable --quiet --now -- {old}"
 
 
+@runs("adoption/other_data")
+def test_an_unmounted_disk_is_reported_even_if_etcd_has_begun_a_log_below_it(host, tmp_path):
+    host.add("systemd-escape", 'echo "${4##*/}.mount"')
+    host.add("systemctl", 'case $* in *disk.mount) printf "LoadState=loaded\\nActiveState=failed\\n" ;; esac')
+    data = tmp_path / "disk/etcd"
+    (data / "member/wal").mkdir(parents=True)
+    (data / "member/wal/1-1.wal").write_text("records")
+    code, out, _ = host.run("adoption/other_data", data, "")
+    assert (code, sections(out)["unmounted"]) == (0, [f"disk.mount {tmp_path}/disk"])
+    assert sections(host.run("adoption/other_data", tmp_path / "missing", "")[1])["data"] == ["absent"]
+
+
 @runs("adoption/describe")
 @pytest.mark.usefixtures("same_user")
 def test_a_process_is_described_with_the_timers_and_releases_of_its_host(host, tmp_path):

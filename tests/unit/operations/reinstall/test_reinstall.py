@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.errors import Failed
 from tests.simulation.endings import commands_in
-from tests.simulation.reinstall import failed_site
+from tests.simulation.reinstall import OldInstallation, failed_site
 from tests.simulation.terminal import TYPED
 
 REPLACE = "deploy --replace"
@@ -60,6 +61,36 @@ def test_one_key_on_one_host_stops_nothing(terminal):
     assert (error["error_code"], list(error["hosts"])) == ("not-replaceable", ["n2"])
     assert commands_in([error["hint"]])[0].startswith("attach ")
     assert terminal.world.done == []
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [({"unmounted": "/var/lib"}, "/var/lib is not mounted"), ({"is_hidden": True}, "cannot be read")],
+)
+def test_data_that_cannot_be_seen_is_not_taken_for_unused(terminal, change, reason):
+    terminal.world.old["n2"] = replace(terminal.world.old["n2"], **change)
+    assert reason in terminal.run(f"{REPLACE} -o json").json()["hosts"]["n2"]
+    assert terminal.world.done == []
+
+
+@pytest.mark.parametrize(
+    ("unseen", "birth", "code"), [(["n3"], 1, 0), (["n2", "n3"], 0, 0), (["n2", "n3"], 1, 4)]
+)
+def test_members_that_are_not_found_must_not_have_been_able_to_write(terminal, unseen, birth, code):
+    old = terminal.world.old
+    old["n1"].data = replace(old["n1"].data, birth=birth)
+    old.update({name: OldInstallation(None, running=False, has_unit=False) for name in unseen})
+    assert terminal.run(REPLACE).code == code
+
+
+def test_a_stop_that_fails_on_one_host_starts_the_others_again(terminal):
+    def fail(title):
+        if title.startswith("before n3: stop"):
+            raise Failed("n3: the unit does not stop")
+
+    terminal.at_step = fail
+    assert "started again" in terminal.run(REPLACE).err
+    assert all(old.running for old in terminal.world.old.values())
 
 
 def test_a_key_that_arrives_before_the_stop_starts_the_units_that_ran(terminal):

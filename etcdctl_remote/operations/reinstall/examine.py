@@ -1,0 +1,70 @@
+"""Copy the files of another installation's members to this computer, and read them. What cannot be seen counts as used."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from ... import scripts
+from ...engine.session.cache import work_folder
+from ...errors import Failed, Problem, Refused, message_without_host
+from ...observed.data import directory
+from ...observed.state import Data
+from ...remote.fleet import Fleet
+from ...remote.host import Command, Host
+from ...values import untrusted
+from ...values.quantities import size
+from ..backups.member_download import download_member_files
+from ..deploy.other_units import OtherEtcd
+from .contents import MemberContents, read_contents
+from .obstacles import ExaminedEtcd
+
+MOST_BYTES = 16 << 20
+"""The most that is downloaded of one member. The files of an unused etcd take less than 1 MiB when they are compressed."""
+
+
+def examine_all(fleet: Fleet, others: Sequence[OtherEtcd]) -> list[ExaminedEtcd]:
+    def on_host(host: Host) -> list[ExaminedEtcd]:
+        return [ExaminedEtcd(other, _examine(host, other)) for other in others if other.node == host.name]
+
+    nodes = sorted({other.node for other in others})
+    by_node = fleet.each(on_host, nodes, doing="read the data of the other installation")
+    return [examined for node in nodes for examined in by_node[node]]
+
+
+def _examine(host: Host, other: OtherEtcd) -> MemberContents:
+    """Root lists the files first, because their owner, who copies them, may not see them all."""
+    places = (other.etcd.data, other.etcd.flags.get("wal-dir", ""))
+    look = Command(scripts.load("adoption/other_data"), places, "look at the other etcd's data", writes=False)
+    sections = scripts.sections(host.run(look).text)
+    if mounts := sections.get("unmounted"):
+        path = untrusted.line(mounts[0].partition(" ")[2])
+        return MemberContents(f"{path} is not mounted, and may have its data")
+    data, _ = directory.read_contents(sections.get("data", []))
+    if data.blank:
+        return MemberContents("it runs, but its files are gone" if other.etcd.pid else "")
+    try:
+        return _read_copy(host, places, data)
+    except (Failed, Refused) as problem:
+        seen = message_without_host(host.name, Problem(problem.what))
+        return MemberContents(f"{seen} ({problem.hint})" if problem.hint else seen)
+
+
+def _read_copy(host: Host, places: tuple[str, str], data: Data) -> MemberContents:
+    with work_folder() as folder:
+        files = download_member_files(host, places, folder, _limit(), as_they_are=True)
+        has_arrived = files.log if data is Data.MEMBER else files.by_name
+        if data is Data.UNKNOWN or not has_arrived:
+            return MemberContents("its files cannot be read by the owner of their directory")
+        return read_contents(files)
+
+
+def _limit() -> Callable[[int], None]:
+    received = 0
+
+    def count(piece: int) -> None:
+        nonlocal received
+        received += piece
+        if received > MOST_BYTES:
+            raise Refused(f"it has more than {size(MOST_BYTES)} of data")
+
+    return count
