@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from ...values.codes import Coded
 from ...values.quantities import enumerated
-from . import differences, tls_rules
+from . import differences, start_rules, tls_rules
 from .attempt import Reach
 from .cause import DEPLOY, ConnectionCause
 from .evidence import Attempt, ConnectionEvidence, MemberFacts
@@ -149,9 +149,7 @@ def _correct_url(hop: Hop) -> str:
         return f"correct {setup.place(hop.side.advertise)}"
     settings = differences.places(setup, (hop.side.advertise, "initial-cluster"))
     if hop.evidence.never_served:
-        return (
-            f"correct {settings}. That is not enough where etcd has made data: `status` then says what to do"
-        )
+        return ". ".join((f"correct {settings}", *start_rules.advise_after_correction(hop.evidence)))
     return f"correct {settings}, and the member list with etcdctl's `member update`"
 
 

@@ -260,7 +260,22 @@ def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> str:
             "find out whether its data has keys that you need. If not, stop it, move "
             f"{flags['data-dir']}/member aside, and run `replace-node --name {member.node}`"
         )
-    data = FirstIdentity(
-        member.node, flags["name"], member.setup.runner, flags["data-dir"], flags.get("wal-dir", ""), 0
-    )
-    return data.advise_moving()
+    return _advise_moving(member, member.node)
+
+
+def advise_after_correction(evidence: ConnectionEvidence) -> Iterator[str]:
+    """Say how members that have never served get rid of a wrong member list. Those with the same command share a line."""
+    nodes: dict[str, list[MemberFacts]] = {}
+    for member in evidence.members.values():
+        if member.has_data:
+            nodes.setdefault(_advise_moving(member, ""), []).append(member)
+    if nodes:
+        yield "That is not enough, because the data keeps the identity of the first start"
+    for group in nodes.values():
+        yield f"Afterwards, {_advise_moving(group[0], enumerated(member.node for member in group))}"
+
+
+def _advise_moving(member: MemberFacts, hosts: str) -> str:
+    flags = member.setup.flags
+    wal = flags.get("wal-dir", "")
+    return FirstIdentity(hosts, flags["name"], member.setup.runner, flags["data-dir"], wal, 0).advise_moving()

@@ -41,7 +41,7 @@ from ...values import untrusted
 from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
-from . import peer_settings
+from . import first_start, peer_settings
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
@@ -111,6 +111,8 @@ def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> 
     if alone := _find_first_identities(session, members, state):
         state = session.without(alone).observe()
     cluster_id = _choose_cluster_id(named, members, state)
+    if first_start.has_failed(session, members, state):
+        cluster_id = None
     version = cast("AttachedObserver", session.observer).version(state)
     return _Survey(members, state, cluster_id, version or _read_stored_version(session, members), password)
 
@@ -271,6 +273,12 @@ def _nodes(
     undisputed = {
         endpoint: peers[name] for endpoint, name in names.items() if name in peers.keys() - disputed
     }
+    if not formed:  # the address may be the mistake
+        undisputed = {
+            endpoint: url
+            for endpoint, url in undisputed.items()
+            if endpoint not in members or not members[endpoint].etcd.addresses.doubtful({url.hostname or ""})
+        }
     addresses = _addresses(targets, members, undisputed)
     nodes: dict[str, Any] = {}
     for endpoint, target in targets.items():

@@ -19,5 +19,7 @@ def address_faults(
     """
     from ...engine.installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
 
+    if session.cluster.cluster_id is None:
+        return []  # the members have never had a cluster, and so no former address
     faults = session.observer.address_faults(state, certificates)
     return [] if faults and read_restores(session).unfinished else faults

@@ -19,6 +19,7 @@ from tests.matrix.mistakes.setups import LOOPBACK
 
 ROUNDS = 5
 """How often the operator asks `status` and does as told."""
+_FOR_HOSTS = re.compile(r"`(sudo [^`]+)` on (n\d(?:(?:, | and )n\d)*)")
 
 
 @dataclass(frozen=True)
@@ -103,16 +104,17 @@ def start_again(lab, done):
 
 
 def follow_status(lab):
-    """Run the first command of each line of advice, until the cluster is healthy."""
+    """Run every command for hosts that `status` prints, or else its first task, until the cluster is healthy."""
     for _ in range(ROUNDS):
         status = attached.status(lab)
         if status["state"] == "healthy":
             break
-        commands = [command for line in status["advice"] if (command := next_command([line], lab))]
-        assert commands, status["advice"]
-        on_hosts = [command for command in commands if command.words[0] == "sudo"]
-        for command in on_hosts:
-            execute(lab.node(command.host), command.text)
+        on_hosts = _FOR_HOSTS.findall(" ".join(status["advice"]))
+        for command, hosts in on_hosts:
+            for name in re.findall(r"n\d", hosts):
+                execute(lab.node(name), command)
         if not on_hosts:
-            attached.obey(lab, commands[0].text)
+            command = next_command(status["advice"], lab)
+            assert command, status["advice"]
+            attached.obey(lab, command.text)
     attached.await_healthy(lab)

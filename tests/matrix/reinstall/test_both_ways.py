@@ -8,13 +8,22 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from tests.cluster import adopting, attached, debian_packages, drive, installers
-from tests.cluster.configurations import PACKAGE
+from tests.cluster import adopting, attached, debian_packages, drive
 from tests.matrix.mistakes import oracle
 
 from .failures import FAILURES, fail, follow_status, printed, start_again
 
 pytestmark = pytest.mark.cluster
+
+CONFIGURE = """cat >>/etc/default/etcd <<END
+ETCD_NAME=$1
+ETCD_LISTEN_PEER_URLS=http://$2:2380
+ETCD_LISTEN_CLIENT_URLS=http://$2:2379,http://127.0.0.1:2379
+ETCD_INITIAL_ADVERTISE_PEER_URLS=http://$2:2380
+ETCD_ADVERTISE_CLIENT_URLS=http://$2:2379
+ETCD_INITIAL_CLUSTER=$3
+END
+systemctl restart etcd"""
 
 
 def assert_deployed(lab):
@@ -52,15 +61,9 @@ def test_the_installation_is_replaced(cluster, name, first_task):
         execute(node, "ls /usr/local/bin/etcd.2*")
 
 
-def test_debians_package_that_was_configured_after_its_first_start_is_mended(lab_factory, tmp_path):
-    lab = lab_factory(3)
-    with installers.installed(lab, PACKAGE, tmp_path):
-        adopting.attach(lab)
-        assert "identity of its first start" in " ".join(attached.status(lab)["advice"])
-        follow_status(lab)
-
-
-def test_the_empty_etcd_of_debians_package_is_replaced(lab_factory):
+@pytest.fixture
+def packaged(lab_factory):
+    """Three hosts, on each of which Debian's package has started its empty etcd."""
     lab = lab_factory(3)
 
     def install(node):
@@ -68,14 +71,27 @@ def test_the_empty_etcd_of_debians_package_is_replaced(lab_factory):
         execute(node, "apt-get update -qq && apt-get install -qq -y etcd-server etcd-client >/dev/null 2>&1")
 
     each(lab.nodes, install)
-    try:
-        refused = drive.run(lab, "deploy", "-y")
-        printed(refused, "attach")
-        replaced = drive.must(lab, *printed(refused, "deploy --replace")[:2], "--confirm", lab.name)
-        assert_deployed(lab)
-        remove_scripts = printed(replaced, "sudo rm")
-        purge = printed(replaced, "sudo apt-get purge")
-        each(lab.nodes, lambda node: execute(node, f"{' '.join(remove_scripts)} && yes | {' '.join(purge)}"))
-        assert_deployed(lab)
-    finally:
-        each(lab.nodes, lambda node: execute(node, "dpkg --purge etcd-server etcd-client pipexec 2>&1; :"))
+    yield lab
+    each(lab.nodes, lambda node: execute(node, "dpkg --purge etcd-server etcd-client pipexec 2>&1; :"))
+
+
+def test_debians_package_is_mended_once_it_is_configured(packaged):
+    lab = packaged
+    founders = ",".join(f"{node.name}=http://{node.address}:2380" for node in lab.nodes)
+    each(lab.nodes, lambda node: execute(node, CONFIGURE, node.name, node.address, founders))
+    lab.inventory.unlink()
+    printed(adopting.attach(lab), "deploy --replace")
+    assert "identity of its first start" in " ".join(attached.status(lab)["advice"])
+    follow_status(lab)
+
+
+def test_the_empty_etcd_of_debians_package_is_replaced(packaged):
+    lab = packaged
+    refused = drive.run(lab, "deploy", "-y")
+    printed(refused, "attach")
+    replaced = drive.must(lab, *printed(refused, "deploy --replace")[:2], "--confirm", lab.name)
+    assert_deployed(lab)
+    remove_scripts = printed(replaced, "sudo rm")
+    purge = printed(replaced, "sudo apt-get purge")
+    each(lab.nodes, lambda node: execute(node, f"{' '.join(remove_scripts)} && yes | {' '.join(purge)}"))
+    assert_deployed(lab)

@@ -58,7 +58,7 @@ def test_any_sign_of_use_on_one_host_is_refused(cluster):
     etcdctl(node, "compact", "--physical", "3")
     refused(lab, "n2", "written to it")
     anew()
-    etcdctl(node, "set", "/v2", "key", api=2)
+    etcdctl(node, "--no-sync", "set", "/v2", "key", api=2)
     refused(lab, "n2", "v2 API")
     anew()
     etcdctl(node, "user", "add", "root:secret")

@@ -29,8 +29,12 @@ def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None
         if len(answers.ask_status_and_members(etcd, quorum=False).members or ()) > 1:
             return None
         count = ByApi(host, connections.open, "count its keys").count("", prefix=True)
+    return first_identity(host.name, member, count)
+
+
+def first_identity(node: str, member: AttachedMember, keys: int | None) -> FirstIdentity:
     flags = member.etcd.flags
     wal = flags.get("wal-dir", "")
     return FirstIdentity(
-        host.name, member=flags["name"], runner=member.etcd.runner, data=member.data, wal=wal, keys=count
+        node, member=flags["name"], runner=member.etcd.runner, data=member.data, wal=wal, keys=keys
     )

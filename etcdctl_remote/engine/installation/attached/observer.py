@@ -21,6 +21,7 @@ from ....observed.certificates.wire import LINK_SECONDS, active_peers
 from ....observed.connectivity.setup import MemberSetup, Subject, names_in_inventory
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
+from ....observed.diagnosis.first_identity import started_alone
 from ....observed.diagnosis.split import without_split
 from ....observed.host.addresses import AddressFault
 from ....observed.host.answer import parse
@@ -37,7 +38,7 @@ from ..discovery.found import FoundEtcd
 from ..discovery.locate import Located, locate
 from .certificates import MEMBER_FILES, read_certificates, read_other_clients
 from .connections import AttachedConnections, AttachedMember, with_access
-from .first_identity import KeepsFirstIdentity
+from .first_identity import KeepsFirstIdentity, first_identity
 from .new_address import AddressCheck
 from .next_start import bad_certificates, overrides
 from .owners_only import owners_only
@@ -80,12 +81,27 @@ class AttachedObserver(Observer):
             began = clock()
             hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
         self.contact.listening.update(hosts)
-        problems = {**self.unreachable, **failed}
+        problems = {**self.unreachable, **failed, **self._empty_and_alone(hosts)}
+        hosts = {name: host for name, host in hosts.items() if name not in problems}
         unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
         theirs = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
         state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, theirs))
         return self._test_links(None, without_split(state))
+
+    def _empty_and_alone(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
+        """Find the members without keys that keep the identity of their first start.
+
+        If the inventory has a cluster ID, that ID has shown them already.
+        """
+        return {
+            name: KeepsFirstIdentity(first_identity(name, self.connections.members[name], keys=0), "")
+            for name, host in hosts.items()
+            if self.cluster.cluster_id is None
+            and host.endpoint
+            and started_alone(host)
+            and not host.shows_keys
+        }
 
     def refresh(self, seen: ClusterState) -> ClusterState | None:
         """Return None, so that the hosts are read again: the owner's tools do not respect our lock."""

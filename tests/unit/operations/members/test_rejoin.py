@@ -153,6 +153,6 @@ def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monk
     monkeypatch.setattr(
         world, "_host", lambda *asked: replace(host(*asked), disk=Disk("/", 1 << 30, 200 << 20))
     )
-    with pytest.raises(Refused, match="/ has 200 MiB free"):
+    with pytest.raises(Refused, match=r"/ has 200 MiB free.*: free up [\d.]+ MiB there"):
         rejoin(desired, world)
     assert len(world.roster) == 3

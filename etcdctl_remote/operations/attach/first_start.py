@@ -1,0 +1,27 @@
+"""Recognise members whose data is only that of a first start which has failed. Only reads."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ...engine.installation.attached.connections import AttachedMember
+from ...engine.session.session import Session
+from ...observed.diagnosis.split import describe_split
+from ...observed.state import EMPTY_DATABASE, ClusterState, Data
+from ..deploy.other_units import OtherEtcd
+from ..reinstall.examine import examine_all
+
+
+def has_failed(session: Session, members: Mapping[str, AttachedMember], state: ClusterState) -> bool:
+    """Whether every host's files show that no key was written, and the members have never had a common leader.
+
+    Their cluster ID may then change with the repair. Restored data has had no leader either, but it has keys.
+    """
+    with_log = [host for host in state.hosts.values() if host.data is Data.MEMBER]
+    are_small = all(0 < host.received <= EMPTY_DATABASE for host in with_log)
+    if state.endpoints or state.unreachable or not (with_log and are_small):
+        return False
+    others = [OtherEtcd(name, members[name].etcd, is_started=True) for name in state.hosts]
+    contents = [examined.contents for examined in examine_all(session.fleet, others)]
+    had_leader = any(each.had_leader for each in contents) and not describe_split(state)
+    return not (had_leader or any(each.use for each in contents))
