@@ -53,7 +53,13 @@ _MEMBER: Shape = {
 }
 _PERMISSION: Shape = {"permType": (1, int), "key": (2, bytes), "range_end": (3, bytes)}
 _KEY: Shape = {"key": (1, bytes)}
-_KEY_VALUE: Shape = {**_KEY, "mod_revision": (3, int), "value": (5, bytes), "lease": (6, int)}
+_KEY_VALUE: Shape = {
+    **_KEY,
+    "mod_revision": (3, int),
+    "version": (4, int),
+    "value": (5, bytes),
+    "lease": (6, int),
+}
 _PUT: Shape = {**_KEY, "value": (2, bytes), "lease": (3, int)}
 _COMPARE: Shape = {"result": (1, int), "target": (2, int), "key": (3, bytes), "mod_revision": (6, int)}
 _NAME: Shape = {"name": (1, str)}

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..engine.session.consent import Consent
     from ..engine.session.session import Session
+    from ..observed.data.keys import Selection
+    from ..observed.kubernetes.places import NamespaceKeys
     from ..operations.backups.fetch_from_host import ChosenBackup
     from ..plan.step import Plan
 
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
     foreign="allow a backup of another cluster",
     prefix="restore only the keys with this prefix; can be repeated",
     key="restore only this key; can be repeated",
+    namespace="restore only this Kubernetes namespace, with the objects in it",
     revision="take those keys from the cluster's own history at this revision, instead of a backup",
     overwrite="also put back those keys that have another value now (default: only create missing ones)",
 )
@@ -41,6 +44,7 @@ def restore(
     foreign: bool = False,
     prefix: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     key: list[str] = [],  # noqa: B006
+    namespace: list[str] = [],  # noqa: B006 (as a text, `--namespace "$UNSET"` would mean the whole cluster)
     revision: int = 0,
     overwrite: bool = False,
     outdated: bool = False,
@@ -48,8 +52,9 @@ def restore(
 ) -> None:
     """Restore some keys, or the whole cluster.
 
-    With --prefix or --key, it creates the keys that are missing. No member
-    stops, and all other keys stay.
+    With --prefix, --key or --namespace, it creates the keys that are missing.
+    No member stops, and all other keys stay. Kubernetes' objects come back in
+    an order that its controllers accept, and are checked again after 30 s.
 
     Without them, the cluster loses everything written after the backup. Works
     on the same hosts or on blank ones. The backup is checked and prepared
@@ -58,18 +63,28 @@ def restore(
 
     Example: `etcdctl-remote restore --from latest --prefix /app/`
     """
-    if prefix or key or revision or overwrite:
+    if prefix or key or namespace or revision or overwrite:
         mistakes = {
             "--undo cannot be used for some keys": undo,
             "--outdated cannot be used for some keys": outdated,
-            "--revision and --overwrite need --prefix or --key": not (prefix or key),
+            "--revision and --overwrite need --prefix, --key or --namespace": not (
+                prefix or key or namespace
+            ),
             "--prefix and --key cannot be empty": "" in (*prefix, *key),
+            "--namespace cannot be used with --prefix or --key": namespace and (prefix or key),
+            "give one --namespace at a time": len(namespace) > 1,
             "give either --from or --revision": bool(from_) == bool(revision),
         }
+        example = (
+            "`restore --from latest --namespace shop`"
+            if namespace
+            else "`restore --from latest --prefix /app/`"
+        )
         for mistake, applies in mistakes.items():
             if applies:
-                raise UsageError(mistake, "for example `restore --from latest --prefix /app/`")
-        _restore_keys(flags, from_ or revision, prefix, key, foreign=foreign, overwrite=overwrite)
+                raise UsageError(mistake, f"for example {example}")
+        wanted = _namespace_keys(namespace[0]) if namespace else _selection(prefix, key)
+        _restore_keys(flags, from_ or revision, wanted, foreign=foreign, overwrite=overwrite)
         return
     if undo and (from_ or foreign):
         raise UsageError(
@@ -104,22 +119,37 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
             change(duties, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign})
 
 
+def _selection(prefixes: list[str], keys: list[str]) -> Selection:
+    from ..observed.data.keys import Selection
+    from ..values.untrusted import typed_key
+
+    return Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
+
+
+def _namespace_keys(name: str) -> NamespaceKeys:
+    from ..observed.kubernetes.places import NAMESPACE_NAME, NamespaceKeys
+
+    if not NAMESPACE_NAME.fullmatch(name):
+        raise UsageError(
+            f"--namespace {name!r} is not the name of a namespace",
+            "give only the name: up to 63 lowercase letters, digits and hyphens",
+        )
+    return NamespaceKeys(name.encode())
+
+
 def _restore_keys(
     flags: ChangeFlags,
     source: str | int,
-    prefixes: list[str],
-    keys: list[str],
+    wanted: Selection | NamespaceKeys,
     *,
     foreign: bool,
     overwrite: bool,
 ) -> None:
     """Restore some keys. `source` names a backup, or is a revision in the cluster's own history."""
-    from ..observed.data.keys import Selection
     from ..operations.backups.fetch_from_host import at_hand
-    from ..operations.recovery.restore_keys import KeyRequest, restore_keys
-    from ..values.untrusted import typed_key
+    from ..operations.recovery.key_source import KeyRequest
+    from ..operations.recovery.restore_keys import describe_success, restore_keys
 
-    selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
     with work_folder() as folder:
         chosen: ChosenBackup | int
         if isinstance(source, int):
@@ -129,13 +159,11 @@ def _restore_keys(
 
         def run(session: Session, consent: Consent) -> Plan:
             origin = chosen if isinstance(chosen, int) else at_hand(session, chosen, dry_run=consent.dry_run)
-            return restore_keys(session, consent, KeyRequest(selection, origin, overwrite))
+            return restore_keys(session, consent, KeyRequest(wanted, origin, overwrite))
 
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
         journal_flags = {"from": name, "overwrite": overwrite}
-        change(
-            upkeep("restore keys"), run, flags, "the keys in the plan are back", journal_flags=journal_flags
-        )
+        change(upkeep("restore keys"), run, flags, describe_success(wanted), journal_flags=journal_flags)
 
 
 def choose_backup(

@@ -18,8 +18,7 @@ from etcdctl_remote.observed.data import keys
 from etcdctl_remote.observed.data.keys import KeyValue, Selection, text
 from etcdctl_remote.observed.data.quota import MAX_WRITE_BYTES
 from etcdctl_remote.operations.auth import admin
-from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
+from etcdctl_remote.operations.recovery.key_source import keys_in_backup
 from etcdctl_remote.operations.status.usage import usage
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.contract.tls_member import LoopbackHost, running_member
@@ -31,7 +30,7 @@ PAGE = 4096
 
 
 def write(connect, some):
-    WriteKeys("n1", "create", tuple(some), connect).run(LoopbackHost(), lambda done, total: None)
+    WriteKeys("n1", "create", (tuple(some),), connect).run(LoopbackHost(), lambda done, total: None)
 
 
 def read(connect, revision=0):
@@ -69,6 +68,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         now = read(connect)
         assert (now[b"/app/1/001"].value, b"/app/1/004" in now) == (b"newer", False)
         assert sum(each.value == b"again" for each in now.values()) == 148
+        assert (now[b"/app/1/001"].writes, now[b"/large"].writes) == (2, 1)
         assert now[b"/app/2/299"] == before[b"/app/2/299"]
         assert read(connect, max(each.modified for each in before.values())) == before
 
@@ -76,7 +76,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
             member.ask("/v3/lease/grant", {"ID": 7, "TTL": 600})
             member.ask("/v3/kv/put", {"key": text(b"/lock"), "lease": 7})
         path = saved(etcd, tmp_path / "first.db")
-        found = list(keys_in_backup(FetchedBackup(path, "first.db"), ALL))
+        found = list(keys_in_backup(path, lambda key: key in ALL))
         assert values(found) == values(read(connect).values())
         assert [each.key for each in found if each.leased] == [b"/lock"]
         assert usage(path).history > 150_000

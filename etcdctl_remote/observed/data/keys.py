@@ -36,6 +36,9 @@ class Selection:
         ]
 
 
+ALL = Selection((b"",))
+
+
 @dataclass(frozen=True, slots=True)
 class KeyValue:
     """A key as a member or a snapshot has it."""
@@ -45,6 +48,11 @@ class KeyValue:
     leased: bool = False
     modified: int = 0
     """The revision of its last write; only known from a member."""
+    writes: int = 0
+    """How often it was written since it was created; only known from a member."""
+
+
+Keys = Mapping[bytes, KeyValue]
 
 
 def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
@@ -52,10 +60,10 @@ def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[K
     return _fetch_pages(etcd, selection, {"limit": FIRST_PAGE, "revision": revision}, PAGE)
 
 
-def names(etcd: MemberApi) -> Iterator[bytes]:
-    """List all keys without their values. Raises `gateway.ERRORS`."""
-    options = {"limit": NAMES_PAGE, "keys_only": True}
-    return (pair.key for pair in _fetch_pages(etcd, Selection((b"",)), options, NAMES_PAGE))
+def names(etcd: MemberApi, selection: Selection = ALL, revision: int = 0) -> Iterator[bytes]:
+    """List keys without their values. Raises `gateway.ERRORS`."""
+    options = {"limit": NAMES_PAGE, "keys_only": True, "revision": revision}
+    return (pair.key for pair in _fetch_pages(etcd, selection, options, NAMES_PAGE))
 
 
 def _fetch_pages(
@@ -75,7 +83,8 @@ def _fetch_pages(
                 value = b64decode(pair["value"]) if "value" in pair else b""
                 if key < start or key not in selection:
                     raise ValueError("the member returned a key that was not asked for")
-                yield KeyValue(key, value, bool(pair.get("lease")), pair.get("mod_revision", 0))
+                modified = pair.get("mod_revision", 0)
+                yield KeyValue(key, value, bool(pair.get("lease")), modified, pair.get("version", 0))
                 start = key + b"\0"
                 more = answer.get("more", False)
                 largest = max(largest, len(key) + len(value))

@@ -31,11 +31,11 @@ TRIED = 3
 """How many backups are tried as the base for a log, if the newest cannot be fetched."""
 
 
-def list_backups(session: Session, state: ClusterState) -> list[DataCopy]:
-    manifests = _stored_backups(session)
+def list_backups(session: Session, state: ClusterState, recent: int = RECENT) -> list[DataCopy]:
+    manifests = _stored_backups(session, recent)
     latest = next((manifest for manifest in manifests if manifest.counts), None)
     stored = [replace(copy_of_backup(manifest), is_latest=manifest is latest) for manifest in manifests]
-    return [*stored, *_timer_copies(session, state)]
+    return [*stored, *_timer_copies(session, state, recent)]
 
 
 def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCopy], folder: Path) -> None:
@@ -46,14 +46,15 @@ def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCo
     for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:TRIED]:
         try:
             with single_stage(session, f"fetch and check {copy.name}") as sent:
-                add_backup(findings, _fetch(session, copy, folder, sent), sent)
+                add_backup(findings, fetch_copy(session, copy, folder, sent), sent)
         except Problem as problem:
             session.ui.warn(f"{copy.name} could bring back more data, but cannot be used: {problem.what}")
         else:
             return
 
 
-def _fetch(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> Path:
+def fetch_copy(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> Path:
+    """Fetch and check one of the listed backups."""
     cluster = session.cluster
     if copy.kind is CopyKind.BACKUP:
         return (
@@ -79,7 +80,7 @@ def with_only(session: Session, timer: TimerFolder, node: str, name: str) -> Tim
     return replace(timer, files=files)
 
 
-def _stored_backups(session: Session) -> list[Manifest]:
+def _stored_backups(session: Session, recent: int) -> list[Manifest]:
     """Read the recent backups of all locations, the newest first. Of a backup in two locations, take the first."""
     cluster = session.cluster
     provenance = read_provenance(cluster)
@@ -87,7 +88,7 @@ def _stored_backups(session: Session) -> list[Manifest]:
     for place in cluster.backup.to:
         try:
             store = open_backup_store(place, cluster.source, session.ui.password)
-            for manifest in islice(read_backwards(store, cluster.name, provenance), RECENT):
+            for manifest in islice(read_backwards(store, cluster.name, provenance), recent):
                 backups.setdefault(manifest.name, manifest)
         except Problem as problem:
             session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
@@ -114,7 +115,7 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
     )
 
 
-def _timer_copies(session: Session, state: ClusterState) -> Iterator[DataCopy]:
+def _timer_copies(session: Session, state: ClusterState, recent: int) -> Iterator[DataCopy]:
     """List the recent backups that the hosts have taken on their own."""
     cluster = session.cluster
     scheduled = {name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.scheduled}
@@ -123,7 +124,7 @@ def _timer_copies(session: Session, state: ClusterState) -> Iterator[DataCopy]:
     for name, problem in problems.items():
         session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
     for name, report in reports.items():
-        for manifest in report.backups[-RECENT:]:
+        for manifest in report.backups[-recent:]:
             copy = copy_of_backup(manifest)
             condition = "taken by the timer" if copy.usable else copy.condition
             if manifest.cluster == cluster.name:

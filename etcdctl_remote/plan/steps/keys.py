@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -10,8 +11,9 @@ from ...errors import Failed, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed.data.keys import KeyValue, text
 from ...remote.host import Host
+from ...values import untrusted
 from ...values.quantities import counted
-from ..step import Progress, adding_up
+from ..step import PlainLines, Progress, adding_up
 
 KEYS = 64
 BYTES = 1 << 19
@@ -21,6 +23,9 @@ MOD_REVISION = 2
 _TOO_MUCH = ("too many operations", "request is too large", "larger than max")
 """etcd's answers to a request beyond its limits."""
 
+Batch = tuple[KeyValue, ...]
+"""Keys for one transaction. They get several only if they are too many, or if one has changed."""
+
 
 @dataclass(frozen=True)
 class WriteKeys:
@@ -28,33 +33,51 @@ class WriteKeys:
 
     host: str
     verb: str
-    keys: tuple[KeyValue, ...] = field(repr=False)
+    batches: tuple[Batch, ...] = field(repr=False)
     connect: Callable[[], MemberApi] = field(repr=False, compare=False)
-    diff: str = ""
+    pause: float = 0.0
+    """Seconds to wait first."""
+    skipped: set[bytes] = field(default_factory=set, repr=False, compare=False)
+    """Collects the keys that could not be written, for the task's verification."""
+
+    @property
+    def keys(self) -> tuple[KeyValue, ...]:
+        return tuple(pair for batch in self.batches for pair in batch)
+
+    @property
+    def diff(self) -> str:
+        names = sorted(pair.key for pair in self.keys)
+        return PlainLines("\n".join(f"+{untrusted.key(name)}" for name in names))
 
     def __str__(self) -> str:
         return f"{self.verb} {counted(len(self.keys), 'key')}"
 
     def run(self, host: Host, progress: Progress) -> None:
+        time.sleep(self.pause)
         sent = adding_up(progress, _size(self.keys))
         try:
             with closing(self.connect()) as etcd:
-                self._write(etcd, self.keys, sent)
+                for batch in self.batches:
+                    self._write(etcd, batch, sent)
         except ERRORS as error:
             hint = "see `health`, then run the task again: it writes what is left"
             raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", hint, rerun=True) from error
 
     def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
-        """Write keys in one transaction. If they are too many, or one has changed, write each half in the same way.
-
-        A single key that cannot be written is skipped here. The task's verification reports it.
-        """
-        fits = len(keys) == 1 or (len(keys) <= KEYS and _size(keys) <= BYTES)
-        if (fits and write_unchanged(etcd, keys)) or len(keys) == 1:
+        """Write keys in one transaction. If they are too many, or one has changed, write each half in the same way."""
+        if fits(keys) and write_unchanged(etcd, keys):
             sent(_size(keys))
-            return
-        self._write(etcd, keys[: len(keys) // 2], sent)
-        self._write(etcd, keys[len(keys) // 2 :], sent)
+        elif len(keys) == 1:
+            self.skipped.add(keys[0].key)
+            sent(_size(keys))
+        else:
+            self._write(etcd, keys[: len(keys) // 2], sent)
+            self._write(etcd, keys[len(keys) // 2 :], sent)
+
+
+def fits(keys: Sequence[KeyValue]) -> bool:
+    """Whether keys are within our limits for one transaction. A single key is always tried."""
+    return len(keys) == 1 or (len(keys) <= KEYS and _size(keys) <= BYTES)
 
 
 def write_unchanged(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:

@@ -15,10 +15,8 @@ from etcdctl_remote.backups.differences import History, differences
 from etcdctl_remote.backups.raw_database import append_checksum
 from etcdctl_remote.etcd_files.stored_cluster import stored_cluster
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed.data.keys import Selection
-from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
+from etcdctl_remote.operations.recovery.key_source import keys_in_backup
 from etcdctl_remote.operations.status.usage import usage
 from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
@@ -109,7 +107,7 @@ def assert_holds(path, answer):
         b64decode(each["key"]): (b64decode(each.get("value", "")), "lease" in each)
         for each in answer.get("kvs", ())
     }
-    found = keys_in_backup(FetchedBackup(path, path.name), Selection((b"",)))
+    found = keys_in_backup(path, lambda key: True)
     assert {each.key: (each.value, each.leased) for each in found} == wanted
     measured = usage(path)
     old = old_keys.in_file(path)

@@ -139,6 +139,10 @@ def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> Non
         (("--undo", "--from", "latest"), "--undo cannot be used with --from"),
         (("--undo", "--foreign"), "--undo cannot be used with --foreign"),
         ((), "restore needs a backup"),
+        (("--from", "latest", "--namespace", ""), "is not the name of a namespace"),
+        (("--from", "latest", "--namespace", "shop/web"), "is not the name of a namespace"),
+        (("--from", "latest", "--namespace", "a", "--namespace", "b"), "one --namespace at a time"),
+        (("--from", "latest", "--namespace", "a", "--key", "b"), "cannot be used with --prefix or --key"),
     ],
 )
 def test_invalid_restore_flags_are_refused_before_connecting(

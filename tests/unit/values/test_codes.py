@@ -45,7 +45,8 @@ downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, fewer-
 frozen, healthy-voter, host-busy, hosts-blank,
 inventory-outdated,
 just-booted, known-bugs, learner, locks-out, log-began-anew, loses-writes, masked, member-change-unfinished, members-differ,
-mixed-versions, needs-repair, newer-data, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
+mixed-versions, namespace-terminating,
+needs-repair, newer-data, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
 no-cause-found, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable,
 not-compared, not-in-inventory,
 not-in-plan, not-replaceable, replaces-installation,
@@ -56,7 +57,8 @@ security-holes,
 schedule-failed, schedule-incomplete, serves-alone, several-clusters, spare-in-use, start-unguarded, store-missing,
 store-not-shared, store-outdated, tls-differs,
 told-to-stop, too-few-voters, too-slow,
-unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
+unhealthy, unit-disabled, unknown-data, unknown-encryption-key,
+unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
 wrong-certificate, wrong-data, wrong-name
 """
 CHECKS = """

@@ -11,7 +11,9 @@ from etcdctl_remote.console.run.plans import MAX_LISTED_LINES, PlanView
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.data.keys import KeyValue, Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.recovery.restore_keys import KeyRequest, plan, risky_patroni_keys
+from etcdctl_remote.operations.recovery.key_plan import KeyPlanner
+from etcdctl_remote.operations.recovery.key_source import KeyRequest
+from etcdctl_remote.operations.recovery.restore_keys import risky_patroni_keys
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.unit.operations.patroni.patroni_keys import PREFIX, keys, member, scopes
 
@@ -28,9 +30,13 @@ PRESENT = [
 ]
 
 
+def plan(request, former, present, patroni_keys=()):
+    return KeyPlanner(request, former, present, WriteKeys("n1", "", (), None), None, patroni_keys).plan()
+
+
 def planned(former=FORMER, source=5, overwrite=False):
     both = ({each.key: each for each in some} for some in (former, PRESENT))
-    return plan(KeyRequest(Selection(), source, overwrite), *both, WriteKeys("n1", "", (), None))
+    return plan(KeyRequest(Selection(), source, overwrite), *both)
 
 
 def test_by_default_only_missing_keys_without_a_lease_are_created():
@@ -57,7 +63,7 @@ def test_a_backup_of_unknown_origin_needs_the_name():
 
 def test_a_mistyped_key_beside_a_good_one_is_named():
     request = KeyRequest(Selection((b"go", b"/x/"), (b"gone", b"typo")), 5)
-    todo = plan(request, {b"gone": FORMER[0]}, {}, WriteKeys("n1", "", (), None))
+    todo = plan(request, {b"gone": FORMER[0]}, {})
     assert todo.notes[1] == "revision 5 has nothing for /x/ typo: check the spelling"
 
 
@@ -88,5 +94,5 @@ def test_no_key_comes_back_that_could_change_patronis_primary(running, config, r
         each.key: each for each in keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"})
     }
     own = set(risky_patroni_keys(former, scopes({"b": member()}) if running else {}))
-    todo = plan(KeyRequest(Selection(), 5), former, {}, WriteKeys("n1", "", (), None), own)
+    todo = plan(KeyRequest(Selection(), 5), former, {}, own)
     assert {each.key.removeprefix(PREFIX) for step in todo.steps for each in step.keys} == restored

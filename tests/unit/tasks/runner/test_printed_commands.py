@@ -39,6 +39,7 @@ SAMPLES = {
     "--import": "inventory.yaml,inventory.yaml",
     "--keep": "7",
     "--name": "n2",
+    "--namespace": "shop",
     "--node": "n2",
     "--older-than": "24h",
     "--out": "folder",

@@ -1,0 +1,45 @@
+"""Look up the objects that a cluster has now. Each call asks the member again, and reads no more than it needs."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+
+from ..data.keys import KeyValue, Selection
+from .objects import KubeObject, Objects, read_object
+from .places import ROOTS, Place, place_of
+
+SINGLE_KEYS = 16
+"""Each key costs a round trip. If more than these are wanted from one folder, all of it is read instead."""
+
+
+@dataclass(frozen=True)
+class LiveObjects:
+    """The present objects, by way of a member's keys."""
+
+    read: Callable[[Selection], Iterator[KeyValue]]
+    names: Callable[[Selection], Iterator[bytes]]
+
+    def get(self, keys: Iterable[bytes]) -> Objects:
+        """Return the objects that exist at these keys."""
+        wanted = set(keys)
+        by_folder = defaultdict(list)
+        for place in filter(None, map(place_of, sorted(wanted))):
+            by_folder[place.folder].append(place.key)
+        folders = tuple(folder for folder, some in by_folder.items() if len(some) > SINGLE_KEYS)
+        singles = tuple(key for some in by_folder.values() if len(some) <= SINGLE_KEYS for key in some)
+        return {each.key: each for each in self._objects(Selection(folders, singles)) if each.key in wanted}
+
+    def like(self, examples: Iterable[KubeObject]) -> Iterator[KubeObject]:
+        """List the objects of all namespaces that have the resource of one of the examples."""
+        folders = {each.place._replace(namespace=b"").folder for each in examples}
+        return self._objects(Selection(tuple(sorted(folders))))
+
+    def find(self, matches: Callable[[Place], bool]) -> Objects:
+        """Return the objects whose place matches. This lists the names of all objects, so it is the slow way."""
+        found = filter(None, map(place_of, self.names(Selection(ROOTS))))
+        return self.get(place.key for place in found if matches(place))
+
+    def _objects(self, selection: Selection) -> Iterator[KubeObject]:
+        return filter(None, map(read_object, self.read(selection) if selection.ranges else ()))

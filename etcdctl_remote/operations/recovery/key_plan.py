@@ -1,0 +1,149 @@
+"""Plan which of the former keys are written: those that are missing, and with `overwrite` those that differ."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, replace
+
+from ...errors import UsageError
+from ...observed.data.keys import Keys, KeyValue, Selection
+from ...observed.kubernetes.live import LiveObjects
+from ...observed.kubernetes.objects import Objects, read_objects
+from ...observed.kubernetes.places import NamespaceKeys
+from ...plan.step import Fact, Plan, Stage, Step
+from ...plan.steps.keys import WriteKeys
+from ...values import untrusted
+from ...values.codes import Coded
+from ...values.quantities import counted
+from ..backups.fetch import FetchedBackup
+from .key_source import KeyRequest, has_same_value
+from .kubernetes import order
+from .kubernetes.review import NamespaceReview, review_keys
+
+MAX_KEYS_SHOWN = 100
+"""The most keys that a message names."""
+
+
+@dataclass(frozen=True)
+class KeyPlanner:
+    """What a plan is made from."""
+
+    request: KeyRequest
+    former: Keys
+    present: Keys
+    """The values are digests."""
+    step: WriteKeys
+    """The template of the plan's steps: it names the member to write through."""
+    live: LiveObjects
+    patroni_keys: Collection[bytes] = ()
+
+    def plan(self) -> Plan:
+        if not self.former:
+            raise UsageError(
+                f"{self.request.origin} has none of these keys; nothing was changed",
+                "check the spelling, or choose an earlier revision or a backup from `backup.list`",
+            )
+        wanted = self.request.wanted
+        objects = read_objects(self.former.values())
+        plan = (
+            self._of_keys(wanted, objects)
+            if isinstance(wanted, Selection)
+            else self._of_namespace(wanted, objects)
+        )
+        source = self.request.source
+        plan = plan.with_notes(source.notes if isinstance(source, FetchedBackup) else ())
+        return plan.with_dangers(self._dangers(plan) if plan else ())
+
+    def _of_keys(self, selection: Selection, objects: Objects) -> Plan:
+        changed = self._changed()
+        allowed = [key for key in changed if not self._is_leased(key) and key not in self.patroni_keys]
+        chosen = [key for key in allowed if self.request.overwrite or key not in self.present]
+        differ = [key for key in allowed if key in self.present]
+        counts = (
+            f"missing: {len(allowed) - len(differ)}; with another value: {len(differ)}; "
+            f"unchanged: {len(self.former) - len(changed)}; "
+            f"only in the cluster, and kept: {len(self.present.keys() - self.former.keys())}"
+        )
+        plan = Plan(
+            f"restore keys from {self.request.origin}",
+            (Stage("Write the keys", self._steps(chosen, objects)),),
+            (Fact(counts), *self._unmatched_notes(selection), *self._left_out_notes(changed, differ)),
+            if_empty="the notes say which keys were left out" if changed else "no key is missing",
+        )
+        return plan.then(
+            review_keys({key: objects[key] for key in chosen if key in objects}, objects, self.live)
+        )
+
+    def _of_namespace(self, namespace: NamespaceKeys, objects: Objects) -> Plan:
+        changed = [key for key in self._changed() if not self._is_leased(key)]
+        missing = {key: objects[key] for key in changed if key not in self.present}
+        differ = {key: objects[key] for key in changed if key in self.present}
+        chosen, plan = NamespaceReview(self.request, namespace.name, objects, self.live).choose(
+            missing, differ
+        )
+        return replace(
+            plan, stages=(Stage("Write the objects", self._steps(chosen, objects), outlined=True),)
+        )
+
+    def _changed(self) -> list[bytes]:
+        return [key for key in sorted(self.former) if not has_same_value(self.present, self.former[key])]
+
+    def _is_leased(self, key: bytes) -> bool:
+        return self.former[key].leased or (key in self.present and self.present[key].leased)
+
+    def _steps(self, chosen: Collection[bytes], objects: Objects) -> tuple[Step, ...]:
+        """Create, then overwrite. Objects have one order for both: an old owner must be back before its dependents."""
+        missing = [key for key in chosen if key not in self.present]
+        differ = [key for key in chosen if key in self.present]
+        keys_by_verb = {"create": missing, "overwrite": differ}
+        if missing and differ and not objects.keys().isdisjoint(chosen):
+            keys_by_verb = {"create or overwrite": [*missing, *differ]}
+        return tuple(
+            step
+            for verb, keys in keys_by_verb.items()
+            for step in order.steps(
+                replace(self.step, verb=verb), {key: self._to_write(key) for key in keys}, objects
+            )
+        )
+
+    def _to_write(self, key: bytes) -> KeyValue:
+        """Return a former key with the revision that it must still have in the cluster."""
+        return replace(self.former[key], modified=self.present[key].modified if key in self.present else 0)
+
+    def _unmatched_notes(self, selection: Selection) -> Iterator[str]:
+        absent = [key for key in selection.keys if key not in self.former]
+        absent += [
+            each for each in selection.prefixes if not any(key.startswith(each) for key in self.former)
+        ]
+        if absent:
+            yield f"{self.request.origin} has nothing for {list_keys(absent)}: check the spelling"
+
+    def _left_out_notes(self, changed: Collection[bytes], differ: Collection[bytes]) -> Iterator[str]:
+        if differ and not self.request.overwrite:
+            yield f"keys with another value are kept, unless you add `--overwrite`: {list_keys(differ)}"
+        if leased := list(filter(self._is_leased, changed)):
+            yield f"keys with a lease are left out, since their owner must write them: {list_keys(leased)}"
+        if risky := [key for key in changed if key in self.patroni_keys]:
+            yield f"keys of Patroni that could change PostgreSQL's primary are left out: {list_keys(risky)}"
+
+    def _dangers(self, plan: Plan) -> Iterator[Coded]:
+        if overwritten := written_by(plan).keys() & self.present.keys():
+            yield Coded(
+                "loses-writes", f"the present value of {counted(len(overwritten), 'key')} is replaced"
+            )
+        source = self.request.source
+        if isinstance(source, FetchedBackup) and source.unproven:
+            yield Coded("unverified-backup", source.unproven)
+
+
+def written_by(plan: Plan) -> Keys:
+    return {entry.key: entry for step in plan.steps if isinstance(step, WriteKeys) for entry in step.keys}
+
+
+def list_keys(names: Collection[bytes]) -> str:
+    more = (
+        f" and {len(names) - MAX_KEYS_SHOWN} more, which a longer prefix shows"
+        if len(names) > MAX_KEYS_SHOWN
+        else ""
+    )
+    return " ".join(map(untrusted.key, sorted(names)[:MAX_KEYS_SHOWN])) + more

@@ -1,0 +1,154 @@
+"""Read the keys that a restore may write, from a backup or from the cluster's history, and those that a member has now."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from hashlib import sha256
+from pathlib import Path
+from typing import TypeVar
+
+from ...engine.session.session import Session
+from ...errors import Failed, Refused, UsageError, in_full, unchanged
+from ...etcd_api.gateway import ERRORS, MemberApi
+from ...etcd_files.revisions import Revisions
+from ...observed.data import keys
+from ...observed.data.keys import Keys, KeyValue, Selection
+from ...observed.kubernetes.objects import Objects, read_objects
+from ...observed.kubernetes.places import NAMESPACE_FOLDERS, ROOTS, NamespaceKeys, place_of
+from ...values.quantities import size
+from ..auth import admin
+from ..backups.fetch import FetchedBackup
+
+MAX_MEMORY_BYTES = 256 << 20
+"""Bytes of memory for the keys of one run."""
+PER_KEY = 300
+"""Bytes that a key takes besides its name and value, in our memory and in etcd's file."""
+ALL_NAMESPACES = Selection(NAMESPACE_FOLDERS)
+_REVISION_ERRORS = {
+    "required revision has been compacted": "was compacted; take the keys from a backup, with `--from latest`",
+    "required revision is a future revision": "has not been reached yet",
+}
+
+_T = TypeVar("_T")
+
+
+@dataclass(frozen=True)
+class KeyRequest:
+    """Which keys, and from where: a backup, or a revision."""
+
+    wanted: Selection | NamespaceKeys
+    source: FetchedBackup | int
+    overwrite: bool = False
+
+    @property
+    def origin(self) -> str:
+        return f"revision {self.source}" if isinstance(self.source, int) else self.source.name
+
+
+@dataclass(frozen=True)
+class FormerKeys:
+    """What the source of a request has."""
+
+    entries: Keys
+    selection: Selection
+    """The ranges in which a member has these keys."""
+    namespaces: Objects = field(default_factory=dict)
+    """All namespaces of Kubernetes, if the source is a backup or a namespace is wanted."""
+
+
+@dataclass(frozen=True)
+class KeyReader:
+    """Reads one member's keys, now or at a revision. Each call has a connection of its own."""
+
+    session: Session
+    node: str
+
+    def connect(self) -> MemberApi:
+        return admin.connect_as_node(self.session, self.node, keys.LARGEST_ANSWER)
+
+    def read(self, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
+        return self._ask(lambda etcd: keys.read(etcd, selection, revision), revision)
+
+    def names(self, selection: Selection, revision: int = 0) -> Iterator[bytes]:
+        return self._ask(lambda etcd: keys.names(etcd, selection, revision), revision)
+
+    def _ask(self, question: Callable[[MemberApi], Iterator[_T]], revision: int) -> Iterator[_T]:
+        try:
+            with closing(self.connect()) as etcd:
+                yield from question(etcd)
+        except ERRORS as error:
+            for words, meaning in _REVISION_ERRORS.items():
+                if words in str(error):
+                    raise unchanged(UsageError(f"revision {revision} {meaning}")) from error
+            message = f"{self.node}: the keys cannot be read: {in_full(self.node, error)}"
+            raise Failed(message, "see `health`") from error
+
+
+def read_former(request: KeyRequest, member: KeyReader) -> FormerKeys:
+    """Read the wanted keys from the request's source."""
+    wanted = request.wanted
+    if isinstance(request.source, FetchedBackup):
+        return _read_backup(request.source.path, wanted)
+    revision = request.source
+    if isinstance(wanted, Selection):
+        return FormerKeys(collect(member.read(wanted, revision)), wanted)
+    selection = _ranges_of(key for key in member.names(Selection(ROOTS), revision) if key in wanted)
+    namespaces = read_objects(member.read(ALL_NAMESPACES, revision))
+    return FormerKeys(collect(member.read(selection, revision)), selection, namespaces)
+
+
+def _read_backup(path: Path, wanted: Selection | NamespaceKeys) -> FormerKeys:
+    found = collect(keys_in_backup(path, lambda key: key in wanted or key.startswith(NAMESPACE_FOLDERS)))
+    entries = {key: entry for key, entry in found.items() if key in wanted}
+    namespaces = read_objects(entry for key, entry in found.items() if key in ALL_NAMESPACES)
+    return FormerKeys(entries, wanted if isinstance(wanted, Selection) else _ranges_of(entries), namespaces)
+
+
+def _ranges_of(namespace_keys: Iterable[bytes]) -> Selection:
+    """Return the namespace's own key, and a prefix for each resource of which it has objects."""
+    found = list(filter(None, map(place_of, namespace_keys)))
+    folders = {place.folder for place in found if place.namespace}
+    return Selection(tuple(sorted(folders)), tuple(place.key for place in found if not place.namespace))
+
+
+def keys_in_backup(path: Path, is_wanted: Callable[[bytes], bool]) -> Iterator[KeyValue]:
+    """Yield the wanted keys that exist in a backup, with their last values.
+
+    The file is read twice: the first pass finds each key's last revision, so that no older value is kept in memory.
+    """
+    last_positions: dict[bytes, int] = {}
+    for position, entry in enumerate(Revisions(path)):
+        if is_wanted(entry.key):
+            last_positions[entry.key] = -1 if entry.deleted else position
+    for position, entry in enumerate(Revisions(path)):
+        if last_positions.get(entry.key) == position:
+            yield KeyValue(entry.key, *entry.content())
+
+
+def collect(entries: Iterable[KeyValue]) -> Keys:
+    """Gather entries by key; Refused if they exceed `MAX_MEMORY_BYTES`."""
+    by_key = {}
+    total_bytes = 0
+    for entry in entries:
+        by_key[entry.key] = entry
+        total_bytes += bytes_needed([entry])
+        if total_bytes > MAX_MEMORY_BYTES:
+            message = f"the selected keys take more than {size(MAX_MEMORY_BYTES)}"
+            raise Refused(message, "choose longer prefixes with `--prefix`, and run the task for each")
+    return by_key
+
+
+def digests(entries: Iterable[KeyValue]) -> Keys:
+    """Gather entries by key, each with the SHA-256 of its value in place of the value."""
+    return collect(replace(entry, value=sha256(entry.value).digest()) for entry in entries)
+
+
+def has_same_value(present_digests: Keys, wanted: KeyValue) -> bool:
+    present = present_digests.get(wanted.key)
+    return present is not None and present.value == sha256(wanted.value).digest()
+
+
+def bytes_needed(entries: Iterable[KeyValue]) -> int:
+    return sum(len(entry.key) + len(entry.value) + PER_KEY for entry in entries)

@@ -1,0 +1,90 @@
+"""What happens beside the writes themselves, and is worth a warning: access, Jobs, volumes and encryption."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ....observed.kubernetes import places
+from ....observed.kubernetes.live import LiveObjects
+from ....observed.kubernetes.objects import KubeObject, Objects
+from ....plan.step import LossNote
+from ....values import untrusted
+from ....values.codes import Coded
+from .naming import Naming, by_kind
+from .obstacles import after
+
+MAX_WARNINGS = 20
+"""The most warnings of one kind."""
+_BINDINGS = (b"rolebindings", b"clusterrolebindings")
+_CHECKED = (places.NAMESPACES, places.SERVICES, places.CLAIMS, places.VOLUMES, places.JOBS)
+
+
+def warnings(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
+    """List the plan's notes on these writes. All role bindings are named, however many they are."""
+    if bindings := sorted(naming.word(each) for each in writes.values() if each.place.resource in _BINDINGS):
+        yield LossNote(
+            f"these bindings grant their roles again, even if they were revoked: {', '.join(bindings)}"
+        )
+    unfinished = (each for each in writes.values() if each.unfinished)
+    yield from limited(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished)
+    yield from limited(_claims_without_volume(writes, live, naming))
+    yield from limited(_volumes_without_claim(writes, live, naming))
+    if unchecked := [each for each in writes.values() if each.opaque and each.place.resource in _CHECKED]:
+        yield f"these are encrypted or unreadable, so the plan cannot warn of them: {by_kind(unchecked)}"
+
+
+def limited(sentences: Iterable[str]) -> Iterator[LossNote]:
+    """Turn sentences of one kind into warnings. The last that is shown counts the others."""
+    found = list(sentences)
+    if len(found) > MAX_WARNINGS:
+        found[MAX_WARNINGS - 1] += f" (and {len(found) - MAX_WARNINGS} more of this kind)"
+    return map(LossNote, found[:MAX_WARNINGS])
+
+
+def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
+    claims = _bound(writes.values(), places.CLAIMS)
+    volumes = after(writes, live, (claim.bound_to for claim in claims))
+    for claim in claims:
+        volume = volumes.get(claim.bound_to)
+        if volume is None or (volume.bound_to and not _is_bound(volume, claim)):
+            name = untrusted.key(claim.bound_to.rpartition(b"/")[2])
+            state = "belongs to another claim" if volume else "is gone"
+            yield f"{naming.the(claim)} will be Lost: its volume {name} {state}"
+
+
+def _volumes_without_claim(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
+    """Look at the written volumes, and at those whose present claim is overwritten."""
+    written_claims = (key for key, each in writes.items() if each.place.resource == places.CLAIMS)
+    replaced = _bound(live.get(written_claims).values(), places.CLAIMS)
+    theirs = after(writes, live, (claim.bound_to for claim in replaced))
+    volumes = [each for each in _bound({**writes, **theirs}.values(), places.VOLUMES) if each.claim_uid]
+    claims = after(writes, live, (volume.bound_to for volume in volumes))
+    for volume in volumes:
+        claim = claims.get(volume.bound_to)
+        if claim is None or not _is_bound(volume, claim):
+            yield f"{naming.the(volume)} will have no claim: with the reclaim policy Delete, its disk is deleted"
+
+
+def _bound(objects: Iterable[KubeObject], resource: bytes) -> list[KubeObject]:
+    return [each for each in objects if each.place.resource == resource and each.bound_to]
+
+
+def _is_bound(volume: KubeObject, claim: KubeObject) -> bool:
+    return volume.bound_to == claim.key and (claim.opaque or volume.claim_uid in (b"", claim.uid))
+
+
+def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
+    """Find the encryption keys that no live object of these resources uses. Only the API server knows which it has."""
+    encrypted = [each for each in writes.values() if each.encryption_key]
+    unused = {each.encryption_key for each in encrypted}
+    for each in live.like(encrypted):
+        unused.discard(each.encryption_key)
+        if not unused:
+            break
+    for name in sorted(unused):
+        objects = by_kind(each for each in encrypted if each.encryption_key == name)
+        yield Coded(
+            "unknown-encryption-key",
+            f"the key {untrusted.key(name)} encrypts {objects} of this plan, but no such object in the cluster. Unless "
+            "the API servers' `--encryption-provider-config` has that key, every list that includes them will fail",
+        )

@@ -1,0 +1,167 @@
+"""The order in which objects are written, and which share a transaction. Pure.
+
+A running control plane punishes any other order. The garbage collector deletes an object whose owner it cannot find,
+and a controller makes what it misses: a service account, Endpoints, a claim or a ReplicaSet. So an object comes in its
+`Phase`, but never before its namespace, its definition or its owners. If it has to wait for one of them, it joins
+their *family*, which is written in one transaction.
+
+One case needs a pause instead: an owner that has an owner itself, such as an operator's Deployment. The garbage
+collector watches each resource separately, so it may see the ReplicaSet first. It then examines the Deployment,
+remembers that the Deployment's owner was deleted, and deletes the Deployment. So such dependents come in a later *wave*.
+"""
+
+from __future__ import annotations
+
+import enum
+import heapq
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from itertools import groupby
+from operator import itemgetter
+from typing import NamedTuple
+
+from ....observed.data.keys import Keys, KeyValue
+from ....observed.kubernetes import places
+from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
+from ....plan.steps.keys import Batch, WriteKeys, fits
+
+PAUSE = 2.0
+"""Seconds between two waves, in which the garbage collector sees the first."""
+
+Family = list[KubeObject]
+Wave = tuple[Batch, ...]
+
+
+class Phase(enum.IntEnum):
+    """The parts of the order."""
+
+    NAMESPACES = enum.auto()
+    """With what controllers put into a new namespace at once."""
+    CLAIMS_AND_SERVICES = enum.auto()
+    VOLUMES = enum.auto()
+    """A volume is reclaimed if its claim is missing."""
+    OTHERS = enum.auto()
+    ENCRYPTED = enum.auto()
+    """Their owners are unknown, so they come as late as they can: pods need them."""
+    WORKLOADS = enum.auto()
+
+
+class _Turn(NamedTuple):
+    wave: int
+    phase: Phase
+
+
+_RESOURCES = {
+    Phase.NAMESPACES: (places.NAMESPACES, places.DEFINITIONS, b"serviceaccounts"),
+    Phase.CLAIMS_AND_SERVICES: (places.CLAIMS, places.SERVICES, places.ENDPOINTS),
+    Phase.VOLUMES: (places.VOLUMES,),
+    Phase.WORKLOADS: (
+        *(b"deployments", b"replicasets", b"statefulsets", b"daemonsets", b"controllerrevisions"),
+        *(b"controllers", b"cronjobs", places.JOBS, b"pods"),
+    ),
+}
+_PHASES = {resource: phase for phase, resources in _RESOURCES.items() for resource in resources}
+_IN_EVERY_NAMESPACE = ((b"serviceaccounts", b"default"), (b"configmaps", b"kube-root-ca.crt"))
+
+
+def phase_of(each: KubeObject) -> Phase:
+    if _is_in_every_namespace(each):
+        return Phase.NAMESPACES
+    return _PHASES.get(each.place.resource, Phase.ENCRYPTED if each.opaque else Phase.OTHERS)
+
+
+def _is_in_every_namespace(each: KubeObject) -> bool:
+    return (each.place.resource, each.place.name) in _IN_EVERY_NAMESPACE
+
+
+def steps(template: WriteKeys, entries: Keys, objects: Objects) -> list[WriteKeys]:
+    """Return a step for each wave."""
+    return [
+        replace(template, batches=wave, pause=PAUSE if number else template.pause)
+        for number, wave in enumerate(waves(entries, objects))
+    ]
+
+
+def waves(entries: Keys, objects: Objects) -> list[Wave]:
+    """Divide entries into waves of transactions, in their order. Those that are not among the `objects` come first."""
+    written = {key: objects[key] for key in entries if key in objects}
+    found: dict[int, list[Batch]] = defaultdict(list)
+    found[0].append(tuple(entries[key] for key in sorted(entries) if key not in written))
+    for turn, families in groupby(_families(written), itemgetter(0)):
+        found[turn.wave] += _pack([entries[each.key] for each in family] for _, family in families)
+    return [tuple(filter(None, batches)) for batches in found.values() if any(batches)]
+
+
+def _families(objects: Objects) -> Iterator[tuple[_Turn, Family]]:
+    """List each object that has nothing more to wait for, with those that have waited for it."""
+    waiting = _Waiting(objects)
+    ready = sorted((waiting.turn(each), key) for key, each in objects.items() if not waiting.missing[key])
+    turn = _Turn(0, Phase.NAMESPACES)
+    while ready:
+        turn, first = heapq.heappop(ready)
+        family = [objects[first]]
+        for member in family:  # which grows meanwhile
+            for follower in waiting.released_by(member, turn.wave):
+                if waiting.turn(follower) <= turn:
+                    family.append(follower)
+                else:
+                    heapq.heappush(ready, (waiting.turn(follower), follower.key))
+        yield turn, family
+    in_cycles = (each for key, each in objects.items() if waiting.missing[key])
+    yield turn, sorted(in_cycles, key=_precedence)
+
+
+class _Waiting:
+    """What each object still waits for."""
+
+    def __init__(self, objects: Objects) -> None:
+        self._index = OwnerIndex(objects.values())
+        self._first_wave = dict.fromkeys(objects, 0)
+        self.missing = {
+            key: {needed for needed in _needed(each, self._index) if needed in objects}
+            for key, each in objects.items()
+        }
+        self._followers = defaultdict(list)
+        for each in sorted(objects.values(), key=_precedence):
+            for key in self.missing[each.key]:
+                self._followers[key].append(each)
+
+    def turn(self, each: KubeObject) -> _Turn:
+        return _Turn(self._first_wave[each.key], phase_of(each))
+
+    def released_by(self, written: KubeObject, wave: int) -> Iterator[KubeObject]:
+        """Note that an object comes in this wave, and list those that have waited for nothing else."""
+        for follower in self._followers[written.key]:
+            needs_pause = bool(written.owners) and written in self._index.owners_of(follower)
+            self._first_wave[follower.key] = max(self._first_wave[follower.key], wave + needs_pause)
+            self.missing[follower.key].remove(written.key)
+            if not self.missing[follower.key]:
+                yield follower
+
+
+def _needed(each: KubeObject, index: OwnerIndex) -> set[bytes]:
+    """Return the keys that must not be written later than this object."""
+    place = each.place
+    keys = {place.namespace_key, place.definition_key, *(owner.key for owner in index.owners_of(each))}
+    if place.resource == places.VOLUMES:
+        keys.add(each.bound_to)
+    if place.resource == places.ENDPOINTS:
+        keys.add(place.related(places.SERVICES, place.name, place.namespace))
+    return keys - {each.key}
+
+
+def _precedence(each: KubeObject) -> tuple[Phase, bool, bytes]:
+    """Sort within a family. If it is too large for one transaction, its beginning stays together."""
+    return phase_of(each), not _is_in_every_namespace(each), each.key
+
+
+def _pack(families: Iterable[list[KeyValue]]) -> Iterator[Batch]:
+    """Fill transactions with whole families."""
+    batch: list[KeyValue] = []
+    for family in families:
+        if not fits([*batch, *family]):
+            yield tuple(batch)
+            batch = []
+        batch += family
+    yield tuple(batch)

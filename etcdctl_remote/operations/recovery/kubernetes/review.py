@@ -1,0 +1,145 @@
+"""Judge the objects that a restore would write.
+
+Both ways to choose keys have the same checks. `--namespace` promises a working namespace, so it refuses, or leaves
+objects out. `--prefix` and `--key` promise exactly the chosen keys, so they only warn.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from ....errors import Refused, unchanged
+from ....observed.kubernetes import places
+from ....observed.kubernetes.live import LiveObjects
+from ....observed.kubernetes.objects import KubeObject, Objects
+from ....plan.step import Fact, LossNote, Plan
+from ....values import untrusted
+from ....values.codes import Coded
+from ....values.quantities import counted
+from ..key_source import KeyRequest
+from . import effects, obstacles
+from .naming import Naming, by_kind
+from .obstacles import Obstacle
+from .second_look import ANNOUNCEMENT
+
+_SHORT_LIVED = (b"events", b"leases")
+_MADE_BY_OWNER = (b"pods", b"endpointslices")
+
+
+def review_keys(writes: Objects, former: Objects, live: LiveObjects) -> Plan:
+    """Return the notes on objects that were chosen by their keys."""
+    if not writes:
+        return Plan("")
+    naming = Naming()
+    blocked = (f"{naming.listed(each.objects)}: {each.cause}" for each in _obstacles(writes, live, naming))
+    notes = [
+        Fact(f"objects of Kubernetes: {by_kind(writes.values())}"),
+        ANNOUNCEMENT,
+        *effects.limited(_namespace_warnings(writes, live)),
+        *effects.limited(blocked),
+        *effects.warnings(writes, live, naming),
+        *map(LossNote, effects.unknown_encryption(writes, live)),
+    ]
+    if orphans := obstacles.orphans(writes, former, live):
+        names = naming.listed(orphans.values())
+        notes.append(
+            LossNote(f"the garbage collector will delete these, because their owners are gone: {names}")
+        )
+    return Plan("", notes=tuple(notes))
+
+
+def _namespace_warnings(writes: Objects, live: LiveObjects) -> Iterator[str]:
+    keys = {each.place.namespace_key for each in writes.values() if each.place.namespace}
+    for sentence in obstacles.terminating(keys - writes.keys(), live):
+        yield f"{sentence}. Kubernetes will delete the objects in it again"
+    for key in sorted(keys - writes.keys() - live.get(keys).keys()):
+        name = untrusted.key(key.rpartition(b"/")[2])
+        yield f"the namespace {name} does not exist, and is not among the keys: `--namespace {name}` brings back all of it"
+
+
+def _obstacles(writes: Objects, live: LiveObjects, naming: Naming) -> list[Obstacle]:
+    return [*obstacles.taken_addresses(writes, live, naming), *obstacles.missing_definitions(writes, live)]
+
+
+@dataclass(frozen=True)
+class NamespaceReview:
+    """Chooses among the objects of a namespace."""
+
+    request: KeyRequest
+    name: bytes
+    former: Objects
+    live: LiveObjects
+
+    def choose(self, missing: Objects, differ: Objects) -> tuple[Objects, Plan]:
+        """Return the objects to write, and a plan with all but the steps."""
+        self._refuse_terminating()
+        naming = Naming(self.name)
+        changed = {**missing, **differ} if self.request.overwrite else missing
+        lasting = {key: each for key, each in changed.items() if not is_left_to_controllers(each)}
+        blocked = _obstacles(lasting, self.live, naming)
+        left_out = {each.key: each for obstacle in blocked for each in obstacle.objects}
+        orphans = obstacles.orphans(_without(lasting, left_out), self.former, self.live)
+        chosen = _without(lasting, {*left_out, *orphans})
+        notes = (
+            *self._counts(chosen, _without(missing, lasting)),
+            *self._kept_notes(differ),
+            *self._left_out_notes(blocked, orphans),
+            *effects.warnings(chosen, self.live, naming),
+        )
+        plan = Plan(
+            self._title(len(chosen)),
+            notes=notes,
+            left_out=tuple(map(naming.word, left_out.values())),
+            incomplete=bool(left_out),
+            if_empty="the notes say which objects were left out" if orphans else "no object is missing",
+        )
+        return chosen, plan.with_dangers(effects.unknown_encryption(chosen, self.live))
+
+    def _refuse_terminating(self) -> None:
+        keys = (key for key, each in self.former.items() if each.place.resource == places.NAMESPACES)
+        for sentence in obstacles.terminating(keys, self.live):
+            hint = (
+                f"Kubernetes would delete the objects again, so wait until `kubectl get namespace {self._shown}` no "
+                "longer finds it, then run the task again. Remove a finalizer by hand only if its controller is gone"
+            )
+            raise unchanged(Refused(Coded("namespace-terminating", sentence), hint, rerun=True))
+
+    @property
+    def _shown(self) -> str:
+        return untrusted.key(self.name)
+
+    def _title(self, count: int) -> str:
+        what = f"{counted(count, 'object')} of {self._shown}" if count else f"the namespace {self._shown}"
+        return f"restore {what} from {self.request.origin}"
+
+    def _counts(self, chosen: Objects, left_to_controllers: Objects) -> Iterator[str]:
+        if chosen:
+            yield Fact(f"{self._shown} in {self.request.origin}: {by_kind(chosen.values())}")
+        if left_to_controllers:
+            yield Fact(f"left to the controllers: {by_kind(left_to_controllers.values())}")
+        if chosen:
+            yield ANNOUNCEMENT
+
+    def _kept_notes(self, differ: Objects) -> Iterator[str]:
+        kept = [each for each in differ.values() if not is_left_to_controllers(each)]
+        if kept and not self.request.overwrite:
+            names = Naming(self.name).listed(kept)
+            yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
+
+    def _left_out_notes(self, blocked: Collection[Obstacle], orphans: Objects) -> Iterator[str]:
+        naming = Naming(self.name)
+        for each in blocked:
+            yield LossNote(f"left out: {naming.listed(each.objects)}, because {each.cause}; {each.remedy}")
+        if orphans:
+            yield f"left out, because their owners do not come back: {naming.listed(orphans.values())}"
+
+
+def is_left_to_controllers(each: KubeObject) -> bool:
+    """Whether an object describes a moment that has passed, or was being deleted anyway."""
+    resource = each.place.resource
+    return each.deleting or resource in _SHORT_LIVED or (resource in _MADE_BY_OWNER and bool(each.owners))
+
+
+def _without(objects: Objects, keys: Collection[bytes]) -> Objects:
+    return {key: each for key, each in objects.items() if key not in keys}

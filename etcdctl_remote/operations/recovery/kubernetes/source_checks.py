@@ -1,0 +1,124 @@
+"""Check that a backup or a revision has the wanted namespace, and is from this Kubernetes cluster."""
+
+from __future__ import annotations
+
+import difflib
+import sys
+from collections.abc import Collection, Iterator
+
+from ....engine.session.cache import work_folder
+from ....engine.session.progress import single_stage
+from ....engine.session.session import Session
+from ....errors import Problem, Refused, UsageError, unchanged
+from ....observed.data.copies import DataCopy
+from ....observed.data.keys import Selection
+from ....observed.kubernetes.live import LiveObjects
+from ....observed.kubernetes.objects import Objects, read_objects
+from ....observed.kubernetes.places import NAMESPACE_FOLDERS, NamespaceKeys, place_of
+from ....observed.state import ClusterState
+from ....plan.step import LossNote
+from ....values import untrusted
+from ....values.quantities import counted, enumerated
+from ...backups.backup_copies import fetch_copy, list_backups
+from ...backups.fetch import FetchedBackup
+from ..key_source import ALL_NAMESPACES, FormerKeys, KeyReader, KeyRequest, keys_in_backup
+
+SIMILAR = 5
+"""The most similar names that are offered."""
+_SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)
+"""This namespace cannot be deleted, so its UID identifies a cluster. etcd's own IDs change with every full restore."""
+
+
+def other_cluster_warnings(request: KeyRequest, former: FormerKeys, live: LiveObjects) -> list[str]:
+    """Warn of objects from another Kubernetes cluster. A namespace is refused, unless `--foreign` was given."""
+    backup = request.source
+    if not isinstance(backup, FetchedBackup) or not any(map(place_of, former.entries)):
+        return []
+    uids = {key: each.uid for key, each in former.namespaces.items() if key in _SYSTEM and each.uid}
+    if all(now.opaque or now.uid == uids[key] for key, now in live.get(uids).items()):
+        return []
+    message = (
+        f"{backup.name} is a backup of another Kubernetes cluster: its namespace kube-system has another UID"
+    )
+    if isinstance(request.wanted, NamespaceKeys) and not backup.foreign:
+        hint = "choose another backup from `backup.list`, or use the inventory of that cluster"
+        raise unchanged(Refused(message, hint))
+    return [LossNote(message)]
+
+
+def require_namespace(
+    request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState
+) -> None:
+    """Fail if the source lacks the wanted namespace, and name a source that has it."""
+    if not isinstance(request.wanted, NamespaceKeys):
+        return
+    name = untrusted.key(request.wanted.name)
+    known = _active_names(former.namespaces)
+    if name in known:
+        return
+    is_terminating = any(key in former.namespaces for key in former.entries)
+    lack = (
+        f"has the namespace {name} only while it was being deleted"
+        if is_terminating
+        else f"has no namespace {name}"
+    )
+    message = f"{request.origin} {lack}"
+    if isinstance(request.source, int) and is_terminating:
+        revision = _last_active_revision(member, former.selection, request.source)
+        raise unchanged(UsageError(message, f"run `restore --revision {revision} --namespace {name}`"))
+    member.session.ui.tell(f"{message}{_similar(name, known)}. Looking for it in the other backups")
+    raise unchanged(UsageError(message, _search(member.session, state, request.origin, name, known)))
+
+
+def _active_names(namespaces: Objects) -> set[str]:
+    return {untrusted.key(each.place.name) for each in namespaces.values() if not each.deleting}
+
+
+def _last_active_revision(member: KeyReader, selection: Selection, revision: int) -> int:
+    """Go back through the writes of a terminating namespace, to the revision before its deletion began."""
+    while entries := list(member.read(Selection(keys=selection.keys), revision)):
+        earlier = entries[0].modified - 1
+        if _active_names(read_objects(entries)) or not 0 < earlier < revision:
+            break
+        revision = earlier
+    return revision
+
+
+def _search(session: Session, state: ClusterState, origin: str, name: str, known: set[str]) -> str:
+    """Advise the newest backup that has the namespace, or else the similar names in all backups."""
+    copies = [
+        each for each in list_backups(session, state, sys.maxsize) if each.usable and each.name != origin
+    ]
+    copies.sort(key=lambda copy: copy.written.timestamp() if copy.written else 0, reverse=True)
+    searched = 0
+    for copy, names in _namespaces_in(session, copies):
+        if name in names:
+            return f"the newest backup that has it is {copy.name}: run `restore --from {copy.name} --namespace {name}`"
+        known = known | names
+        searched += 1
+    hint = (
+        f"it is not in the {counted(searched, 'other backup')} either"
+        if searched
+        else "there is no other backup"
+    )
+    return hint + (_similar(name, known) or "; check the spelling")
+
+
+def _namespaces_in(session: Session, copies: Collection[DataCopy]) -> Iterator[tuple[DataCopy, set[str]]]:
+    """Read one backup at a time. Skip one that cannot be read, and say so."""
+    for copy in copies:
+        try:
+            with work_folder() as folder, single_stage(session, f"look into {copy.name}") as sent:
+                path = fetch_copy(session, copy, folder, sent)
+                namespaces = read_objects(keys_in_backup(path, lambda key: key in ALL_NAMESPACES))
+        except Problem as problem:
+            session.ui.warn(f"{copy.name} may have the namespace, but cannot be read: {problem.what}")
+        else:
+            yield copy, _active_names(namespaces)
+
+
+def _similar(name: str, known: Collection[str]) -> str:
+    close = difflib.get_close_matches(name, known, SIMILAR)
+    containing = sorted(each for each in known if name in each or each in name)
+    names = list(dict.fromkeys((*close, *containing)))[:SIMILAR]
+    return f"; similar names: {enumerated(names)}" if names else ""

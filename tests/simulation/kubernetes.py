@@ -1,0 +1,245 @@
+"""A world whose etcd has keys, and Kubernetes' controllers that act on them.
+
+The controllers are as quick as they can be: they act after every transaction. What they do is what `order.py` relies on:
+
+- The garbage collector deletes an object none of whose owners exists.
+- It also deletes an object with a formerly deleted owner, if a dependent follows that object without a pause.
+- A namespace gets a default service account, and a Service gets Endpoints, if these are missing.
+- A volume without its claim is deleted, and so is every object in a terminating namespace.
+"""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from dataclasses import dataclass, field, fields, replace
+from datetime import timedelta
+from hashlib import sha256
+from itertools import count
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import store_manifest
+from etcdctl_remote.backups.raw_database import append_checksum
+from etcdctl_remote.etcd_api.protobuf import message
+from etcdctl_remote.etcd_files.bbolt_writer import write_database
+from etcdctl_remote.observed.data.keys import Selection, text
+from etcdctl_remote.observed.kubernetes.places import NamespaceKeys
+from etcdctl_remote.operations.auth import admin
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.recovery.key_source import KeyRequest
+from etcdctl_remote.operations.recovery.restore_keys import restore_keys
+from etcdctl_remote.plan.step import ignore_progress
+from etcdctl_remote.plan.steps.keys import WriteKeys
+from tests.simulation.cluster import ClusterWorld, Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.kube_values import Stored
+from tests.unit.backups.manifests import NOW, manifest
+
+MAX_OPERATIONS = 128
+MAX_BYTES = 3 << 19
+
+
+class KubeEtcd:
+    """The keys, as a connection to a member."""
+
+    def __init__(self):
+        self.history = [{}, {}]
+        """For each revision: the value, the last revision and the number of writes of each key."""
+        self.known = {}
+        """The object behind each value, which the controllers see through any encryption."""
+        self.transactions = []
+        self.budget = None
+        """How many more transactions arrive before the task is killed."""
+        self.deleted_owners = set()
+        self.unseen = []
+        """What has come since the last pause. The garbage collector may see that in any order."""
+        self.collected = []
+
+    @property
+    def objects(self):
+        return {
+            key: self.known[value] for key, (value, _, _) in self.history[-1].items() if value in self.known
+        }
+
+    def put(self, *objects):
+        self.known |= {each.value: each for each in objects}
+        self.commit({each.key: each.value for each in objects})
+
+    def delete(self, *objects):
+        self.deleted_owners |= {each.uid for each in objects}
+        self.commit(dict.fromkeys(each.key for each in objects))
+
+    def commit(self, values):
+        keys = dict(self.history[-1])
+        for key, value in values.items():
+            _, _, writes = keys.pop(key, (None, 0, 0))
+            if value is not None:
+                keys[key] = value, len(self.history), writes + 1
+        self.history.append(keys)
+
+    def ask(self, path, body):
+        return self._range(body) if path == "/v3/kv/range" else self._transaction(body)
+
+    def close(self):
+        """Nothing is open."""
+
+    def _range(self, body):
+        keys = self.history[body["revision"] or -1]
+        start, end = b64decode(body["key"]), b64decode(body["range_end"])
+        found = sorted(key for key in keys if start <= key and (key < end or end == b"\0"))
+        page = [
+            {
+                "key": text(key),
+                "value": text(keys[key][0]),
+                "mod_revision": keys[key][1],
+                "version": keys[key][2],
+            }
+            for key in found[: body["limit"]]
+        ]
+        return {"kvs": page, "more": len(found) > len(page)}
+
+    def _transaction(self, body):
+        if self.budget == 0:
+            raise Crash
+        puts = {
+            b64decode(each["request_put"]["key"]): b64decode(each["request_put"]["value"])
+            for each in body["success"]
+        }
+        if len(puts) > MAX_OPERATIONS or sum(map(len, puts.values())) > MAX_BYTES:
+            raise ConnectionError("etcdserver: request is too large")
+        revisions = {key: revision for key, (_, revision, _) in self.history[-1].items()}
+        if any(revisions.get(b64decode(each["key"]), 0) != each["mod_revision"] for each in body["compare"]):
+            return {}
+        self.budget = self.budget and self.budget - 1
+        self.transactions.append(list(puts))
+        self.commit(puts)
+        self.control([self.known[value] for value in puts.values() if value in self.known])
+        return {"succeeded": True}
+
+    def control(self, arrived=()):
+        """Give the controllers their turn. Without new objects, some time has passed."""
+        self.unseen = [*self.unseen, *arrived] if arrived else []
+        examined = {owner.uid for each in arrived for owner in each.owners}
+        doomed = [
+            each
+            for each in self.unseen
+            if each.uid in examined and {owner.uid for owner in each.owners} & self.deleted_owners
+        ]
+        while doomed := doomed or self._unwanted():
+            self.collected += doomed
+            self.delete(*doomed)
+            doomed = []
+        if missing := self._missing():
+            self.put(*missing)
+
+    def _unwanted(self):
+        objects = self.objects.values()
+        uids = {each.uid for each in objects}
+        terminating = {each.name for each in objects if each.kind == "Namespace" and each.deleting}
+
+        def needs(each):
+            claim = each.body.get("spec", {}).get("claimRef")
+            return {claim["uid"]} if claim else {owner.uid for owner in each.owners}
+
+        return [
+            each
+            for each in objects
+            if (needs(each) and not needs(each) & uids) or (each.home in terminating and not each.finalizers)
+        ]
+
+    def _missing(self):
+        objects = self.objects
+        alive = [each for each in objects.values() if not each.deleting]
+        made = [
+            Stored("ServiceAccount", "default", each.name, root=each.root)
+            for each in alive
+            if each.kind == "Namespace"
+        ]
+        made += [
+            Stored("Endpoints", each.name, each.namespace, root=each.root)
+            for each in alive
+            if each.kind == "Service"
+        ]
+        return [each.but(life="made by a controller") for each in made if each.key not in objects]
+
+
+@dataclass
+class KeyWorld(ClusterWorld):
+    def _do(self, step):
+        if isinstance(step, WriteKeys):
+            if step.pause:
+                step.connect().control()
+            replace(step, pause=0).run(None, ignore_progress)
+        else:
+            super()._do(step)
+
+
+@dataclass
+class Kubernetes:
+    """A simulated cluster with Kubernetes, and its operator."""
+
+    deployment: object
+    etcd: KubeEtcd = field(default_factory=KubeEtcd)
+    waits: list = field(default_factory=list)
+    warnings: list = field(default_factory=list)
+    meanwhile: list = field(default_factory=list)
+    """What happens during each wait, in their order."""
+    _hours: count = field(default_factory=count)
+
+    def start(self, *objects):
+        self.etcd.put(*objects)
+        self.etcd.control()
+        return self.backup()
+
+    def backup(self):
+        """Store a backup in the inventory's location."""
+        folder = Folder(self.deployment.cluster.source.with_name("backups"))
+        folder.path.mkdir(exist_ok=True)
+        record = manifest(NOW - timedelta(days=400, hours=-next(self._hours)))
+        path = folder.path / record.name
+        rows = (
+            (b"%s_%s" % (number.to_bytes(8), bytes(8)), message({1: key, 5: value}))
+            for number, (key, (value, _, _)) in enumerate(self.etcd.history[-1].items(), 1)
+        )
+        write_database(path, {b"key": rows})
+        append_checksum(path)
+        size, digest = path.stat().st_size, sha256(path.read_bytes()).hexdigest()
+        store_manifest(
+            folder, replace(record, size=size, sha256=digest, stored_size=size, stored_sha256=digest)
+        )
+        return FetchedBackup(path, record.name)
+
+    def contents(self, namespace="shop"):
+        objects = self.etcd.objects.items()
+        return {
+            key: each
+            for key, each in objects
+            if namespace == (each.name if each.kind == "Namespace" else each.home)
+        }
+
+    def delete_namespace(self, namespace="shop"):
+        self.etcd.delete(*self.contents(namespace).values())
+
+    def restore(self, source, wanted="shop", *, overwrite=False, **consent):
+        """`wanted` is a namespace, or a prefix in bytes."""
+        chosen = NamespaceKeys(wanted.encode()) if isinstance(wanted, str) else Selection((wanted,))
+        self.etcd.unseen = []
+        agreed = unattended_consent(self.deployment.shown, **consent)
+        session = self.deployment.session()
+        session = replace(session, ui=replace(session.ui, warn=self.warnings.append))
+        return restore_keys(session, agreed, KeyRequest(chosen, source, overwrite), self._wait)
+
+    def _wait(self, seconds):
+        self.waits.append(seconds)
+        if self.meanwhile:
+            self.meanwhile.pop(0)()
+        self.etcd.control()
+
+
+def add_kubernetes(deployment, monkeypatch):
+    """Give a deployment empty keys. The same deployment can get new ones."""
+    deployment.world = KeyWorld(
+        **{each.name: getattr(deployment.world, each.name) for each in fields(ClusterWorld)}
+    )
+    made = Kubernetes(deployment)
+    monkeypatch.setattr(admin, "connect_as_node", lambda session, node, limit: made.etcd)
+    return made

@@ -1,0 +1,13 @@
+"""A simulated cluster with Kubernetes."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.kubernetes import add_kubernetes
+
+
+@pytest.fixture
+def kube(make_deployment, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    return add_kubernetes(make_deployment(1), monkeypatch)

@@ -1,0 +1,40 @@
+"""The contents of namespaces for tests."""
+
+from __future__ import annotations
+
+from hypothesis import strategies as st
+
+from tests.simulation.kube_values import Stored, definition
+
+BASE = [
+    Stored("Namespace", "shop"),
+    Stored("ServiceAccount", "default"),
+    Stored("ConfigMap", "kube-root-ca.crt"),
+]
+OUTSIDE = [Stored("Namespace", "kube-system"), Stored("Namespace", "bank"), definition()]
+KINDS = [
+    "ConfigMap",
+    "Secret",
+    "Widget",
+    "ServiceAccount",
+    "PersistentVolumeClaim",
+    "Deployment",
+    "ReplicaSet",
+    "Job",
+]
+
+
+@st.composite
+def generated_objects(draw, encrypted):
+    """Return a namespace with objects of any kinds. Each may be owned by earlier ones, and many share a name."""
+    objects = {}
+    for _ in range(draw(st.integers(1, 14))):
+        kind, name = draw(st.sampled_from(KINDS)), draw(st.sampled_from("abcd"))
+        owners = (
+            draw(st.lists(st.sampled_from(list(objects.values())), max_size=2, unique=True))
+            if objects
+            else ()
+        )
+        key = draw(encrypted) if kind == "Secret" else ""
+        objects.setdefault((kind, name), Stored(kind, name, owners=tuple(owners), encrypted=key))
+    return [*BASE, *objects.values()]

@@ -1,0 +1,362 @@
+"""`restore --namespace` on the simulated cluster."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+
+from etcdctl_remote.console.run.plans import PlanView, losses
+from etcdctl_remote.errors import Failed, NoTerminal, Refused, UsageError
+from tests.simulation.cluster import Crash
+from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
+from tests.simulation.kubernetes import MAX_BYTES, KubeEtcd
+from tests.unit.operations.backups.backup_files import flip_bit
+from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE, generated_objects
+
+SHOP = BASE[0]
+WEB = Stored("Deployment", "web")
+WEB_1 = Stored("ReplicaSet", "web-1", owners=(WEB,))
+WIDGET = Stored("Widget", "w")
+PART = Stored("ConfigMap", "part", owners=(WIDGET,))
+SECRET = Stored("Secret", "db", encrypted="key1")
+OTHER_SECRET = SECRET.but(namespace="bank")
+
+
+def deleted(kube, *objects):
+    """Return a backup from before the deletion of the namespace."""
+    backup = kube.start(*OUTSIDE, *BASE, *objects)
+    kube.delete_namespace()
+    return backup
+
+
+def written(kube):
+    return [key for keys in kube.etcd.transactions for key in keys]
+
+
+@settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
+@given(generated_objects(encrypted=st.just("")), st.none() | st.integers(0, 6))
+def test_all_comes_back_at_the_first_write_also_after_a_kill_at_any_transaction(kube, objects, budget):
+    kube.etcd = KubeEtcd()
+    backup = kube.start(*OUTSIDE, *objects)
+    before = kube.etcd.objects
+    kube.delete_namespace()
+    kube.etcd.budget = budget
+    with suppress(Crash):
+        kube.restore(backup)
+    kube.etcd.budget = None
+    kube.restore(backup)
+    assert kube.etcd.objects == before
+    assert sorted(written(kube)) == sorted(each.key for each in objects)
+    assert not kube.restore(backup)
+
+
+@settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
+@given(generated_objects(encrypted=st.sampled_from(["", "key1"])))
+def test_with_encrypted_values_the_task_succeeds_exactly_if_all_is_back(kube, objects):
+    kube.etcd = KubeEtcd()
+    backup = kube.start(*OUTSIDE, OTHER_SECRET, *objects)
+    before = kube.etcd.objects
+    kube.delete_namespace()
+    said = ""
+    try:
+        kube.restore(backup)
+    except Failed as failure:
+        said = failure.message
+    lost = [each for key, each in before.items() if kube.etcd.objects.get(key) != each]
+    assert bool(said) == bool(lost)
+    assert all(f"{each.kind}/shop/{each.name}" in said for each in lost)
+    assert max(map(written(kube).count, written(kube))) <= 2
+
+
+def test_the_plan_counts_by_kind_and_names_what_matters(kube):
+    done = {"status": {"conditions": [{"type": "Complete", "status": "True"}]}}
+    backup = deleted(
+        kube,
+        *(WEB, WEB_1, Stored("Pod", "web-1-a", owners=(WEB_1,)), Stored("Pod", "by-hand")),
+        *(Stored("Lease", "leader"), Stored("ConfigMap", "going", deleting=True)),
+        *(Stored("Job", "migrate"), Stored("Job", "seed", body=done), Stored("RoleBinding", "admins")),
+    )
+    plan = kube.restore(backup, dry_run=True)
+    assert plan.title == f"restore 9 objects of shop from {backup.name}"
+    assert plan.notes[:2] == (
+        f"shop in {backup.name}: 1 ConfigMap, 1 Deployment, 2 Jobs, 1 Namespace, 1 Pod, 1 ReplicaSet, 1 RoleBinding, "
+        "1 ServiceAccount",
+        "left to the controllers: 1 ConfigMap, 1 Lease, 1 Pod",
+    )
+    bindings, job = losses(plan)
+    assert bindings.endswith(": RoleBinding/admins")
+    assert job == "the Job migrate was unfinished, and will run again"
+    assert (written(kube), kube.waits, plan.dangers, plan.incomplete) == ([], [], (), False)
+
+
+def test_nothing_outside_the_namespace_is_written(kube):
+    claim, volume = claim_and_volume("data")
+    outside = (volume, Stored("ClusterRoleBinding", "shop"), Stored("ConfigMap", "shop", "bank"))
+    backup = deleted(kube, claim, *outside)
+    kube.etcd.delete(*outside)
+    plan = kube.restore(backup)
+    assert set(written(kube)) == {each.key for each in (*BASE, claim)}
+    assert losses(plan) == ["the PersistentVolumeClaim data will be Lost: its volume disk-data is gone"]
+
+
+def test_a_claim_is_warned_of_only_if_its_volume_cannot_be_bound(kube):
+    claim, volume = claim_and_volume("data")
+    backup = deleted(kube, claim, volume)
+    assert losses(kube.restore(backup, dry_run=True)) == []
+    kube.etcd.put(*claim_and_volume("data", namespace="bank"))
+    (warning,) = losses(kube.restore(backup, dry_run=True))
+    assert warning.endswith("its volume disk-data belongs to another claim")
+
+
+def test_openshifts_two_roots_are_one_cluster(kube):
+    objects = [each.but(root="/kubernetes.io") for each in (*OUTSIDE, *BASE, WIDGET)]
+    backup = kube.start(*objects, Stored("Route", "web", root="/openshift.io"))
+    before = kube.etcd.objects
+    kube.delete_namespace()
+    kube.restore(backup)
+    assert kube.etcd.objects == before
+
+
+# -- the second look -----------------------------------------------------------------------
+
+
+def test_an_encrypted_value_that_came_before_its_owner_is_written_once_more(kube):
+    secret = SECRET.but(owners=(WEB,))
+    kube.restore(deleted(kube, WEB, secret, OTHER_SECRET))
+    assert (kube.etcd.collected, written(kube).count(secret.key), kube.waits) == ([secret], 2, [30, 30])
+    assert secret.key in kube.contents()
+
+
+def test_an_operators_workload_with_an_encrypted_dependent_stays_at_the_second_write(kube):
+    database = Stored("StatefulSet", "db", owners=(WIDGET,))
+    secret = SECRET.but(owners=(database,))
+    backup = deleted(kube, WIDGET, database, secret, OTHER_SECRET)
+    kube.meanwhile = [lambda: kube.etcd.delete(database)]
+    kube.restore(backup)
+    assert kube.etcd.transactions[-2:] == [[database.key], [secret.key]]
+
+
+def test_a_replica_set_that_its_controller_has_made_anew_is_named_but_is_no_failure(kube):
+    backup = deleted(kube, WEB, WEB_1)
+    kube.meanwhile = [lambda: (kube.etcd.delete(WEB_1), kube.etcd.put(WEB_1.but(life="new")))]
+    kube.restore(backup)
+    assert kube.warnings == ["their controllers have replaced these objects: ReplicaSet/shop/web-1"]
+
+
+def test_an_object_is_written_once_more_only_if_its_owner_lives_and_only_once(kube):
+    tenant = Stored("Tenant", "t")
+    of_tenant = Stored("ConfigMap", "of-tenant", owners=(tenant,))
+    backup = deleted(kube, WEB, WEB_1, WIDGET, PART, tenant, of_tenant)
+    kube.meanwhile = [lambda: kube.etcd.delete(WEB, PART, of_tenant), lambda: kube.etcd.delete(PART)]
+    with pytest.raises(Failed, match="3 of 8 objects did not stay") as failure:
+        kube.restore(backup)
+    assert failure.value.message.endswith(": ConfigMap/shop/part, Deployment/shop/web, ReplicaSet/shop/web-1")
+    assert sorted(kube.etcd.transactions[-1]) == [of_tenant.key, PART.key]
+
+
+def test_nothing_is_written_again_into_a_namespace_that_was_deleted_again(kube):
+    backup = deleted(kube, SECRET, OTHER_SECRET)
+    kube.meanwhile = [kube.delete_namespace]
+    with pytest.raises(Failed, match="4 of 4 objects"):
+        kube.restore(backup)
+    assert kube.contents() == {}
+
+
+@pytest.mark.parametrize("each", [WEB, SECRET], ids=["plain", "encrypted"])
+def test_an_updated_object_has_stayed_and_a_new_one_of_its_name_has_not(kube, each):
+    backup = deleted(kube, each, OTHER_SECRET)
+    kube.meanwhile = [lambda: kube.etcd.put(each.but(finalizers=("new",)))]
+    kube.restore(backup)
+
+    kube.delete_namespace()
+    kube.meanwhile = [lambda: (kube.etcd.delete(each), kube.etcd.put(each.but(life="new")))]
+    with pytest.raises(Failed, match=f"written by someone else: {each.kind}/shop/{each.name}\n"):
+        kube.restore(backup)
+    assert kube.contents()[each.key].life == "new"
+
+
+def test_an_object_that_is_being_deleted_has_not_stayed(kube):
+    backup = deleted(kube, WEB)
+    kube.meanwhile = [lambda: kube.etcd.put(WEB.but(deleting=True, finalizers=("hold",)))]
+    with pytest.raises(Failed, match="Deployment/shop/web"):
+        kube.restore(backup)
+
+
+def test_an_overwrite_that_lost_against_a_controller_is_reported_although_the_uid_is_the_same(kube):
+    backup = kube.start(*OUTSIDE, *BASE, WEB)
+    kube.etcd.put(WEB.but(finalizers=("a",)))
+
+    class Shown(list):
+        def append(self, plan):
+            kube.etcd.put(WEB.but(finalizers=("b",)))
+
+    kube.deployment.shown = Shown()
+    with pytest.raises(Failed, match="written by someone else: Deployment/shop/web"):
+        kube.restore(backup, overwrite=True, confirm="demo")
+
+
+def test_a_family_beyond_etcds_limits_is_split_and_a_value_beyond_them_is_named(kube):
+    parts = [PART.but(name=f"p{number}", body={"padding": "x" * 9000}) for number in range(200)]
+    huge = Stored("ConfigMap", "huge", body={"padding": "x" * MAX_BYTES})
+    with pytest.raises(Failed, match=r"1 of 205 objects .* too large for etcd: ConfigMap/shop/huge\n"):
+        kube.restore(deleted(kube, WIDGET, *parts, huge))
+    assert kube.etcd.collected == []
+
+
+# -- refusals, and what is left out --------------------------------------------------------
+
+
+def test_a_terminating_namespace_is_refused_with_what_holds_it(kube):
+    backup = kube.start(*OUTSIDE, *BASE, WEB)
+    failure = {
+        "type": "NamespaceDeletionDiscoveryFailure",
+        "status": "True",
+        "message": "metrics\x1b[2J `stop`",
+    }
+    kube.etcd.put(
+        SHOP.but(deleting=True, body={"status": {"conditions": [failure]}}), WIDGET.but(finalizers=("a/b",))
+    )
+    kube.etcd.control()
+    kube.etcd.put(Stored("Pod", "slow"))
+    with pytest.raises(Refused) as refusal:
+        kube.restore(backup, overwrite=True, confirm="demo")
+    assert refusal.value.code == "namespace-terminating"
+    assert refusal.value.what == (
+        "the namespace shop is terminating, and waits for the finalizer a/b of Widget/w; the deletion of 1 Pod; "
+        "the end of this error: \"metrics [2J 'stop'\""
+    )
+    assert written(kube) == []
+
+
+def test_a_backup_from_before_kubernetes_was_installed_anew_needs_foreign(kube):
+    backup = deleted(kube)
+    kube.etcd.put(OUTSIDE[0].but(life="new"))
+    with pytest.raises(Refused, match="another Kubernetes cluster"):
+        kube.restore(backup)
+    (warning,) = losses(kube.restore(replace(backup, foreign=True)))
+    assert "another Kubernetes cluster" in warning
+
+
+def test_an_encryption_key_that_no_live_value_uses_needs_the_clusters_name(kube):
+    backup = deleted(kube, SECRET, OTHER_SECRET)
+    assert kube.restore(backup, dry_run=True).dangers == ()
+    kube.etcd.put(OTHER_SECRET.but(encrypted="key2"))
+    with pytest.raises(NoTerminal):
+        kube.restore(backup)
+    (danger,) = kube.restore(backup, confirm="demo").dangers
+    assert danger.code == "unknown-encryption-key"
+    assert danger.startswith("the key aesgcm:v1:key1 encrypts 1 Secret")
+
+
+def test_the_plan_says_which_checks_the_encryption_prevents(kube):
+    job = Stored("Job", "migrate", encrypted="key1")
+    assert (
+        kube.restore(deleted(kube, job, job.but(namespace="bank"))).notes[-1].endswith("warn of them: 1 jobs")
+    )
+
+
+@pytest.mark.parametrize(
+    ("ip", "port", "taken"), [("10.96.0.9", 0, "address 10.96.0.9"), ("10.96.0.8", 30001, "port 30001")]
+)
+def test_a_service_whose_address_is_taken_comes_only_once_that_is_free(kube, ip, port, taken):
+    web = service("web", "10.96.0.9", 30001)
+    backup = deleted(kube, web, service("headless", "None"), service("headless", "None", namespace="bank"))
+    kube.etcd.put(thief := service("new", ip, port, namespace="bank"))
+    plan = kube.restore(backup)
+    assert (plan.incomplete, plan.left_out, web.key in kube.contents()) == (True, ("Service/web",), False)
+    assert f"the Service bank/new has the {taken} now" in losses(plan)[0]
+    assert kube.restore(backup).incomplete
+    kube.etcd.delete(thief)
+    assert not kube.restore(backup).incomplete
+    assert web.key in kube.contents()
+
+
+@pytest.mark.parametrize("now", [None, definition().but(deleting=True), definition(version="v2")])
+def test_a_custom_resource_and_its_dependents_wait_for_their_definition(kube, now):
+    backup = deleted(kube, WIDGET, PART)
+    kube.etcd.put(now) if now else kube.etcd.delete(definition())
+    plan = kube.restore(backup)
+    assert (plan.incomplete, plan.left_out) == (True, ("Widget/w",))
+    assert "widgets.example.com" in losses(plan)[0]
+    assert plan.notes[-1].endswith("their owners do not come back: ConfigMap/part")
+    assert set(written(kube)) == {each.key for each in BASE}
+    kube.etcd.put(definition())
+    assert not kube.restore(backup).incomplete
+    assert PART.key in kube.contents()
+
+
+def test_a_namespace_that_was_created_again_keeps_what_it_has(kube):
+    backup = deleted(kube, WEB, WEB_1, WIDGET, PART)
+    kube.etcd.put(SHOP.but(life="new"), WEB.but(life="new"), Stored("ConfigMap", "new"))
+    kube.etcd.control()
+    by_hand = kube.contents()
+    plan = kube.restore(backup)
+    assert kube.contents() == by_hand | {each.key: each for each in (BASE[2], WIDGET, PART)}
+    assert plan.notes[-2].endswith("`--overwrite`: Deployment/web, Namespace/shop, ServiceAccount/default")
+    assert plan.notes[-1].endswith("do not come back: ReplicaSet/web-1")
+
+    with pytest.raises(NoTerminal):
+        kube.restore(backup, overwrite=True)
+    kube.restore(backup, overwrite=True, confirm="demo")
+    assert [each.name for each in kube.contents().values() if each.life != "old"] == []
+    assert (WEB_1.key in kube.contents(), len(kube.contents()), kube.etcd.collected) == (True, 8, [])
+
+
+def test_overwriting_a_new_claim_warns_of_its_volume(kube):
+    backup = deleted(kube, *claim_and_volume("data"))
+    claim, volume = claim_and_volume("data", life="new")
+    kube.etcd.put(claim.but(body={"spec": {"volumeName": "new"}}), volume.but(name="new"))
+    warning, _ = losses(kube.restore(backup, overwrite=True, dry_run=True))
+    assert warning.startswith("the PersistentVolume new will have no claim")
+
+
+def test_names_from_a_backup_stay_text(kube):
+    odd = "a\x1b[2J\n`stop`\u202e"
+    plan = kube.restore(deleted(kube, Stored("RoleBinding", odd), Stored(odd, "b"), Stored("Job", odd)))
+    assert all(note.isprintable() and "`stop`" not in note for note in plan.notes)
+    assert PlanView(plan).text().count(r"a\x1b[2J\x0a\x60stop\x60\xe2\x80\xae") == 5
+
+
+# -- a source without the namespace --------------------------------------------------------
+
+
+def test_the_newest_sound_backup_with_the_active_namespace_is_named(kube):
+    kube.start(*OUTSIDE, *BASE)
+    wanted = kube.backup()
+    damaged = kube.backup()
+    flip_bit(damaged.path)
+    kube.etcd.put(SHOP.but(deleting=True))
+    terminating = kube.backup()
+    kube.delete_namespace()
+    *_, latest = (kube.backup() for _ in range(11))
+    for backup, said in ((latest, "has no namespace shop"), (terminating, "only while it was being deleted")):
+        with pytest.raises(UsageError, match=said) as error:
+            kube.restore(backup)
+        assert error.value.hint.endswith(f"`restore --from {wanted.name} --namespace shop`")
+
+
+@pytest.mark.parametrize(("name", "hint"), [("shpo", "similar names: shop"), ("zzz", "check the spelling")])
+def test_a_name_that_no_backup_has_gets_the_similar_ones(kube, name, hint):
+    deleted(kube)
+    with pytest.raises(UsageError) as error:
+        kube.restore(kube.backup(), name)
+    assert error.value.hint == f"it is not in the 1 other backup either; {hint}"
+
+
+def test_a_revision_during_the_deletion_leads_to_the_last_one_before_it(kube):
+    kube.start(*OUTSIDE, *BASE, WEB, WEB_1)
+    before = kube.etcd.objects
+    last = len(kube.etcd.history) - 1
+    kube.etcd.put(SHOP.but(deleting=True))
+    kube.etcd.control()
+    kube.etcd.put(SHOP.but(deleting=True, finalizers=("a",)))
+    kube.delete_namespace()
+    with pytest.raises(UsageError) as error:
+        kube.restore(len(kube.etcd.history) - 2)
+    assert error.value.hint == f"run `restore --revision {last} --namespace shop`"
+    kube.restore(last)
+    assert kube.etcd.objects == before

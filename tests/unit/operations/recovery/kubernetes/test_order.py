@@ -1,0 +1,111 @@
+"""The rules of the order, on generated namespaces."""
+
+from __future__ import annotations
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.observed.data.keys import KeyValue
+from etcdctl_remote.observed.kubernetes.objects import read_objects
+from etcdctl_remote.operations.recovery.kubernetes.order import waves
+from etcdctl_remote.plan.steps.keys import KEYS, fits
+from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
+from tests.unit.operations.recovery.kubernetes.namespaces import BASE, generated_objects
+
+
+def in_waves(objects, others=()):
+    entries = {each.key: each for each in (*(each.entry for each in objects), *others)}
+    found = waves(entries, read_objects(entries.values()))
+    return [[[entry.key for entry in batch] for batch in wave] for wave in found]
+
+
+def ordered(objects, others=()):
+    return [batch for wave in in_waves(objects, others) for batch in wave]
+
+
+def transaction_of(objects):
+    return {key: number for number, batch in enumerate(ordered(objects)) for key in batch}
+
+
+def test_the_phases_follow_each_other():
+    web = Stored("Deployment", "web")
+    widget = Stored("Widget", "z")
+    claim, volume = claim_and_volume("data")
+    wanted = [
+        [definition(), *BASE, Stored("ServiceAccount", "builder")],
+        [claim, service("web", "10.96.0.9"), Stored("Endpoints", "web")],
+        [volume],
+        [Stored("ConfigMap", "b"), widget, Stored("ConfigMap", "a", owners=(widget,))],
+        [Stored("Secret", "web", encrypted="key1")],
+        [web, Stored("ReplicaSet", "web-1", owners=(web,))],
+    ]
+    found = ordered([each for batch in reversed(wanted) for each in batch], [KeyValue(b"/z", b"")])
+    assert [set(batch) for batch in found] == [{b"/z"}, *({each.key for each in batch} for batch in wanted)]
+
+
+@given(generated_objects(encrypted=st.just("")))
+def test_nothing_comes_before_what_it_needs(objects):
+    claim, volume = claim_and_volume("data", owners=tuple(objects[-1:]))
+    objects = [*objects, claim, volume]
+    flat = [key for batch in ordered(objects) for key in batch]
+    assert sorted(flat) == sorted(each.key for each in objects)
+    place = {key: number for number, key in enumerate(flat)}
+    assert place[claim.key] < place[volume.key]
+    for each in objects:
+        needed = [*each.owners, *(BASE[:1] if each.home else ())]
+        assert all(place[other.key] < place[each.key] for other in needed)
+
+
+@given(generated_objects(encrypted=st.just("")))
+def test_only_an_owner_with_an_owner_is_followed_by_a_pause(objects):
+    wave = {
+        key: number for number, batches in enumerate(in_waves(objects)) for batch in batches for key in batch
+    }
+    for each in objects:
+        assert wave[each.key] == max(
+            (wave[owner.key] + bool(owner.owners) for owner in each.owners), default=0
+        )
+
+
+@given(st.lists(st.integers(0, 20), max_size=12), st.integers(0, 20_000))
+def test_a_workload_shares_a_transaction_with_its_replica_sets_within_the_limits(histories, size):
+    objects = []
+    for name, history in enumerate(histories):
+        objects.append(owner := Stored("Deployment", f"d{name}", body={"padding": "x" * size}))
+        objects += [
+            owner.but(kind="ReplicaSet", name=f"d{name}-{old}", owners=(owner,)) for old in range(history)
+        ]
+    number = transaction_of(objects)
+    assert all(number[each.key] == number[owner.key] for each in objects for owner in each.owners)
+    entries = {each.key: each.entry for each in objects}
+    assert all(fits([entries[key] for key in batch]) for batch in ordered(objects))
+
+
+def test_what_controllers_make_at_once_stays_with_a_namespace_of_many_accounts():
+    (batch,) = ordered([*(Stored("ServiceAccount", f"a{number}") for number in range(3 * KEYS)), *BASE])
+    assert set(batch[:3]) == {each.key for each in BASE}
+
+
+def test_an_encrypted_owner_is_known_by_its_name_and_its_resource():
+    secret = Stored("Secret", "web", encrypted="key1")
+    of_secret = Stored("ConfigMap", "a", owners=(secret,))
+    of_another_kind = Stored("ConfigMap", "b", owners=(Stored("Tenant", "web"),))
+    assert ordered([secret, of_secret, of_another_kind]) == [
+        [of_another_kind.key],
+        [secret.key, of_secret.key],
+    ]
+
+
+@given(st.lists(st.lists(st.integers(0, 5), max_size=3), min_size=6, max_size=6))
+def test_owners_in_cycles_lose_no_object(owners):
+    plain = [Stored("ConfigMap", str(number)) for number in range(6)]
+    objects = [
+        each.but(owners=tuple(plain[n] for n in some)) for each, some in zip(plain, owners, strict=True)
+    ]
+    assert sorted(key for batch in ordered(objects) for key in batch) == [each.key for each in plain]
+
+
+def test_a_long_chain_of_owners_needs_no_recursion():
+    plain = [Stored("Widget", str(number)) for number in range(1500)]
+    chain = [each.but(owners=(owner,)) for owner, each in zip(plain[1:], plain, strict=False)]
+    assert [key for batch in ordered(chain) for key in batch] == [each.key for each in reversed(chain)]

@@ -1,0 +1,83 @@
+"""`restore --prefix` writes all the chosen keys, and warns where `--namespace` would refuse or leave out."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.console.run.plans import losses
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.operations.recovery.kubernetes.effects import MAX_WARNINGS
+from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
+from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE
+
+WEB = Stored("StatefulSet", "web")
+
+
+def test_a_whole_registry_comes_back_with_claims_before_their_volumes(kube):
+    widget = Stored("Widget", "w")
+    owned = (Stored("Pod", "web-0", owners=(WEB,)), Stored("ConfigMap", "a", owners=(widget,)))
+    gone = (definition(), *BASE, WEB, widget, *owned, *claim_and_volume("data", owners=(WEB,)))
+    backup = kube.start(*OUTSIDE, *gone)
+    before = kube.etcd.objects
+    kube.etcd.delete(*gone)
+    plan = kube.restore(backup, b"/registry/")
+    assert (kube.etcd.objects, kube.etcd.collected, kube.waits, losses(plan)) == (before, [], [30], [])
+    assert [str(step) for step in plan.steps] == [f"create {len(gone)} keys"]
+
+
+def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
+    claim, _ = lost = claim_and_volume("lost")
+    _, volume = released = claim_and_volume("released")
+    gone = [
+        *(service("web", "10.96.0.9"), Stored("Widget", "w"), Stored("Secret", "db", encrypted="old")),
+        *(Stored("ClusterRoleBinding", "root"), Stored("Job", "migrate"), claim, volume),
+        *(Stored("ConfigMap", "a", owners=(WEB,)), Stored("ConfigMap", "b", "nowhere")),
+    ]
+    kube.etcd.put(OUTSIDE[0], *BASE, *gone)
+    backup = kube.backup()
+    kube.etcd.delete(*gone, *lost, *released)
+    kube.etcd.put(
+        OUTSIDE[0].but(life="new"), BASE[0].but(deleting=True), service("new", "10.96.0.9", namespace="bank")
+    )
+    plan = kube.restore(backup, b"/registry/", dry_run=True)
+    assert {each.key for each in plan.steps[0].keys} == {each.key for each in gone}
+    assert (plan.dangers, plan.incomplete) == ((), False)
+    wanted = [
+        "the namespace shop is terminating",
+        "the namespace nowhere does not exist",
+        "Service/shop/web: the Service bank/new has the address 10.96.0.9 now",
+        "Widget/shop/w: the CustomResourceDefinition widgets.example.com is gone",
+        "ClusterRoleBinding/root",
+        "the Job shop/migrate was unfinished",
+        "the PersistentVolumeClaim shop/lost will be Lost",
+        "the PersistentVolume disk-released will have no claim",
+        "the key aesgcm:v1:old",
+        "their owners are gone: ConfigMap/shop/a",
+        "another Kubernetes cluster",
+    ]
+    assert [words for words, line in zip(wanted, losses(plan), strict=True) if words not in line] == []
+
+
+def test_keys_that_a_terminating_namespace_loses_again_fail_the_task(kube):
+    backup = kube.start(*OUTSIDE, *BASE, WEB)
+    kube.etcd.put(BASE[0].but(deleting=True))
+    kube.etcd.control()
+    with pytest.raises(Failed, match="StatefulSet/shop/web"):
+        kube.restore(backup, b"/registry/statefulsets/")
+
+
+def test_other_keys_need_no_wait(kube):
+    kube.etcd.commit({b"/app/a": b"1"})
+    backup = kube.start(*OUTSIDE)
+    kube.etcd.commit({b"/app/a": None})
+    plan = kube.restore(backup, b"/")
+    assert (kube.etcd.transactions, kube.waits, len(plan.notes)) == ([[b"/app/a"]], [], 1)
+
+
+def test_many_warnings_of_one_kind_are_counted_but_every_binding_is_named(kube):
+    many = [Stored(kind, f"n{number}") for kind in ("Job", "RoleBinding") for number in range(150)]
+    backup = kube.start(*BASE, *many)
+    kube.etcd.delete(*many)
+    bindings, *jobs = losses(kube.restore(backup, b"/registry/", dry_run=True))
+    assert (bindings.count("RoleBinding/"), len(jobs)) == (150, MAX_WARNINGS)
+    assert jobs[-1].endswith(f"(and {150 - MAX_WARNINGS} more of this kind)")
