@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from etcdctl_remote.etcd_api.protobuf import message
 from etcdctl_remote.observed.data.keys import KeyValue
@@ -47,41 +48,41 @@ class Stored:
     owners: tuple[Stored, ...] = ()
     deleting: bool = False
     finalizers: tuple[str, ...] = ()
-    body: dict = field(default_factory=dict, hash=False)
+    body: dict[str, Any] = field(default_factory=dict, hash=False)
     encrypted: str = ""
     """The name of the key."""
     as_json: bool = False
     root: str = "/registry"
 
     @property
-    def resource(self):
+    def resource(self) -> str:
         return RESOURCES.get(self.kind, f"{self.kind.lower()}s")
 
     @property
-    def home(self):
+    def home(self) -> str:
         return "" if self.kind in _CLUSTER_WIDE else self.namespace
 
     @property
-    def key(self):
+    def key(self) -> bytes:
         return "/".join(filter(None, (self.root, self.resource, self.home, self.name))).encode()
 
     @property
-    def uid(self):
+    def uid(self) -> str:
         return f"{self.life} {self.kind} {self.home} {self.name}"
 
     @property
-    def value(self):
+    def value(self) -> bytes:
         plain = self._plain()
         return f"k8s:enc:aesgcm:v1:{self.encrypted}:".encode() + plain[::-1] if self.encrypted else plain
 
     @property
-    def entry(self):
+    def entry(self) -> KeyValue:
         return KeyValue(self.key, self.value)
 
-    def but(self, **changes):
+    def but(self, **changes: Any) -> Stored:
         return replace(self, **changes)
 
-    def _plain(self):
+    def _plain(self) -> bytes:
         owners = [{"kind": each.kind, "name": each.name, "uid": each.uid} for each in self.owners]
         metadata = {
             "name": self.name,
@@ -99,7 +100,7 @@ class Stored:
         return b"k8s\0" + message({1: type_meta, 2: _encode("", document, numbers)})
 
 
-def _encode(name, value, numbers):
+def _encode(name: str, value: Any, numbers: dict[str, dict[str, int]]) -> Any:
     if not isinstance(value, dict):
         return value.encode() if isinstance(value, str) else value
     return b"".join(
@@ -109,18 +110,18 @@ def _encode(name, value, numbers):
     )
 
 
-def definition(plural="widgets", version="v1"):
+def definition(plural: str = "widgets", version: str = "v1") -> Stored:
     return Stored(
         "CustomResourceDefinition", f"{plural}.example.com", body={"spec": {"versions": [{"name": version}]}}
     )
 
 
-def service(name, ip, port=0, **more):
+def service(name: str, ip: str, port: int = 0, **more: Any) -> Stored:
     spec = {"clusterIP": ip, "clusterIPs": [ip], "ports": [{"nodePort": port}]}
     return Stored("Service", name, body={"spec": spec}, **more)
 
 
-def claim_and_volume(name, **more):
+def claim_and_volume(name: str, **more: Any) -> tuple[Stored, Stored]:
     claim = Stored("PersistentVolumeClaim", name, body={"spec": {"volumeName": f"disk-{name}"}}, **more)
     reference = {"namespace": claim.namespace, "name": name, "uid": claim.uid}
     return claim, Stored("PersistentVolume", f"disk-{name}", body={"spec": {"claimRef": reference}})

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ..data.keys import KeyValue, Selection
 from .objects import KubeObject, Objects, read_object
-from .places import ROOTS, Place, place_of
+from .places import ROOTS, KubePlace, place_of
 
 SINGLE_KEYS = 16
 """Each key costs a round trip. If more than these are wanted from one folder, all of it is read instead."""
@@ -36,7 +36,7 @@ class LiveObjects:
         folders = {each.place._replace(namespace=b"").folder for each in examples}
         return self._objects(Selection(tuple(sorted(folders))))
 
-    def find(self, matches: Callable[[Place], bool]) -> Objects:
+    def find(self, matches: Callable[[KubePlace], bool]) -> Objects:
         """Return the objects whose place matches. This lists the names of all objects, so it is the slow way."""
         found = filter(None, map(place_of, self.names(Selection(ROOTS))))
         return self.get(place.key for place in found if matches(place))

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from ..data.keys import KeyValue
 from . import places
-from .places import Place, place_of
+from .places import KubePlace, place_of
 from .stored_value import Fields, decode, encryption_key
 
 _METADATA = (1, "metadata")
@@ -35,7 +35,7 @@ class KubeObject:
     """An object, without its content. Of an encrypted one, only the key is known."""
 
     key: bytes
-    place: Place
+    place: KubePlace
     digest: bytes
     writes: int
     """How often its key was written since it was created; only known from a member."""

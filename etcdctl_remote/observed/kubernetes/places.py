@@ -33,7 +33,7 @@ _KEY = re.compile(
 )
 
 
-class Place(NamedTuple):
+class KubePlace(NamedTuple):
     """The parts of an object's key."""
 
     root: bytes
@@ -57,7 +57,7 @@ class Place(NamedTuple):
 
     def related(self, resource: bytes, name: bytes, namespace: bytes = b"") -> bytes:
         """Return the key of a built-in object in the same cluster."""
-        return Place(REGISTRY if self.root == REGISTRY else OPENSHIFT, resource, namespace, name).key
+        return KubePlace(REGISTRY if self.root == REGISTRY else OPENSHIFT, resource, namespace, name).key
 
     @property
     def namespace_key(self) -> bytes:
@@ -72,10 +72,10 @@ class Place(NamedTuple):
         return self.related(DEFINITIONS, plural + b"." + group) if is_custom else b""
 
 
-def place_of(key: bytes) -> Place | None:
+def place_of(key: bytes) -> KubePlace | None:
     """Split a key; None if it is not Kubernetes'."""
     match = _KEY.fullmatch(key)
-    return Place(*match.groups(b"")) if match else None
+    return KubePlace(*match.groups(b"")) if match else None
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ...errors import Failed, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
@@ -35,6 +35,7 @@ class WriteKeys:
     verb: str
     batches: tuple[Batch, ...] = field(repr=False)
     connect: Callable[[], MemberApi] = field(repr=False, compare=False)
+    diff: str = ""
     pause: float = 0.0
     """Seconds to wait first."""
     skipped: set[bytes] = field(default_factory=set, repr=False, compare=False)
@@ -44,10 +45,12 @@ class WriteKeys:
     def keys(self) -> tuple[KeyValue, ...]:
         return tuple(pair for batch in self.batches for pair in batch)
 
-    @property
-    def diff(self) -> str:
-        names = sorted(pair.key for pair in self.keys)
-        return PlainLines("\n".join(f"+{untrusted.key(name)}" for name in names))
+    def writing(self, batches: tuple[Batch, ...]) -> WriteKeys:
+        """Return the step for these keys, which it lists in the plan."""
+        names = sorted(pair.key for batch in batches for pair in batch)
+        return replace(
+            self, batches=batches, diff=PlainLines("\n".join(f"+{untrusted.key(name)}" for name in names))
+        )
 
     def __str__(self) -> str:
         return f"{self.verb} {counted(len(self.keys), 'key')}"

@@ -17,7 +17,7 @@ MAX_REPORT = 400
 
 
 @dataclass(frozen=True)
-class Obstacle:
+class KubeObstacle:
     """Why some objects cannot come back as they were, and what removes the cause."""
 
     objects: tuple[KubeObject, ...]
@@ -32,7 +32,7 @@ def after(writes: Objects, live: LiveObjects, keys: Iterable[bytes]) -> Objects:
     return {key: each for key, each in found.items() if not each.deleting}
 
 
-def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[Obstacle]:
+def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[KubeObstacle]:
     """Find the Services whose cluster IP or node port another one has now. The API server would accept both."""
     services = [each for each in writes.values() if each.addresses]
     others = (each for each in live.like(services) if each.key not in writes)
@@ -45,10 +45,10 @@ def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Itera
         )
         if taken:
             remedy = "free that first, or create the Service anew with kubectl"
-            yield Obstacle((service,), enumerated(causes), remedy)
+            yield KubeObstacle((service,), enumerated(causes), remedy)
 
 
-def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[Obstacle]:
+def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObstacle]:
     """Find the custom resources that no API server could show. One in an unknown version breaks the list of all."""
     custom = defaultdict(list)
     for each in writes.values():
@@ -58,10 +58,10 @@ def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[Obstacle
     for (key, version), objects in sorted(custom.items()):
         name = f"the CustomResourceDefinition {untrusted.key(key.rpartition(b'/')[2])}"
         if key not in definitions:
-            yield Obstacle(tuple(objects), f"{name} is gone", "install that definition first")
+            yield KubeObstacle(tuple(objects), f"{name} is gone", "install that definition first")
         elif version and not definitions[key].opaque and version not in definitions[key].versions:
             cause = f"{name} no longer has the version {untrusted.key(version)}"
-            yield Obstacle(tuple(objects), cause, "add that version to the definition first")
+            yield KubeObstacle(tuple(objects), cause, "add that version to the definition first")
 
 
 def orphans(writes: Objects, former: Objects, live: LiveObjects) -> Objects:

@@ -78,7 +78,7 @@ def _is_in_every_namespace(each: KubeObject) -> bool:
 def steps(template: WriteKeys, entries: Keys, objects: Objects) -> list[WriteKeys]:
     """Return a step for each wave."""
     return [
-        replace(template, batches=wave, pause=PAUSE if number else template.pause)
+        replace(template.writing(wave), pause=PAUSE if number else template.pause)
         for number, wave in enumerate(waves(entries, objects))
     ]
 

@@ -20,7 +20,7 @@ from ....values.quantities import counted
 from ..key_source import KeyRequest
 from . import effects, obstacles
 from .naming import Naming, by_kind
-from .obstacles import Obstacle
+from .obstacles import KubeObstacle
 from .second_look import ANNOUNCEMENT
 
 _SHORT_LIVED = (b"events", b"leases")
@@ -58,7 +58,7 @@ def _namespace_warnings(writes: Objects, live: LiveObjects) -> Iterator[str]:
         yield f"the namespace {name} does not exist, and is not among the keys: `--namespace {name}` brings back all of it"
 
 
-def _obstacles(writes: Objects, live: LiveObjects, naming: Naming) -> list[Obstacle]:
+def _obstacles(writes: Objects, live: LiveObjects, naming: Naming) -> list[KubeObstacle]:
     return [*obstacles.taken_addresses(writes, live, naming), *obstacles.missing_definitions(writes, live)]
 
 
@@ -127,7 +127,7 @@ class NamespaceReview:
             names = Naming(self.name).listed(kept)
             yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
 
-    def _left_out_notes(self, blocked: Collection[Obstacle], orphans: Objects) -> Iterator[str]:
+    def _left_out_notes(self, blocked: Collection[KubeObstacle], orphans: Objects) -> Iterator[str]:
         naming = Naming(self.name)
         for each in blocked:
             yield LossNote(f"left out: {naming.listed(each.objects)}, because {each.cause}; {each.remedy}")

@@ -54,12 +54,12 @@ class SecondLook:
             self._write_again({key: replace(written[key], modified=0) for key in taken}, taken)
             present = self._look_later(objects)
         alive = {key: now for key, now in present.items() if not now.deleting}
-        lost = {
+        not_ours = {
             key: each
             for key, each in objects.items()
             if key not in alive or not self._is_same(each, alive[key])
         }
-        lost = self._excuse(lost, objects)
+        lost = self._excuse(not_ours, objects)
         return _failure(lost, alive, len(objects)) if lost else None
 
     def _look_later(self, objects: Objects) -> Objects:
