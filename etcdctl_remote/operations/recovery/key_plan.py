@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from ...errors import UsageError
 from ...observed.data.keys import Keys, KeyValue, Selection
 from ...observed.kubernetes.live import LiveObjects
-from ...observed.kubernetes.objects import Objects, read_objects
+from ...observed.kubernetes.objects import Objects
 from ...observed.kubernetes.places import NamespaceKeys
 from ...plan.step import Fact, Plan, Stage, Step
 from ...plan.steps.keys import WriteKeys
@@ -30,6 +30,8 @@ class KeyPlanner:
 
     request: KeyRequest
     former: Keys
+    objects: Objects
+    """Those former keys that are Kubernetes' objects."""
     present: Keys
     """The values are digests."""
     step: WriteKeys
@@ -44,17 +46,12 @@ class KeyPlanner:
                 "check the spelling, or choose an earlier revision or a backup from `backup.list`",
             )
         wanted = self.request.wanted
-        objects = read_objects(self.former.values())
-        plan = (
-            self._of_keys(wanted, objects)
-            if isinstance(wanted, Selection)
-            else self._of_namespace(wanted, objects)
-        )
+        plan = self._of_keys(wanted) if isinstance(wanted, Selection) else self._of_namespace(wanted)
         source = self.request.source
         plan = plan.with_notes(source.notes if isinstance(source, FetchedBackup) else ())
         return plan.with_dangers(self._dangers(plan) if plan else ())
 
-    def _of_keys(self, selection: Selection, objects: Objects) -> Plan:
+    def _of_keys(self, selection: Selection) -> Plan:
         changed = self._changed()
         allowed = [key for key in changed if not self._is_leased(key) and key not in self.patroni_keys]
         chosen = [key for key in allowed if self.request.overwrite or key not in self.present]
@@ -66,24 +63,20 @@ class KeyPlanner:
         )
         plan = Plan(
             f"restore keys from {self.request.origin}",
-            (Stage("Write the keys", self._steps(chosen, objects)),),
+            (Stage("Write the keys", self._steps(chosen)),),
             (Fact(counts), *self._unmatched_notes(selection), *self._left_out_notes(changed, differ)),
             if_empty="the notes say which keys were left out" if changed else "no key is missing",
         )
-        return plan.then(
-            review_keys({key: objects[key] for key in chosen if key in objects}, objects, self.live)
-        )
+        writes = {key: self.objects[key] for key in chosen if key in self.objects}
+        return plan.then(review_keys(writes, self.objects, self.live))
 
-    def _of_namespace(self, namespace: NamespaceKeys, objects: Objects) -> Plan:
+    def _of_namespace(self, namespace: NamespaceKeys) -> Plan:
         changed = [key for key in self._changed() if not self._is_leased(key)]
-        missing = {key: objects[key] for key in changed if key not in self.present}
-        differ = {key: objects[key] for key in changed if key in self.present}
-        chosen, plan = NamespaceReview(self.request, namespace.name, objects, self.live).choose(
-            missing, differ
-        )
-        return replace(
-            plan, stages=(Stage("Write the objects", self._steps(chosen, objects), outlined=True),)
-        )
+        missing = {key: self.objects[key] for key in changed if key not in self.present}
+        differ = {key: self.objects[key] for key in changed if key in self.present}
+        review = NamespaceReview(self.request, namespace.name, self.objects, self.live)
+        chosen, plan = review.choose(missing, differ)
+        return replace(plan, stages=(Stage("Write the objects", self._steps(chosen), outlined=True),))
 
     def _changed(self) -> list[bytes]:
         return [key for key in sorted(self.former) if not has_same_value(self.present, self.former[key])]
@@ -91,20 +84,18 @@ class KeyPlanner:
     def _is_leased(self, key: bytes) -> bool:
         return self.former[key].leased or (key in self.present and self.present[key].leased)
 
-    def _steps(self, chosen: Collection[bytes], objects: Objects) -> tuple[Step, ...]:
+    def _steps(self, chosen: Collection[bytes]) -> tuple[Step, ...]:
         """Create, then overwrite. Objects have one order for both: an old owner must be back before its dependents."""
         missing = [key for key in chosen if key not in self.present]
         differ = [key for key in chosen if key in self.present]
         keys_by_verb = {"create": missing, "overwrite": differ}
-        if missing and differ and not objects.keys().isdisjoint(chosen):
+        if missing and differ and not self.objects.keys().isdisjoint(chosen):
             keys_by_verb = {"create or overwrite": [*missing, *differ]}
-        return tuple(
-            step
-            for verb, keys in keys_by_verb.items()
-            for step in order.steps(
-                replace(self.step, verb=verb), {key: self._to_write(key) for key in keys}, objects
-            )
-        )
+        steps: list[Step] = []
+        for verb, keys in keys_by_verb.items():
+            entries = {key: self._to_write(key) for key in keys}
+            steps += order.steps(replace(self.step, verb=verb), entries, self.objects)
+        return tuple(steps)
 
     def _to_write(self, key: bytes) -> KeyValue:
         """Return a former key with the revision that it must still have in the cluster."""

@@ -15,6 +15,7 @@ from ...etcd_api.gateway import ERRORS, MemberApi
 from ...etcd_files.revisions import Revisions
 from ...observed.data import keys
 from ...observed.data.keys import Keys, KeyValue, Selection
+from ...observed.kubernetes.live import LiveObjects
 from ...observed.kubernetes.objects import Objects, read_objects
 from ...observed.kubernetes.places import NAMESPACE_FOLDERS, ROOTS, NamespaceKeys, place_of
 from ...values.quantities import size
@@ -54,6 +55,8 @@ class FormerKeys:
     entries: Keys
     selection: Selection
     """The ranges in which a member has these keys."""
+    objects: Objects = field(default_factory=dict)
+    """Those entries that are Kubernetes' objects."""
     namespaces: Objects = field(default_factory=dict)
     """All namespaces of Kubernetes, if the source is a backup or a namespace is wanted."""
 
@@ -64,6 +67,10 @@ class KeyReader:
 
     session: Session
     node: str
+
+    @property
+    def objects(self) -> LiveObjects:
+        return LiveObjects(self.read, self.names)
 
     def connect(self) -> MemberApi:
         return admin.connect_as_node(self.session, self.node, keys.LARGEST_ANSWER)
@@ -89,21 +96,32 @@ class KeyReader:
 def read_former(request: KeyRequest, member: KeyReader) -> FormerKeys:
     """Read the wanted keys from the request's source."""
     wanted = request.wanted
-    if isinstance(request.source, FetchedBackup):
-        return _read_backup(request.source.path, wanted)
-    revision = request.source
+    source = request.source
+    former = (
+        _read_revision(member, source, wanted)
+        if isinstance(source, int)
+        else _read_backup(source.path, wanted)
+    )
+    objects = read_objects(former.entries.values())
+    if isinstance(wanted, Selection):  # other programs have keys below /registry/ too
+        objects = {key: each for key, each in objects.items() if each.kind or each.encryption_key}
+    return replace(former, objects=objects)
+
+
+def _read_revision(member: KeyReader, revision: int, wanted: Selection | NamespaceKeys) -> FormerKeys:
     if isinstance(wanted, Selection):
         return FormerKeys(collect(member.read(wanted, revision)), wanted)
     selection = _ranges_of(key for key in member.names(Selection(ROOTS), revision) if key in wanted)
     namespaces = read_objects(member.read(ALL_NAMESPACES, revision))
-    return FormerKeys(collect(member.read(selection, revision)), selection, namespaces)
+    return FormerKeys(collect(member.read(selection, revision)), selection, namespaces=namespaces)
 
 
 def _read_backup(path: Path, wanted: Selection | NamespaceKeys) -> FormerKeys:
     found = collect(keys_in_backup(path, lambda key: key in wanted or key.startswith(NAMESPACE_FOLDERS)))
     entries = {key: entry for key, entry in found.items() if key in wanted}
+    selection = wanted if isinstance(wanted, Selection) else _ranges_of(entries)
     namespaces = read_objects(entry for key, entry in found.items() if key in ALL_NAMESPACES)
-    return FormerKeys(entries, wanted if isinstance(wanted, Selection) else _ranges_of(entries), namespaces)
+    return FormerKeys(entries, selection, namespaces=namespaces)
 
 
 def _ranges_of(namespace_keys: Iterable[bytes]) -> Selection:

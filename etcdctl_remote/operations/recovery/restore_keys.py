@@ -27,8 +27,7 @@ from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import Keys, Selection
 from ...observed.data.quota import advise_raising, running_quota
-from ...observed.kubernetes.live import LiveObjects
-from ...observed.kubernetes.places import NamespaceKeys, place_of
+from ...observed.kubernetes.places import NamespaceKeys
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...plan.steps.keys import WriteKeys
@@ -52,29 +51,33 @@ def restore_keys(
         refuse_other_cluster(cluster, request.source)
     state = observe_members(session)
     member = KeyReader(session, state.leader if state.leader in state.serving else min(state.serving))
-    live = LiveObjects(member.read, member.names)
     former = read_former(request, member)
     if isinstance(request.source, int):
         _refuse_disputed(session, request.source, former, set(state.serving) - {member.node})
-    warnings = other_cluster_warnings(request, former, live)
-    require_namespace(request, former, member, state)
     step = WriteKeys(member.node, "", (), member.connect)
-    present = digests(member.read(former.selection))
-    plan = KeyPlanner(
-        request, former.entries, present, step, live, _patroni_keys(session, request, former)
-    ).plan()
-    plan = plan.with_notes(warnings)
+    plan = _plan(request, former, member, state, step)
     written = written_by(plan)
 
     def run(session: Session) -> None:
         session.execute(plan)
-        unwritten = _unwritten(written, member, former.selection)
-        _report(unwritten, SecondLook(session, live, step, sleep).lost(written))
+        unwritten = _unwritten(written, former, member)
+        _report(unwritten, SecondLook(session, member.objects, step, sleep).lost(written, former.objects))
 
     if plan:
         _refuse_without_room(cluster, state, bytes_needed(written.values()))
         carry_out(session, consent, plan, state, run)
     return plan
+
+
+def _plan(
+    request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState, step: WriteKeys
+) -> Plan:
+    warnings = other_cluster_warnings(request, former, member.objects)
+    require_namespace(request, former, member, state)
+    patroni_keys = _patroni_keys(member.session, request, former)
+    present = digests(member.read(former.selection))
+    planner = KeyPlanner(request, former.entries, former.objects, present, step, member.objects, patroni_keys)
+    return planner.plan().with_notes(warnings)
 
 
 def describe_success(wanted: Selection | NamespaceKeys) -> str:
@@ -126,10 +129,10 @@ def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, new_bytes: i
             raise unchanged(Refused(message, f"see `usage`, or {advise_raising(state.hosts[name])}"))
 
 
-def _unwritten(written: Keys, member: KeyReader, selection: Selection) -> list[bytes]:
+def _unwritten(written: Keys, former: FormerKeys, member: KeyReader) -> list[bytes]:
     """List the keys that lack the written value. Objects are judged by the second look: controllers change them."""
-    plain = [entry for key, entry in written.items() if not place_of(key)]
-    present = digests(member.read(selection)) if plain else {}
+    plain = [entry for key, entry in written.items() if key not in former.objects]
+    present = digests(member.read(former.selection)) if plain else {}
     return [entry.key for entry in plain if not has_same_value(present, entry)]
 
 

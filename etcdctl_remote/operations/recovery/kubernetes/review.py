@@ -41,11 +41,15 @@ def review_keys(writes: Objects, former: Objects, live: LiveObjects) -> Plan:
         *effects.warnings(writes, live, naming),
         *map(LossNote, effects.unknown_encryption(writes, live)),
     ]
-    if orphans := obstacles.orphans(writes, former, live):
-        names = naming.listed(orphans.values())
-        notes.append(
-            LossNote(f"the garbage collector will delete these, because their owners are gone: {names}")
-        )
+    deleted_again = {
+        "they were being deleted": [each for each in writes.values() if each.deleting],
+        "their owners are gone": list(obstacles.orphans(writes, former, live).values()),
+    }
+    notes += (
+        LossNote(f"Kubernetes will delete these again, because {cause}: {naming.listed(objects)}")
+        for cause, objects in deleted_again.items()
+        if objects
+    )
     return Plan("", notes=tuple(notes))
 
 
@@ -55,7 +59,7 @@ def _namespace_warnings(writes: Objects, live: LiveObjects) -> Iterator[str]:
         yield f"{sentence}. Kubernetes will delete the objects in it again"
     for key in sorted(keys - writes.keys() - live.get(keys).keys()):
         name = untrusted.key(key.rpartition(b"/")[2])
-        yield f"the namespace {name} does not exist, and is not among the keys: `--namespace {name}` brings back all of it"
+        yield f"the namespace {name} does not exist, and is not among the keys"
 
 
 def _obstacles(writes: Objects, live: LiveObjects, naming: Naming) -> list[KubeObstacle]:

@@ -18,7 +18,7 @@ from ....engine.session.session import Session
 from ....errors import Failed
 from ....observed.data.keys import Keys
 from ....observed.kubernetes.live import LiveObjects
-from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex, read_objects
+from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....plan.step import Fact, Plan, Stage
 from ....plan.steps.keys import WriteKeys
 from ....values.quantities import counted
@@ -44,9 +44,9 @@ class SecondLook:
     """The template of the plan's steps, which shares the skipped keys with them."""
     sleep: Callable[[float], None]
 
-    def lost(self, written: Keys) -> Failed | None:
+    def lost(self, written: Keys, former: Objects) -> Failed | None:
         """Return the error that names the objects which did not stay; None if all did."""
-        objects = read_objects(written.values())
+        objects = {key: each for key, each in former.items() if key in written}
         if not objects:
             return None
         present = self._look_later(objects)

@@ -14,7 +14,7 @@ from ....observed.data.copies import DataCopy
 from ....observed.data.keys import Selection
 from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import Objects, read_objects
-from ....observed.kubernetes.places import NAMESPACE_FOLDERS, NamespaceKeys, place_of
+from ....observed.kubernetes.places import NAMESPACE_FOLDERS, NamespaceKeys
 from ....observed.state import ClusterState
 from ....plan.step import LossNote
 from ....values import untrusted
@@ -32,7 +32,7 @@ _SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)
 def other_cluster_warnings(request: KeyRequest, former: FormerKeys, live: LiveObjects) -> list[str]:
     """Warn of objects from another Kubernetes cluster. A namespace is refused, unless `--foreign` was given."""
     backup = request.source
-    if not isinstance(backup, FetchedBackup) or not any(map(place_of, former.entries)):
+    if not isinstance(backup, FetchedBackup) or not former.objects:
         return []
     uids = {key: each.uid for key, each in former.namespaces.items() if key in _SYSTEM and each.uid}
     if all(now.opaque or now.uid == uids[key] for key, now in live.get(uids).items()):

@@ -31,7 +31,7 @@ PRESENT = [
 
 
 def plan(request, former, present, patroni_keys=()):
-    return KeyPlanner(request, former, present, WriteKeys("n1", "", (), None), None, patroni_keys).plan()
+    return KeyPlanner(request, former, {}, present, WriteKeys("n1", "", (), None), None, patroni_keys).plan()
 
 
 def planned(former=FORMER, source=5, overwrite=False):

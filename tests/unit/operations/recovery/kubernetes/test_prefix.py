@@ -32,6 +32,7 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
         *(service("web", "10.96.0.9"), Stored("Widget", "w"), Stored("Secret", "db", encrypted="old")),
         *(Stored("ClusterRoleBinding", "root"), Stored("Job", "migrate"), claim, volume),
         *(Stored("ConfigMap", "a", owners=(WEB,)), Stored("ConfigMap", "b", "nowhere")),
+        Stored("Namespace", "going", deleting=True),
     ]
     kube.etcd.put(OUTSIDE[0], *BASE, *gone)
     backup = kube.backup()
@@ -52,6 +53,7 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
         "the PersistentVolumeClaim shop/lost will be Lost",
         "the PersistentVolume disk-released will have no claim",
         "the key aesgcm:v1:old",
+        "they were being deleted: Namespace/going",
         "their owners are gone: ConfigMap/shop/a",
         "another Kubernetes cluster",
     ]
@@ -67,11 +69,15 @@ def test_keys_that_a_terminating_namespace_loses_again_fail_the_task(kube):
 
 
 def test_other_keys_need_no_wait(kube):
-    kube.etcd.commit({b"/app/a": b"1"})
+    kube.etcd.commit({b"/registry/other-program/a/b": b"1"})
     backup = kube.start(*OUTSIDE)
-    kube.etcd.commit({b"/app/a": None})
+    kube.etcd.commit({b"/registry/other-program/a/b": None})
     plan = kube.restore(backup, b"/")
-    assert (kube.etcd.transactions, kube.waits, len(plan.notes)) == ([[b"/app/a"]], [], 1)
+    assert (kube.etcd.transactions, kube.waits, len(plan.notes)) == (
+        [[b"/registry/other-program/a/b"]],
+        [],
+        1,
+    )
 
 
 def test_many_warnings_of_one_kind_are_counted_but_every_binding_is_named(kube):
