@@ -2,9 +2,9 @@
 
 `python -m tests.cluster.kill_at_step HOST STEP WHEN TASK …`: STEP counts the steps of HOST from 0 in the
 order of the plan. WHEN is `before` (the step is announced and in the journal, nothing has
-reached the host), a number (that many seconds into it), or `after` (it is done). With HOST `any`
-the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step (`*` is any
-text), and WHEN is `after`: all hosts of its stage have done it. `held` is the same, but no host goes on meanwhile.
+reached the host), a number (that many seconds into it), `halfway` (half of its bytes are sent), or `after` (it is
+done). With HOST `any` the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step (`*`
+is any text), and WHEN is `after`: all hosts of its stage have done it. `held` is the same, but no host goes on meanwhile.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from collections import Counter
 from fnmatch import fnmatchcase
 from typing import NoReturn
 
-from etcdctl_remote.plan.events import Event, StageStarted, StepDone, StepStarted
+from etcdctl_remote.plan.events import Event, StageStarted, StepDone, StepStarted, Transferred
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.program import main
 
@@ -40,11 +40,15 @@ def cut(host: str, number: int, when: str) -> None:
             seen[type(event)] += 1
             if here:
                 reached(event)
+        if when == "halfway" and isinstance(event, Transferred) and host in (event.host, "any"):
+            in_step = seen[StepStarted] == number + 1
+            if in_step and 2 * event.done >= event.total:
+                die()
 
     def reached(event: StepStarted | StepDone) -> None:
         if isinstance(event, StepDone) or when == "before":
             die()
-        elif when != "after":
+        elif when not in ("after", "halfway"):
             threading.Timer(float(when), die).start()
 
     Journal.__call__ = listen  # type: ignore[method-assign, assignment]

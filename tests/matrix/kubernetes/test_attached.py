@@ -1,0 +1,56 @@
+"""A namespace with encrypted Secrets comes back beside a real control plane, on another tool's etcd."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from tests.cluster import adopting, attached
+from tests.cluster.attached import run
+from tests.cluster.control_plane import ControlPlane
+from tests.cluster.installers import INSTALLERS, installed
+from tests.cluster.shop import Restored, Shop, await_collector, define
+from tests.reporting import SUMMARY_LINE
+
+pytestmark = [pytest.mark.cluster, pytest.mark.alone]
+
+RESTORE = "restore --from latest --namespace"
+
+
+@pytest.fixture
+def lab(lab_factory, tmp_path):
+    made = lab_factory(1)
+    with installed(made, replace(INSTALLERS["kubespray"], nodes=1), tmp_path):
+        adopting.attach(made)
+        yield made
+
+
+def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path, record_property):
+    files = {"cafile": "ca.crt", "certfile": "client.pem", "keyfile": "client.pem"}
+    flags = [f"--etcd-{flag}={tmp_path / name}" for flag, name in files.items()]
+    plane = ControlPlane(tmp_path / "plane", [f"--etcd-servers=https://{lab.nodes[0].address}:2379", *flags])
+    with plane.running(plane.encrypting("old")):
+        define(plane, "Widget")
+        Shop(plane, "default").add("secrets", "other")
+        Shop(plane, "cafe").create().add("secrets", "recipe")
+        await_collector(plane, "widgets")
+        shop = Shop(plane, "shop").create().fill()
+        before = shop.identities()
+        run(lab, "backup")
+        untouched = attached.owners_files(lab), attached.processes(lab)
+        shop.delete()
+        done = run(lab, f"{RESTORE} shop -y")
+        restored = Restored(shop, before, done.err)
+        assert "301 Secrets" in done.err
+        assert (attached.owners_files(lab), attached.processes(lab)) == untouched
+        record_property(SUMMARY_LINE, restored.assert_stays())
+
+        Shop(plane, "cafe").delete()
+        for path in (shop.path("secrets"), Shop(plane, "default").path("secrets")):
+            plane.ask("DELETE", path)
+    with plane.running(plane.encrypting("new")):
+        Shop(plane, "default").add("secrets", "other")
+        refused = run(lab, f"{RESTORE} cafe -y", 2)
+        assert "warning: the key aesgcm:v1:old encrypts 1 Secret" in refused.err
+        assert not plane.exists(Shop(plane, "cafe").path())

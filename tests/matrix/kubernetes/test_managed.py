@@ -1,0 +1,159 @@
+"""A deleted namespace comes back beside a real API server and controller manager, on a cluster that we manage."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from itertools import cycle, islice
+
+import pytest
+
+from etcdctl_remote.lab import nodes as labs
+from tests.cluster import drive
+from tests.cluster.control_plane import ControlPlane
+from tests.cluster.killing import CUT, KILLED
+from tests.cluster.shop import DEFINITIONS, VOLUMES, Restored, Shop, await_collector, define, until
+from tests.lab.fixture_types import NEWEST
+from tests.reporting import SUMMARY_LINE
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
+
+BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+
+
+@pytest.fixture(scope="module")
+def lab(lab_for_module):
+    made = lab_for_module(labs.Shape(1), NEWEST)
+    drive.deploy(made)
+    return made
+
+
+@pytest.fixture(scope="module")
+def plane(lab, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("kubernetes")
+    drive.must(lab, "certs.issue", "--name", "kube", "--out", str(folder / "etcd"))
+    files = {"cafile": "ca.crt", "certfile": "kube.crt", "keyfile": "kube.key"}
+    flags = [f"--etcd-{flag}={folder}/etcd/{name}" for flag, name in files.items()]
+    with ControlPlane(
+        folder, [f"--etcd-servers=https://{lab.nodes[0].address}:2379", *flags]
+    ).running() as made:
+        define(made, "Widget")
+        await_collector(made, "widgets")
+        yield made
+
+
+def run(lab, command, code=0):
+    """Return all that a task has printed."""
+    done = drive.run(lab, *shlex.split(command))
+    print(f"$ {command}\n{done}")  # shown if the test then fails
+    assert done.code == code, done
+    return done.out + done.err
+
+
+def advised(said):
+    return re.findall("`(restore [^`]+)`", said)[-1]
+
+
+def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
+    shop = Shop(plane, "stuck").create()
+    shop.add_custom("Widget", "held", finalizers=["example.com/hold"])
+    shop.add("configmaps", "settings")
+    run(lab, "backup")
+    plane.ask("DELETE", shop.path())
+    until(lambda: "example.com/hold" in str(shop.get()["status"]), "the deletion waits")
+    said = run(lab, "restore --from latest --namespace stuck -y", 4)
+    assert "waits for the finalizer example.com/hold of Widget/held" in said
+    assert "warning: the namespace stuck is terminating" in run(
+        lab, "restore --from latest --prefix /registry/ -n"
+    )
+
+    revision = shop.get()["metadata"]["resourceVersion"]
+    plane.ask("PATCH", shop.path("widgets", "held"), {"metadata": {"finalizers": None}})
+    shop.await_gone()
+    command = advised(run(lab, f"restore --revision {revision} --namespace stuck", 2))
+    assert "2 ConfigMaps, 1 Namespace, 1 ServiceAccount, 1 Widget" in run(lab, f"{command} -n")
+
+
+def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, plane):
+    define(plane, "Gadget")
+    shop = Shop(plane, "cafe").create()
+    shop.add_service("port", node_port=30080)
+    address = shop.add_service("address")["spec"]["clusterIP"]
+    shop.add_custom("Gadget", "mill")
+    shop.add_claim("data")
+    shop.add("configmaps", "settings", data={"from": "backup"})
+    shop.add_deployment("web")
+    run(lab, "backup")
+    shop.delete()
+    run(lab, "backup")
+    assert "similar names: cafe" in run(lab, "restore --from latest --namespace caffe", 2)
+    command = advised(run(lab, "restore --from latest --namespace cafe", 2))
+
+    default = Shop(plane, "default")
+    default.add_service("a", node_port=30080)
+    default.add_service("b", clusterIP=address)
+    for path in (f"{DEFINITIONS}/gadgets.example.com", f"{VOLUMES}/cafe-data"):
+        plane.ask("DELETE", path)
+        until(lambda path=path: not plane.exists(path), path)
+    shop.create().add("configmaps", "settings", data={"from": "hand"})
+    by_hand = shop.identities()
+    said = run(lab, f"{command} -y", 1)
+    assert "the Service default/a has the port 30080 now" in said
+    assert f"the Service default/b has the address {address} now" in said
+    assert "the PersistentVolumeClaim data will be Lost: its volume cafe-data is gone" in said
+    assert "left out: Service/address Service/port Gadget/mill\n" in said
+    assert {name: shop.identities()[name] for name in by_hand} == by_hand
+    assert (shop.get("services")["items"], plane.exists(shop.path("deployments", "web"))) == ([], True)
+
+    for name in "ab":
+        plane.ask("DELETE", default.path("services", name))
+    define(plane, "Gadget")
+    run(lab, f"{command} -y")
+    assert shop.get("services", "address")["spec"]["clusterIP"] == address
+    assert plane.exists(shop.path("gadgets", "mill"))
+
+
+def test_the_whole_registry_comes_back_with_warnings(lab, plane):
+    shop = Shop(plane, "old").create()
+    shop.add_claim("data")
+    shop.add_deployment("web", replicas=1)
+    shop.add_service("web")
+    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"}
+    plane.ask("POST", BINDING, {"metadata": {"name": "revoked"}, "roleRef": role})
+    until(lambda: shop.get("pods")["items"], "a Pod")
+    before = shop.identities()
+    run(lab, "backup")
+    shop.delete()
+    plane.ask("DELETE", f"{BINDING}/revoked")
+    plane.ask("DELETE", f"{VOLUMES}/old-data")
+    until(lambda: not plane.exists(f"{VOLUMES}/old-data"), "the volume is gone")
+
+    said = run(lab, "restore --from latest --prefix /registry/persistentvolumes/ -n")
+    assert "warning: the PersistentVolume old-data will have no claim" in said
+    assert "even if they were revoked: ClusterRoleBinding/revoked" in run(
+        lab, "restore --from latest --prefix /registry/ -y"
+    )
+    assert shop.identities() == before
+    assert plane.ask("GET", f"{VOLUMES}/old-data")["status"]["phase"] == "Bound"
+
+
+def test_600_objects_with_owners_stay_five_times_of_five_and_after_a_killed_run(lab, plane, record_property):
+    """Two namespaces take turns, so that one is restored while the other is given its 90 s."""
+    shops = [Shop(plane, name).create().fill() for name in ("shop", "mall")]
+    run(lab, "backup")
+    original = {shop.name: shop.identities() for shop in shops}
+    last = None
+    for number, shop in enumerate(islice(cycle(shops), 6), 1):
+        command = f"restore --from latest --namespace {shop.name} -y"
+        shop.delete()
+        if number == 6:
+            assert drive.run(lab, "any", "0", "halfway", *command.split(), program=CUT).code == KILLED
+            assert 100 < len(shop.identities()) < len(original[shop.name]) - 100
+        said = run(lab, command)
+        assert "warning: the Job migrate was unfinished" in said
+        assert ("Job seed" in said, "Lost" in said) == (False, False)
+        restored = Restored(shop, original[shop.name], said)
+        if last:
+            record_property(SUMMARY_LINE, f"run {number - 1}: {last.assert_stays()}")
+        last = restored
+    record_property(SUMMARY_LINE, f"run 6, after a kill: {last.assert_stays()}")
