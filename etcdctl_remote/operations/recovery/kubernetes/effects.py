@@ -85,6 +85,6 @@ def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
         objects = by_kind(each for each in encrypted if each.encryption_key == name)
         yield Coded(
             "unknown-encryption-key",
-            f"the key {untrusted.key(name)} encrypts {objects} of this plan, but no such object in the cluster. Unless "
+            f"the key {untrusted.key(name)} encrypts {objects} of this plan, but none in the cluster. Unless "
             "the API servers' `--encryption-provider-config` has that key, every list that includes them will fail",
         )

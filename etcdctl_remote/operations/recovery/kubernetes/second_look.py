@@ -63,7 +63,7 @@ class SecondLook:
         return _failure(lost, alive, len(objects)) if lost else None
 
     def _look_later(self, objects: Objects) -> Objects:
-        with single_stage(self.session, f"wait {WAIT:g} s for Kubernetes' controllers"):
+        with single_stage(self.session, f"give Kubernetes' controllers {WAIT:g} s"):
             self.sleep(WAIT)
         return self.live.get(objects)
 
