@@ -123,6 +123,7 @@ bench:
 	@scripts/setup check
 	$(BIN)/python -m bench
 	$(BIN)/python -m bench.salvage
+	$(BIN)/python -m bench.namespace
 
 pictures:
 	@scripts/setup check

@@ -6,7 +6,9 @@ import os
 import socket
 import subprocess
 import tempfile
+from collections.abc import Iterator
 from contextlib import closing
+from itertools import islice
 from pathlib import Path
 from typing import cast
 
@@ -23,8 +25,14 @@ BATCH = 500
 
 
 def snapshot_with(keys: int, programs: Path) -> Path:
-    """Return a snapshot with this many keys. An etcd from `programs` builds it, unless it is in the cache."""
-    path = releases.cache().with_name("bench-snapshots") / f"{keys}-keys.db"
+    """Return a snapshot with this many keys."""
+    names = (b"/bench/pods/some-namespace/some-deployment-%010d" % number for number in range(keys))
+    return snapshot_of(f"{keys}-keys", ((name, os.urandom(VALUE)) for name in names), programs)
+
+
+def snapshot_of(name: str, pairs: Iterator[tuple[bytes, bytes]], programs: Path) -> Path:
+    """Return a snapshot with these keys and values. An etcd from `programs` builds it, unless it is in the cache."""
+    path = releases.cache().with_name("bench-snapshots") / f"{name}.db"
     if path.exists():
         return path
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -34,21 +42,17 @@ def snapshot_with(keys: int, programs: Path) -> Path:
         running_etcd(programs, Path(folder, "data"), *flags) as (process, address),
     ):
         wait_for_leader(process, address)
-        _fill(address, keys)
+        _fill(address, pairs)
         save = [str(programs / "etcdctl"), f"--endpoints={address}", "snapshot", "save", str(path)]
         subprocess.run(save, check=True, capture_output=True)
     return path
 
 
-def _fill(address: str, keys: int) -> None:
+def _fill(address: str, pairs: Iterator[tuple[bytes, bytes]]) -> None:
     """Write by gRPC: the JSON gateway takes several times as long."""
     host, port = address.split(":")
     tunnel = SshTunnel(cast(TunnelChannel, socket.create_connection((host, int(port)))))
     with closing(Grpc(tunnel, None, host, wait=60)) as etcd:
-        for first in range(0, keys, BATCH):
-            etcd.ask("/v3/kv/txn", {"success": [_put(number) for number in range(first, first + BATCH)]})
-
-
-def _put(number: int) -> dict[str, object]:
-    key = b"/bench/pods/some-namespace/some-deployment-%010d" % number
-    return {"request_put": {"key": text(key), "value": text(os.urandom(VALUE))}}
+        while batch := list(islice(pairs, BATCH)):
+            puts = [{"request_put": {"key": text(key), "value": text(value)}} for key, value in batch]
+            etcd.ask("/v3/kv/txn", {"success": puts})
