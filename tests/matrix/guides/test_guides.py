@@ -14,7 +14,15 @@ from etcdctl_remote.lab import access
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import each
-from tests.cluster import applications, debian_packages, kubelet, preinstalled, prometheus, secrets
+from tests.cluster import (
+    applications,
+    control_plane,
+    debian_packages,
+    kubelet,
+    preinstalled,
+    prometheus,
+    secrets,
+)
 from tests.cluster.guide_reader import HOSTS, Reader
 from tests.cluster.screen import screen
 from tests.lab import owners
@@ -31,7 +39,8 @@ export DEBIAN_FRONTEND=noninteractive
 apt-get update -qq
 apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold \
     -o Dpkg::Options::=--force-unsafe-io "$@" >/dev/null"""
-# The lab has only the API server's image. So only its phases of `kubeadm init` run, with the reader's file ($2).
+# The lab has only the API server's image. So only its phases of `kubeadm init` run, with the reader's file ($2), and the
+# controller manager is a plain process.
 KUBEADM_INIT = """#!/bin/sh -e
 cat >>"$2" <<END
 kubernetesVersion: v{version}
@@ -48,6 +57,10 @@ done
 install -D -m 600 -o ops /etc/kubernetes/super-admin.conf /home/ops/.kube/config
 systemctl start kubelet
 timeout 120 sh -c 'until curl -sfk https://localhost:6443/readyz; do sleep 1; done'
+cd /etc/kubernetes
+systemd-run -q /opt/kube-controller-manager --kubeconfig $PWD/super-admin.conf --leader-elect=false --secure-port=0 \\
+    --service-account-private-key-file $PWD/pki/sa.key --root-ca-file $PWD/pki/ca.crt
+kubectl --kubeconfig super-admin.conf wait --for=create --timeout=120s serviceaccount/default
 """
 
 
@@ -75,7 +88,7 @@ def own_lab(state, archive, **shape):
 
 
 @pytest.mark.alone
-def test_the_kubernetes_guide_ends_with_an_object_in_etcd(release, tmp_path):
+def test_the_kubernetes_guide_ends_with_a_restored_namespace(release, tmp_path):
     with (
         own_lab(tmp_path, release(NEWEST), nodes=4, os=kubelet.OS, own_cgroups=True) as lab,
         reading(lab, cp1="10.0.0.31") as reader,
@@ -90,6 +103,8 @@ def install_kubernetes(node):
     kubelet.prepare(node)
     (kubectl,) = applications.kubernetes("kubectl", "kubernetes-client", ["kubectl"])
     write(node, "/usr/local/bin/kubectl", kubectl.read_bytes(), 0o755)
+    _, manager = control_plane.programs()
+    write(node, f"/opt/{manager.name}", manager.read_bytes(), 0o755)
     script = KUBEADM_INIT.format(version=applications.KUBERNETES, address=node.address)
     write(node, "/opt/kubeadm-init", script.encode(), 0o755)
 
