@@ -55,8 +55,8 @@ _PERMISSION: Shape = {"permType": (1, int), "key": (2, bytes), "range_end": (3, 
 _KEY: Shape = {"key": (1, bytes)}
 _KEY_VALUE: Shape = {
     **_KEY,
+    "create_revision": (2, int),
     "mod_revision": (3, int),
-    "version": (4, int),
     "value": (5, bytes),
     "lease": (6, int),
 }
@@ -105,7 +105,7 @@ METHODS: Mapping[str, Method] = {
     "/v3/kv/txn": Method(
         "KV/Txn",
         {"compare": (1, [_COMPARE]), "success": (2, [{"request_put": (2, _PUT)}])},
-        {"succeeded": (2, bool)},
+        {**_HEADER, "succeeded": (2, bool)},
     ),
     "/v3/lease/grant": Method("Lease/LeaseGrant", {"TTL": (1, int), "ID": (2, int)}),
     "/v3/lease/revoke": Method("Lease/LeaseRevoke", {"ID": (1, int)}),

@@ -163,7 +163,8 @@ def _restore_keys(
 
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
         journal_flags = {"from": name, "overwrite": overwrite}
-        change(upkeep("restore keys"), run, flags, describe_success(wanted), journal_flags=journal_flags)
+        on_success = functools.partial(describe_success, wanted)
+        change(upkeep("restore keys"), run, flags, on_success, journal_flags=journal_flags)
 
 
 def choose_backup(

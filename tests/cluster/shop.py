@@ -205,7 +205,7 @@ class Restored:
         assert now.keys() == self.before.keys()
         others = {name for name, identity in self.before.items() if now[name] != identity}
         line = "".join(re.findall("their controllers have replaced these objects: .*", self.said))
-        named = re.findall(rf"(ReplicaSet|ControllerRevision)/{self.shop.name}/([\w-]+)", line)
+        named = re.findall(r"(ReplicaSet|ControllerRevision)/([\w-]+)", line)
         assert others == {f"{kind.lower()}s/{name}" for kind, name in named}
         with_owners = {
             name for name, item in self.shop.lasting().items() if "ownerReferences" in item["metadata"]

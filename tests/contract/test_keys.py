@@ -20,7 +20,7 @@ from etcdctl_remote.observed.data.quota import MAX_WRITE_BYTES
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.recovery.key_source import keys_in_backup
 from etcdctl_remote.operations.status.usage import usage
-from etcdctl_remote.plan.steps.keys import WriteKeys
+from etcdctl_remote.plan.steps.keys import SkipReason, WriteKeys
 from tests.contract.tls_member import LoopbackHost, running_member
 
 pytestmark = pytest.mark.contract
@@ -30,7 +30,9 @@ PAGE = 4096
 
 
 def write(connect, some):
-    WriteKeys("n1", "create", (tuple(some),), connect).run(LoopbackHost(), lambda done, total: None)
+    step = WriteKeys("n1", "create", (tuple(some),), connect)
+    step.run(LoopbackHost(), lambda done, total: None)
+    return step.results
 
 
 def read(connect, revision=0):
@@ -57,9 +59,11 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
     ]
     with running_member(programs(version), tmp_path, version) as etcd:
         connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
-        write(connect, [*wanted, KeyValue(b"/too-large", bytes(MAX_WRITE_BYTES))])
+        results = write(connect, [*wanted, KeyValue(b"/too-large", bytes(MAX_WRITE_BYTES))])
         before = read(connect)
         assert values(before.values()) == values(wanted)
+        assert results.revisions == {key: each.created for key, each in before.items()}
+        assert results.skipped == {b"/too-large": SkipReason.TOO_LARGE}
 
         etcd.etcdctl("put", "/app/1/001", "newer")
         etcd.etcdctl("del", "/app/1/004")
@@ -68,7 +72,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         now = read(connect)
         assert (now[b"/app/1/001"].value, b"/app/1/004" in now) == (b"newer", False)
         assert sum(each.value == b"again" for each in now.values()) == 148
-        assert (now[b"/app/1/001"].writes, now[b"/large"].writes) == (2, 1)
+        assert now[b"/app/1/001"].created == before[b"/app/1/001"].modified < now[b"/app/1/001"].modified
         assert now[b"/app/2/299"] == before[b"/app/2/299"]
         assert read(connect, max(each.modified for each in before.values())) == before
 

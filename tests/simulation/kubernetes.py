@@ -43,7 +43,7 @@ class KubeEtcd:
 
     def __init__(self):
         self.history = [{}, {}]
-        """For each revision: the value, the last revision and the number of writes of each key."""
+        """For each revision: the value, the last revision and the first revision of each key."""
         self.known = {}
         """The object behind each value, which the controllers see through any encryption."""
         self.transactions = []
@@ -71,9 +71,9 @@ class KubeEtcd:
     def commit(self, values):
         keys = dict(self.history[-1])
         for key, value in values.items():
-            _, _, writes = keys.pop(key, (None, 0, 0))
+            _, _, created = keys.pop(key, (None, 0, len(self.history)))
             if value is not None:
-                keys[key] = value, len(self.history), writes + 1
+                keys[key] = value, len(self.history), created
         self.history.append(keys)
 
     def ask(self, path, body):
@@ -91,7 +91,7 @@ class KubeEtcd:
                 "key": text(key),
                 "value": text(keys[key][0]),
                 "mod_revision": keys[key][1],
-                "version": keys[key][2],
+                "create_revision": keys[key][2],
             }
             for key in found[: body["limit"]]
         ]
@@ -112,8 +112,9 @@ class KubeEtcd:
         self.budget = self.budget and self.budget - 1
         self.transactions.append(list(puts))
         self.commit(puts)
+        header = {"revision": len(self.history) - 1}
         self.control([self.known[value] for value in puts.values() if value in self.known])
-        return {"succeeded": True}
+        return {"header": header, "succeeded": True}
 
     def control(self, arrived=()):
         """Give the controllers their turn. Without new objects, some time has passed."""
@@ -181,6 +182,7 @@ class Kubernetes:
     etcd: KubeEtcd = field(default_factory=KubeEtcd)
     waits: list = field(default_factory=list)
     warnings: list = field(default_factory=list)
+    told: list = field(default_factory=list)
     meanwhile: list = field(default_factory=list)
     """What happens during each wait, in their order."""
     _hours: count = field(default_factory=count)
@@ -225,7 +227,7 @@ class Kubernetes:
         self.etcd.unseen = []
         agreed = unattended_consent(self.deployment.shown, **consent)
         session = self.deployment.session()
-        session = replace(session, ui=replace(session.ui, warn=self.warnings.append))
+        session = replace(session, ui=replace(session.ui, warn=self.warnings.append, tell=self.told.append))
         return restore_keys(session, agreed, KeyRequest(chosen, source, overwrite), self._wait)
 
     def _wait(self, seconds):

@@ -48,8 +48,8 @@ class KeyValue:
     leased: bool = False
     modified: int = 0
     """The revision of its last write; only known from a member."""
-    writes: int = 0
-    """How often it was written since it was created; only known from a member."""
+    created: int = 0
+    """The revision at which it was created; only known from a member."""
 
 
 Keys = Mapping[bytes, KeyValue]
@@ -84,7 +84,7 @@ def _fetch_pages(
                 if key < start or key not in selection:
                     raise ValueError("the member returned a key that was not asked for")
                 modified = pair.get("mod_revision", 0)
-                yield KeyValue(key, value, bool(pair.get("lease")), modified, pair.get("version", 0))
+                yield KeyValue(key, value, bool(pair.get("lease")), modified, pair.get("create_revision", 0))
                 start = key + b"\0"
                 more = answer.get("more", False)
                 largest = max(largest, len(key) + len(value))

@@ -31,6 +31,10 @@ class LiveObjects:
         singles = tuple(key for some in by_folder.values() if len(some) <= SINGLE_KEYS for key in some)
         return {each.key: each for each in self._objects(Selection(folders, singles)) if each.key in wanted}
 
+    def staying(self, keys: Iterable[bytes]) -> Objects:
+        """Return the objects that exist at these keys, and are not being deleted."""
+        return {key: each for key, each in self.get(keys).items() if not each.deleting}
+
     def like(self, examples: Iterable[KubeObject]) -> Iterator[KubeObject]:
         """List the objects of all namespaces that have the resource of one of the examples."""
         folders = {each.place._replace(namespace=b"").folder for each in examples}

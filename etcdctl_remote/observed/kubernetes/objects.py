@@ -37,8 +37,8 @@ class KubeObject:
     key: bytes
     place: KubePlace
     digest: bytes
-    writes: int
-    """How often its key was written since it was created; only known from a member."""
+    created: int
+    """The revision at which its key was created; only known from a member."""
     encryption_key: bytes
     kind: bytes
     version: bytes
@@ -109,7 +109,7 @@ def read_object(entry: KeyValue) -> KubeObject | None:
         entry.key,
         place,
         sha256(entry.value).digest(),
-        entry.writes,
+        entry.created,
         encryption_key(entry.value),
         kind=type_meta.text((2, "kind")),
         version=type_meta.text((1, "apiVersion")).rpartition(b"/")[2],

@@ -21,6 +21,7 @@ ENDPOINTS = b"services/endpoints"
 CLAIMS = b"persistentvolumeclaims"
 VOLUMES = b"persistentvolumes"
 JOBS = b"jobs"
+PODS = b"pods"
 DEFINITIONS = b"apiextensions.k8s.io/customresourcedefinitions"
 _API_SERVICES = b"apiregistration.k8s.io/apiservices"
 

@@ -18,6 +18,7 @@ from ...values.quantities import counted
 from ..backups.fetch import FetchedBackup
 from .key_source import KeyRequest, has_same_value
 from .kubernetes import order
+from .kubernetes.naming import shortened
 from .kubernetes.review import NamespaceReview, review_keys
 
 MAX_KEYS_SHOWN = 100
@@ -67,16 +68,23 @@ class KeyPlanner:
             (Fact(counts), *self._unmatched_notes(selection), *self._left_out_notes(changed, differ)),
             if_empty="the notes say which keys were left out" if changed else "no key is missing",
         )
-        writes = {key: self.objects[key] for key in chosen if key in self.objects}
-        return plan.then(review_keys(writes, self.objects, self.live))
+        return plan.then(review_keys(*self._missing_and_present(chosen), self.objects, self.live))
 
     def _of_namespace(self, namespace: NamespaceKeys) -> Plan:
         changed = [key for key in self._changed() if not self._is_leased(key)]
-        missing = {key: self.objects[key] for key in changed if key not in self.present}
-        differ = {key: self.objects[key] for key in changed if key in self.present}
         review = NamespaceReview(self.request, namespace.name, self.objects, self.live)
-        chosen, plan = review.choose(missing, differ)
+        chosen, plan = review.choose(*self._missing_and_present(changed))
+        if others := [untrusted.key(key) for key in changed if key not in self.objects]:
+            plan = plan.with_notes(
+                [f"keys that hold no object of Kubernetes are left out: {shortened(others)}"]
+            )
         return replace(plan, stages=(Stage("Write the objects", self._steps(chosen), outlined=True),))
+
+    def _missing_and_present(self, keys: Collection[bytes]) -> tuple[Objects, Objects]:
+        """Divide the objects among these keys by whether the cluster has their key."""
+        objects = {key: self.objects[key] for key in keys if key in self.objects}
+        missing = {key: each for key, each in objects.items() if key not in self.present}
+        return missing, {key: each for key, each in objects.items() if key not in missing}
 
     def _changed(self) -> list[bytes]:
         return [key for key in sorted(self.former) if not has_same_value(self.present, self.former[key])]

@@ -18,6 +18,7 @@ from ...observed.data.keys import Keys, KeyValue, Selection
 from ...observed.kubernetes.live import LiveObjects
 from ...observed.kubernetes.objects import Objects, read_objects
 from ...observed.kubernetes.places import NAMESPACE_FOLDERS, ROOTS, NamespaceKeys, place_of
+from ...values import untrusted
 from ...values.quantities import size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
@@ -27,6 +28,7 @@ MAX_MEMORY_BYTES = 256 << 20
 PER_KEY = 300
 """Bytes that a key takes besides its name and value, in our memory and in etcd's file."""
 ALL_NAMESPACES = Selection(NAMESPACE_FOLDERS)
+_LONGER_PREFIXES = "choose longer prefixes with `--prefix`, and run the task for each"
 _REVISION_ERRORS = {
     "required revision has been compacted": "was compacted; take the keys from a backup, with `--from latest`",
     "required revision is a future revision": "has not been reached yet",
@@ -103,9 +105,12 @@ def read_former(request: KeyRequest, member: KeyReader) -> FormerKeys:
         else _read_backup(source.path, wanted)
     )
     objects = read_objects(former.entries.values())
-    if isinstance(wanted, Selection):  # other programs have keys below /registry/ too
-        objects = {key: each for key, each in objects.items() if each.kind or each.encryption_key}
-    return replace(former, objects=objects)
+    return replace(former, objects=_of_kubernetes(objects), namespaces=_of_kubernetes(former.namespaces))
+
+
+def _of_kubernetes(objects: Objects) -> Objects:
+    """Other programs have keys below /registry/ too."""
+    return {key: each for key, each in objects.items() if each.kind or each.encryption_key}
 
 
 def _read_revision(member: KeyReader, revision: int, wanted: Selection | NamespaceKeys) -> FormerKeys:
@@ -113,11 +118,14 @@ def _read_revision(member: KeyReader, revision: int, wanted: Selection | Namespa
         return FormerKeys(collect(member.read(wanted, revision)), wanted)
     selection = _ranges_of(key for key in member.names(Selection(ROOTS), revision) if key in wanted)
     namespaces = read_objects(member.read(ALL_NAMESPACES, revision))
-    return FormerKeys(collect(member.read(selection, revision)), selection, namespaces=namespaces)
+    return FormerKeys(
+        collect(member.read(selection, revision), _advise_parts(wanted)), selection, namespaces=namespaces
+    )
 
 
 def _read_backup(path: Path, wanted: Selection | NamespaceKeys) -> FormerKeys:
-    found = collect(keys_in_backup(path, lambda key: key in wanted or key.startswith(NAMESPACE_FOLDERS)))
+    in_backup = keys_in_backup(path, lambda key: key in wanted or key.startswith(NAMESPACE_FOLDERS))
+    found = collect(in_backup, _advise_parts(wanted))
     entries = {key: entry for key, entry in found.items() if key in wanted}
     selection = wanted if isinstance(wanted, Selection) else _ranges_of(entries)
     namespaces = read_objects(entry for key, entry in found.items() if key in ALL_NAMESPACES)
@@ -145,7 +153,17 @@ def keys_in_backup(path: Path, is_wanted: Callable[[bytes], bool]) -> Iterator[K
             yield KeyValue(entry.key, *entry.content())
 
 
-def collect(entries: Iterable[KeyValue]) -> Keys:
+def _advise_parts(wanted: Selection | NamespaceKeys) -> str:
+    if isinstance(wanted, Selection):
+        return _LONGER_PREFIXES
+    name = untrusted.key(wanted.name)
+    return (
+        f"restore the namespace in parts, owners first: `--key /registry/namespaces/{name}`, then a prefix for each "
+        f"resource, such as `--prefix /registry/secrets/{name}/`"
+    )
+
+
+def collect(entries: Iterable[KeyValue], hint: str = _LONGER_PREFIXES) -> Keys:
     """Gather entries by key; Refused if they exceed `MAX_MEMORY_BYTES`."""
     by_key = {}
     total_bytes = 0
@@ -154,7 +172,7 @@ def collect(entries: Iterable[KeyValue]) -> Keys:
         total_bytes += bytes_needed([entry])
         if total_bytes > MAX_MEMORY_BYTES:
             message = f"the selected keys take more than {size(MAX_MEMORY_BYTES)}"
-            raise Refused(message, "choose longer prefixes with `--prefix`, and run the task for each")
+            raise Refused(message, hint)
     return by_key
 
 

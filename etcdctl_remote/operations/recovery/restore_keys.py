@@ -30,7 +30,7 @@ from ...observed.data.quota import advise_raising, running_quota
 from ...observed.kubernetes.places import NamespaceKeys
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ...plan.steps.keys import WriteKeys
+from ...plan.steps.keys import WriteKeys, WriteResults
 from ...values.codes import Coded
 from ...values.quantities import size
 from ..backups.fetch import FetchedBackup
@@ -38,8 +38,9 @@ from ..patroni.patroni import read_scopes
 from .backup_checks import refuse_other_cluster
 from .key_plan import KeyPlanner, list_keys, written_by
 from .key_source import FormerKeys, KeyReader, KeyRequest, bytes_needed, digests, has_same_value, read_former
-from .kubernetes.second_look import WAIT, SecondLook
-from .kubernetes.source_checks import other_cluster_warnings, require_namespace
+from .kubernetes.naming import Naming
+from .kubernetes.second_look import WAIT, ExcusedNote, SecondLook
+from .kubernetes.source_checks import check_same_cluster, require_namespace
 
 
 def restore_keys(
@@ -54,37 +55,51 @@ def restore_keys(
     former = read_former(request, member)
     if isinstance(request.source, int):
         _refuse_disputed(session, request.source, former, set(state.serving) - {member.node})
-    step = WriteKeys(member.node, "", (), member.connect)
+    results = WriteResults()
+    step = WriteKeys(member.node, "", (), member.connect, results=results)
     plan = _plan(request, former, member, state, step)
     written = written_by(plan)
+    naming = Naming(request.wanted.name) if isinstance(request.wanted, NamespaceKeys) else Naming()
+    excused: list[str] = []
 
     def run(session: Session) -> None:
         session.execute(plan)
         unwritten = _unwritten(written, former, member)
-        _report(unwritten, SecondLook(session, member.objects, step, sleep).lost(written, former.objects))
+        found = SecondLook(session, member.objects, step, results, naming, sleep).judge(
+            written, former.objects
+        )
+        _report(unwritten, found if isinstance(found, Failed) else None)
+        if isinstance(found, ExcusedNote):
+            excused.append(found)
 
     if plan:
         _refuse_without_room(cluster, state, bytes_needed(written.values()))
         carry_out(session, consent, plan, state, run)
-    return plan
+    return plan.with_notes(excused)
 
 
 def _plan(
     request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState, step: WriteKeys
 ) -> Plan:
-    warnings = other_cluster_warnings(request, former, member.objects)
+    of_other_cluster = check_same_cluster(request, former, member.objects)
     require_namespace(request, former, member, state)
     patroni_keys = _patroni_keys(member.session, request, former)
     present = digests(member.read(former.selection))
     planner = KeyPlanner(request, former.entries, former.objects, present, step, member.objects, patroni_keys)
-    return planner.plan().with_notes(warnings)
+    plan = planner.plan()
+    return plan.then(of_other_cluster) if plan else plan.with_notes(of_other_cluster.notes)
 
 
-def describe_success(wanted: Selection | NamespaceKeys) -> str:
-    """Return what the task's last line says after the plan's title."""
+def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
+    """Return what the task's last line says after the title of the plan that has run."""
+    excused = next((note for note in plan.notes if isinstance(note, ExcusedNote)), None)
+    others = f"{excused}, as the warnings say. The others" if excused else ""
     if isinstance(wanted, Selection):
-        return "the keys in the plan are back"
-    return f"they are back, and were still there {WAIT:g} s later. The contents of volumes are not in a backup of etcd"
+        return f"{others or 'the keys in the plan'} are back"
+    return (
+        f"{others or 'they'} are back, and were still there {WAIT:g} s later. The contents of volumes are not in a "
+        "backup of etcd"
+    )
 
 
 def _refuse_disputed(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
@@ -24,7 +25,23 @@ _TOO_MUCH = ("too many operations", "request is too large", "larger than max")
 """etcd's answers to a request beyond its limits."""
 
 Batch = tuple[KeyValue, ...]
-"""Keys for one transaction. They get several only if they are too many, or if one has changed."""
+"""Keys for one transaction. A batch is split if it is too large, or if one of its keys has changed."""
+
+
+class SkipReason(enum.Enum):
+    """Why a key was not written."""
+
+    CHANGED = enum.auto()
+    TOO_LARGE = enum.auto()
+
+
+@dataclass(frozen=True)
+class WriteResults:
+    """What became of each key, for the task's verification. The steps fill it as they run."""
+
+    revisions: dict[bytes, int] = field(default_factory=dict)
+    """The revision at which each key was written."""
+    skipped: dict[bytes, SkipReason] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -38,8 +55,7 @@ class WriteKeys:
     diff: str = ""
     pause: float = 0.0
     """Seconds to wait first."""
-    skipped: set[bytes] = field(default_factory=set, repr=False, compare=False)
-    """Collects the keys that could not be written, for the task's verification."""
+    results: WriteResults = field(default_factory=WriteResults, repr=False, compare=False)
 
     @property
     def keys(self) -> tuple[KeyValue, ...]:
@@ -68,10 +84,12 @@ class WriteKeys:
 
     def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
         """Write keys in one transaction. If they are too many, or one has changed, write each half in the same way."""
-        if fits(keys) and write_unchanged(etcd, keys):
+        result = _transact(etcd, keys) if fits(keys) else SkipReason.TOO_LARGE
+        if isinstance(result, int):
+            self.results.revisions.update((pair.key, result) for pair in keys)
             sent(_size(keys))
         elif len(keys) == 1:
-            self.skipped.add(keys[0].key)
+            self.results.skipped[keys[0].key] = result
             sent(_size(keys))
         else:
             self._write(etcd, keys[: len(keys) // 2], sent)
@@ -85,16 +103,22 @@ def fits(keys: Sequence[KeyValue]) -> bool:
 
 def write_unchanged(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:
     """Write keys in one transaction. False if one has changed since `modified`, or the request is too large."""
+    return isinstance(_transact(etcd, keys), int)
+
+
+def _transact(etcd: MemberApi, keys: Sequence[KeyValue]) -> int | SkipReason:
+    """Return the revision at which the keys were written, or why they were not."""
     unchanged = [
         {"target": MOD_REVISION, "key": text(pair.key), "mod_revision": pair.modified} for pair in keys
     ]
     puts = [{"request_put": {"key": text(pair.key), "value": text(pair.value)}} for pair in keys]
     try:
-        return bool(etcd.ask("/v3/kv/txn", {"compare": unchanged, "success": puts}).get("succeeded"))
-    except ConnectionError as answer:
-        if any(words in str(answer) for words in _TOO_MUCH):
-            return False
+        answer = etcd.ask("/v3/kv/txn", {"compare": unchanged, "success": puts})
+    except ConnectionError as error:
+        if any(words in str(error) for words in _TOO_MUCH):
+            return SkipReason.TOO_LARGE
         raise
+    return int(answer.get("header", {}).get("revision", 0)) if answer.get("succeeded") else SkipReason.CHANGED
 
 
 def _size(keys: Sequence[KeyValue]) -> int:

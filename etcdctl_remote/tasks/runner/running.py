@@ -136,15 +136,15 @@ def change(
     duties: Duties,
     operation: Operation,
     flags: ChangeFlags,
-    on_success: str,
+    on_success: str | Callable[[Plan], str],
     *,
     journal_flags: Mapping[str, object] | None = None,
     quiet: bool = False,
 ) -> None:
     """Run an operation that changes something: show its plan, ask, show the progress, and keep the journal.
 
-    `on_success` ends the closing line. `journal_flags` are the task's own flags, as the journal records them.
-    With `quiet`, print nothing if there is nothing to do (for cron).
+    `on_success` ends the closing line; a function gets the plan that has run. `journal_flags` are the task's own flags,
+    as the journal records them. With `quiet`, print nothing if there is nothing to do (for cron).
     """
     from ...console.run.progress import progress
     from ...console.run.stage_numbers import StageNumbers
@@ -182,7 +182,8 @@ def change(
     if flags.dry_run:
         show_dry_run(out, plan, flags)
     else:
-        finish(out, plan, on_success, canary.report, canary.stopped, shown_notes=shown_notes)
+        outcome = on_success if isinstance(on_success, str) else on_success(plan)
+        finish(out, plan, outcome, canary.report, canary.stopped, shown_notes=shown_notes)
 
 
 class CanaryListener:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from ....observed.kubernetes import places
@@ -19,8 +20,11 @@ _BINDINGS = (b"rolebindings", b"clusterrolebindings")
 _CHECKED = (places.NAMESPACES, places.SERVICES, places.CLAIMS, places.VOLUMES, places.JOBS)
 
 
-def warnings(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
-    """List the plan's notes on these writes. All role bindings are named, however many they are."""
+def warnings(writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
+    """List the plan's notes on these writes. All role bindings are named, however many they are.
+
+    `doomed` are the objects, written or live, that the garbage collector will delete.
+    """
     if bindings := sorted(naming.word(each) for each in writes.values() if each.place.resource in _BINDINGS):
         yield LossNote(
             f"these bindings grant their roles again, even if they were revoked: {', '.join(bindings)}"
@@ -28,7 +32,7 @@ def warnings(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str
     unfinished = (each for each in writes.values() if each.unfinished)
     yield from limited(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished)
     yield from limited(_claims_without_volume(writes, live, naming))
-    yield from limited(_volumes_without_claim(writes, live, naming))
+    yield from limited(_volumes_without_claim(writes, doomed, live, naming))
     if unchecked := [each for each in writes.values() if each.opaque and each.place.resource in _CHECKED]:
         yield f"these are encrypted or unreadable, so the plan cannot warn of them: {by_kind(unchecked)}"
 
@@ -52,17 +56,27 @@ def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -
             yield f"{naming.the(claim)} will be Lost: its volume {name} {state}"
 
 
-def _volumes_without_claim(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
-    """Look at the written volumes, and at those whose present claim is overwritten."""
+def _volumes_without_claim(
+    writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming
+) -> Iterator[str]:
+    """Look at the written volumes, and at those whose present claim is overwritten or doomed."""
     written_claims = (key for key, each in writes.items() if each.place.resource == places.CLAIMS)
-    replaced = _bound(live.get(written_claims).values(), places.CLAIMS)
+    replaced = _bound((*live.get(written_claims).values(), *doomed.values()), places.CLAIMS)
     theirs = after(writes, live, (claim.bound_to for claim in replaced))
     volumes = [each for each in _bound({**writes, **theirs}.values(), places.VOLUMES) if each.claim_uid]
-    claims = after(writes, live, (volume.bound_to for volume in volumes))
+    claims = _lasting(after(writes, live, (volume.bound_to for volume in volumes)), writes, doomed, live)
     for volume in volumes:
         claim = claims.get(volume.bound_to)
         if claim is None or not _is_bound(volume, claim):
             yield f"{naming.the(volume)} will have no claim: with the reclaim policy Delete, its disk is deleted"
+
+
+def _lasting(objects: Objects, writes: Objects, doomed: Objects, live: LiveObjects) -> Objects:
+    """Leave out the objects that Kubernetes will delete, for themselves or with their namespace."""
+    homes = {each.place.namespace_key for each in objects.values()}
+    namespaces = {**live.get(homes), **{key: writes[key] for key in homes & writes.keys()}}
+    going = {*doomed, *(key for key, each in namespaces.items() if each.deleting)}
+    return {key: each for key, each in objects.items() if going.isdisjoint((key, each.place.namespace_key))}
 
 
 def _bound(objects: Iterable[KubeObject], resource: bytes) -> list[KubeObject]:
@@ -73,18 +87,47 @@ def _is_bound(volume: KubeObject, claim: KubeObject) -> bool:
     return volume.bound_to == claim.key and (claim.opaque or volume.claim_uid in (b"", claim.uid))
 
 
+def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Coded]:
+    if disowned:
+        yield Coded(
+            "deletes-dependents",
+            f"Kubernetes will delete {by_kind(disowned.values())}, because `--overwrite` gives their owners other "
+            f"UIDs: {naming.listed(disowned.values())}",
+        )
+
+
 def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
-    """Find the encryption keys that no live object of these resources uses. Only the API server knows which it has."""
-    encrypted = [each for each in writes.values() if each.encryption_key]
-    unused = {each.encryption_key for each in encrypted}
-    for each in live.like(encrypted):
+    """Find the values that are stored unlike all live ones of their resource. Only the API server knows its keys."""
+    by_resource = defaultdict(list)
+    for each in writes.values():
+        by_resource[each.place.root, each.place.resource].append(each)
+    by_key = defaultdict(list)
+    for objects in by_resource.values():
+        unused = _unused_keys(objects, live)
+        for each in objects:
+            if each.encryption_key in unused:
+                by_key[each.encryption_key].append(each)
+    for name, objects in sorted(by_key.items()):
+        finding = (
+            f"the key {untrusted.key(name)} encrypts {by_kind(objects)} of this plan, but none in the cluster"
+            if name
+            else f"this plan has {by_kind(objects)} without encryption, but all in the cluster are encrypted"
+        )
+        needed = "that key" if name else "the provider `identity`"
+        yield Coded(
+            "unknown-encryption-key",
+            f"{finding}. Unless the API servers' `--encryption-provider-config` has {needed}, every list that "
+            "includes them will fail",
+        )
+
+
+def _unused_keys(of_one_resource: list[KubeObject], live: LiveObjects) -> set[bytes]:
+    """Return the encryption keys that no live object uses. "None" is a key too, if the resource has live objects."""
+    unused = {each.encryption_key for each in of_one_resource}
+    has_objects = False
+    for each in live.like(of_one_resource):
+        has_objects = True
         unused.discard(each.encryption_key)
         if not unused:
             break
-    for name in sorted(unused):
-        objects = by_kind(each for each in encrypted if each.encryption_key == name)
-        yield Coded(
-            "unknown-encryption-key",
-            f"the key {untrusted.key(name)} encrypts {objects} of this plan, but none in the cluster. Unless "
-            "the API servers' `--encryption-provider-config` has that key, every list that includes them will fail",
-        )
+    return unused if has_objects else unused - {b""}

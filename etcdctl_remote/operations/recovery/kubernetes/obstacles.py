@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from ....observed.kubernetes import places
 from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....values import untrusted
@@ -66,7 +67,8 @@ def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObst
 
 def orphans(writes: Objects, former: Objects, live: LiveObjects) -> Objects:
     """Find the objects that the garbage collector would delete, because none of their owners would be there."""
-    index = OwnerIndex((*writes.values(), *_live_owners(writes, former, live)))
+    staying = (each for each in writes.values() if not each.deleting)
+    index = OwnerIndex((*staying, *_live_owners(writes, former, live)))
     owners = {
         key: {owner.key for owner in index.owners_of(each)} for key, each in writes.items() if each.owners
     }
@@ -81,6 +83,31 @@ def orphans(writes: Objects, former: Objects, live: LiveObjects) -> Objects:
             if not owners[key]:
                 found.append(key)
     return {key: writes[key] for key in found}
+
+
+def disowned(overwrites: Objects, writes: Objects, live: LiveObjects) -> Objects:
+    """Find the live objects that the garbage collector would delete, because their owners get other UIDs."""
+    present = live.get(overwrites).values()
+    replaced = [now for now in present if not now.opaque and now.uid != overwrites[now.key].uid]
+    if not replaced:
+        return {}
+    nearby = _possible_dependents(replaced, live)
+    owned = {key: each for key, each in nearby.items() if each.owners and not each.deleting}
+    not_lost = writes.keys() | orphans(owned, nearby, live).keys()
+    return {
+        key: each for key, each in orphans({**owned, **writes}, nearby, live).items() if key not in not_lost
+    }
+
+
+def _possible_dependents(owners: list[KubeObject], live: LiveObjects) -> Objects:
+    """Read the objects that these may own. A Namespace is taken to own nothing in other namespaces."""
+    homes = {each.place.namespace for each in owners}
+    for each in owners:
+        if each.place.resource == places.NAMESPACES:
+            homes.add(each.place.name)
+        elif not each.place.namespace:
+            return live.find(lambda place: True)
+    return live.find(lambda place: place.namespace in homes)
 
 
 def _live_owners(writes: Objects, former: Objects, live: LiveObjects) -> list[KubeObject]:

@@ -58,7 +58,7 @@ _RESOURCES = {
     Phase.VOLUMES: (places.VOLUMES,),
     Phase.WORKLOADS: (
         *(b"deployments", b"replicasets", b"statefulsets", b"daemonsets", b"controllerrevisions"),
-        *(b"controllers", b"cronjobs", places.JOBS, b"pods"),
+        *(b"controllers", b"cronjobs", places.JOBS, places.PODS),
     ),
 }
 _PHASES = {resource: phase for phase, resources in _RESOURCES.items() for resource in resources}

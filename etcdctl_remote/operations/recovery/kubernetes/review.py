@@ -12,45 +12,46 @@ from dataclasses import dataclass
 from ....errors import Refused, unchanged
 from ....observed.kubernetes import places
 from ....observed.kubernetes.live import LiveObjects
-from ....observed.kubernetes.objects import KubeObject, Objects
+from ....observed.kubernetes.objects import Objects
 from ....plan.step import Fact, LossNote, Plan
 from ....values import untrusted
 from ....values.codes import Coded
-from ....values.quantities import counted
+from ....values.quantities import counted, enumerated
 from ..key_source import KeyRequest
 from . import effects, obstacles
+from .controllers import is_left_to_controllers
 from .naming import Naming, by_kind
 from .obstacles import KubeObstacle
 from .second_look import ANNOUNCEMENT
 
-_SHORT_LIVED = (b"events", b"leases")
-_MADE_BY_OWNER = (b"pods", b"endpointslices")
 
-
-def review_keys(writes: Objects, former: Objects, live: LiveObjects) -> Plan:
-    """Return the notes on objects that were chosen by their keys."""
+def review_keys(missing: Objects, overwrites: Objects, former: Objects, live: LiveObjects) -> Plan:
+    """Return the notes and dangers of objects that were chosen by their keys."""
+    writes = dict(sorted({**missing, **overwrites}.items()))
     if not writes:
         return Plan("")
     naming = Naming()
     blocked = (f"{naming.listed(each.objects)}: {each.cause}" for each in _obstacles(writes, live, naming))
+    orphans = obstacles.orphans(writes, former, live)
+    disowned = obstacles.disowned(overwrites, writes, live)
     notes = [
         Fact(f"objects of Kubernetes: {by_kind(writes.values())}"),
         ANNOUNCEMENT,
         *effects.limited(_namespace_warnings(writes, live)),
         *effects.limited(blocked),
-        *effects.warnings(writes, live, naming),
+        *effects.warnings(writes, {**orphans, **disowned}, live, naming),
         *map(LossNote, effects.unknown_encryption(writes, live)),
     ]
     deleted_again = {
         "they were being deleted": [each for each in writes.values() if each.deleting],
-        "their owners are gone": list(obstacles.orphans(writes, former, live).values()),
+        "their owners are gone": list(orphans.values()),
     }
     notes += (
         LossNote(f"Kubernetes will delete these again, because {cause}: {naming.listed(objects)}")
         for cause, objects in deleted_again.items()
         if objects
     )
-    return Plan("", notes=tuple(notes))
+    return Plan("", notes=tuple(notes)).with_dangers(effects.lost_dependents(disowned, naming))
 
 
 def _namespace_warnings(writes: Objects, live: LiveObjects) -> Iterator[str]:
@@ -84,12 +85,15 @@ class NamespaceReview:
         blocked = _obstacles(lasting, self.live, naming)
         left_out = {each.key: each for obstacle in blocked for each in obstacle.objects}
         orphans = obstacles.orphans(_without(lasting, left_out), self.former, self.live)
+        self._refuse_orphaned(_without(orphans, differ))
         chosen = _without(lasting, {*left_out, *orphans})
+        disowned = obstacles.disowned(_without(chosen, missing), chosen, self.live)
+        left_out |= {key: each for key, each in orphans.items() if each.place.resource == places.CLAIMS}
         notes = (
-            *self._counts(chosen, _without(missing, lasting)),
+            *self._counts(chosen, missing),
             *self._kept_notes(differ),
             *self._left_out_notes(blocked, orphans),
-            *effects.warnings(chosen, self.live, naming),
+            *effects.warnings(chosen, disowned, self.live, naming),
         )
         plan = Plan(
             self._title(len(chosen)),
@@ -98,7 +102,22 @@ class NamespaceReview:
             incomplete=bool(left_out),
             if_empty="the notes say which objects were left out" if orphans else "no object is missing",
         )
-        return chosen, plan.with_dangers(effects.unknown_encryption(chosen, self.live))
+        dangers = (*effects.unknown_encryption(chosen, self.live), *effects.lost_dependents(disowned, naming))
+        return chosen, plan.with_dangers(dangers)
+
+    def _refuse_orphaned(self, missing_orphans: Objects) -> None:
+        """Refuse if the namespace itself cannot come back."""
+        for each in missing_orphans.values():
+            if each.place.resource == places.NAMESPACES:
+                owners = enumerated(
+                    f"the {untrusted.key(owner.kind)} {untrusted.key(owner.name)}" for owner in each.owners
+                )
+                message = f"Kubernetes would delete the namespace {self._shown} again, because its owner is gone: {owners}"
+                hint = (
+                    f"restore that owner with `--key`, or run `kubectl create namespace {self._shown}`. Then run "
+                    "the task again"
+                )
+                raise unchanged(Refused(Coded("namespace-orphaned", message), hint, rerun=True))
 
     def _refuse_terminating(self) -> None:
         keys = (key for key, each in self.former.items() if each.place.resource == places.NAMESPACES)
@@ -117,9 +136,16 @@ class NamespaceReview:
         what = f"{counted(count, 'object')} of {self._shown}" if count else f"the namespace {self._shown}"
         return f"restore {what} from {self.request.origin}"
 
-    def _counts(self, chosen: Objects, left_to_controllers: Objects) -> Iterator[str]:
-        if chosen:
-            yield Fact(f"{self._shown} in {self.request.origin}: {by_kind(chosen.values())}")
+    def _counts(self, chosen: Objects, missing: Objects) -> Iterator[str]:
+        left_to_controllers = {key: each for key, each in missing.items() if is_left_to_controllers(each)}
+        lasting = {key: each for key, each in self.former.items() if not is_left_to_controllers(each)}
+        source = f"{self._shown} in {self.request.origin}"
+        if chosen and lasting.keys() <= missing.keys():
+            yield Fact(f"{source}: {by_kind(lasting.values())}")
+        elif chosen:
+            yield Fact(
+                f"{len(chosen)} of the {counted(len(lasting), 'object')} of {source}: {by_kind(chosen.values())}"
+            )
         if left_to_controllers:
             yield Fact(f"left to the controllers: {by_kind(left_to_controllers.values())}")
         if chosen:
@@ -136,13 +162,9 @@ class NamespaceReview:
         for each in blocked:
             yield LossNote(f"left out: {naming.listed(each.objects)}, because {each.cause}; {each.remedy}")
         if orphans:
-            yield f"left out, because their owners do not come back: {naming.listed(orphans.values())}"
-
-
-def is_left_to_controllers(each: KubeObject) -> bool:
-    """Whether an object describes a moment that has passed, or was being deleted anyway."""
-    resource = each.place.resource
-    return each.deleting or resource in _SHORT_LIVED or (resource in _MADE_BY_OWNER and bool(each.owners))
+            yield LossNote(
+                f"left out, because their owners do not come back: {naming.listed(orphans.values())}"
+            )
 
 
 def _without(objects: Objects, keys: Collection[bytes]) -> Objects:

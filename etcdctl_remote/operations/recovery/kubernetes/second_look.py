@@ -4,25 +4,27 @@ The garbage collector remembers the owners that were deleted, and an encrypted v
 keeps the collector from every object. What it may have taken by mistake is written once more. Anything else that is
 gone was deleted for a reason, and is only reported.
 
-A controller may be quicker than the task with an object that it makes itself, such as a Deployment's current
-ReplicaSet. Its object does the same work as ours, so that is reported, but is no failure.
+Three things are reported, but are no failure: an object that its controller has made anew, such as a Deployment's
+current ReplicaSet; one that controllers remove routinely, such as a Pod; and a Job that is gone, as it may have ended.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
 from ....engine.session.progress import single_stage
 from ....engine.session.session import Session
 from ....errors import Failed
 from ....observed.data.keys import Keys
+from ....observed.kubernetes import places
 from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....plan.step import Fact, Plan, Stage
-from ....plan.steps.keys import WriteKeys
+from ....plan.steps.keys import SkipReason, WriteKeys, WriteResults
 from ....values.quantities import counted
-from . import obstacles, order
+from . import controllers, obstacles, order
 from .naming import Naming
 
 WAIT = 30.0
@@ -31,7 +33,9 @@ ANNOUNCEMENT = Fact(
     f"after {WAIT:g} s the task looks again, and writes once more what the garbage collector has taken"
 )
 
-_MADE_FOR_OWNER = (b"pods", b"endpointslices", b"replicasets", b"controllerrevisions")
+
+class ExcusedNote(str):
+    """A note that counts the objects which did not stay as they were written, although that is no failure."""
 
 
 @dataclass(frozen=True)
@@ -41,90 +45,135 @@ class SecondLook:
     session: Session
     live: LiveObjects
     step: WriteKeys
-    """The template of the plan's steps, which shares the skipped keys with them."""
+    """The template of the steps of the second write."""
+    results: WriteResults
+    """What the plan's steps have written and skipped. The second write adds to it."""
+    naming: Naming
     sleep: Callable[[float], None]
 
-    def lost(self, written: Keys, former: Objects) -> Failed | None:
-        """Return the error that names the objects which did not stay; None if all did."""
+    def judge(self, written: Keys, former: Objects) -> Failed | ExcusedNote | None:
+        """Return the error that names the objects which did not stay, or else a note if some are excused."""
         objects = {key: each for key, each in former.items() if key in written}
         if not objects:
             return None
         present = self._look_later(objects)
-        if taken := self._taken_by_mistake(objects, present):
+        gone = self._gone(objects, present)
+        # Once its owner is written again, such a Job would look like one that has ended.
+        collected_jobs = obstacles.orphans(_only(gone, _is_job), objects, self.live)
+        if taken := self._could_stay(_only(gone, _may_be_taken_by_mistake), objects):
             self._write_again({key: replace(written[key], modified=0) for key in taken}, taken)
             present = self._look_later(objects)
-        alive = {key: now for key, now in present.items() if not now.deleting}
-        not_ours = {
-            key: each
-            for key, each in objects.items()
-            if key not in alive or not self._is_same(each, alive[key])
-        }
-        lost = self._excuse(not_ours, objects)
-        return _failure(lost, alive, len(objects)) if lost else None
+        alive = _only(present, lambda now: not now.deleting)
+        not_ours = _only(
+            objects, lambda each: each.key not in alive or not self._is_same(each, alive[each.key])
+        )
+        excused = self._excuse(_only(not_ours, lambda each: each.key not in collected_jobs), alive, objects)
+        if lost := _only(not_ours, lambda each: each.key not in excused):
+            return self._failure(lost, alive, len(objects))
+        return (
+            ExcusedNote(f"Kubernetes has replaced or removed {counted(len(excused), 'object')}")
+            if excused
+            else None
+        )
 
     def _look_later(self, objects: Objects) -> Objects:
         with single_stage(self.session, f"give Kubernetes' controllers {WAIT:g} s"):
             self.sleep(WAIT)
         return self.live.get(objects)
 
-    def _taken_by_mistake(self, objects: Objects, present: Objects) -> Objects:
-        """Find the deleted objects that are encrypted or have a living owner, in a namespace that stays."""
-        gone = [each for key, each in objects.items() if key not in present and (each.owners or each.opaque)]
-        namespaces = obstacles.after({}, self.live, (each.place.namespace_key for each in gone))
-        wanted = {each.key: each for each in gone if each.place.namespace_key in (b"", *namespaces)}
-        orphans = obstacles.orphans(wanted, objects, self.live)
-        return {key: each for key, each in wanted.items() if key not in orphans}
+    def _gone(self, objects: Objects, present: Objects) -> Objects:
+        """Find the objects that were written, and then deleted."""
+        return _only(objects, lambda each: each.key not in present and each.key not in self.results.skipped)
+
+    def _could_stay(self, some: Objects, objects: Objects) -> Objects:
+        """Find the objects whose namespace stays, and which have no owner, a living one, or one among themselves."""
+        namespaces = self.live.staying(each.place.namespace_key for each in some.values())
+        housed = _only(some, lambda each: each.place.namespace_key in (b"", *namespaces))
+        orphans = obstacles.orphans(housed, objects, self.live)
+        return _only(housed, lambda each: each.key not in orphans)
 
     def _write_again(self, entries: Keys, objects: Objects) -> None:
         """Encrypted values come last now, unless they are owners: they may have come before their own owners."""
-        self.session.ui.tell(f"the garbage collector may have taken {Naming().listed(objects.values())}")
-        self.step.skipped.difference_update(entries)
+        self.session.ui.tell(f"the garbage collector may have taken {self.naming.listed(objects.values())}")
         index = OwnerIndex(objects.values())
         owners = {owner.key for each in objects.values() for owner in index.owners_of(each)}
         last = {key: entry for key, entry in entries.items() if objects[key].opaque and key not in owners}
         first = {key: entry for key, entry in entries.items() if key not in last}
-        step = replace(self.step, verb="create")
+        step = replace(self.step, verb="create", results=self.results)
         steps = (
             *order.steps(step, first, objects),
             *order.steps(replace(step, pause=order.PAUSE), last, objects),
         )
         self.session.execute(Plan("write once more", (Stage("Write them once more", steps),)))
 
-    def _excuse(self, lost: Objects, objects: Objects) -> Objects:
-        """Report the lost objects for which a controller is responsible, and return the others."""
-        theirs = {key: each for key, each in lost.items() if _is_made_by_controller(each)}
-        orphans = obstacles.orphans(theirs, objects, self.live)
-        if excused := [each for key, each in theirs.items() if key not in orphans]:
-            self.session.ui.warn(f"their controllers have replaced these objects: {Naming().listed(excused)}")
-        return {key: each for key, each in lost.items() if key not in theirs or key in orphans}
+    def _excuse(self, lost: Objects, alive: Objects, objects: Objects) -> Collection[bytes]:
+        """Warn of the lost objects whose loss is Kubernetes' normal work, and return their keys."""
+        too_large = {key for key, reason in self.results.skipped.items() if reason is SkipReason.TOO_LARGE}
+        gone = self._gone(lost, alive)
+        others = _only(lost, lambda each: each.key in alive and each.key not in too_large)
+        candidates = {**_only(others, controllers.is_replaceable), **_only(gone, controllers.is_disposable)}
+        theirs = self._could_stay(candidates, objects)
+        ended = _with_dependents(self._could_stay(_only(gone, _is_job), objects), gone)
+        lists = {
+            "their controllers have replaced these objects": _only(theirs, lambda each: each.key in alive),
+            "these objects are gone again, but their controllers make new ones as needed": _only(
+                theirs, lambda each: each.key in gone
+            ),
+            "these Jobs are gone again, with what they own. They may have ended, so they are not written again": ended,
+        }
+        for what, some in lists.items():
+            if some:
+                self.session.ui.warn(f"{what}: {self.naming.listed(some.values())}")
+        return {*theirs, *ended}
 
     def _is_same(self, written: KubeObject, now: KubeObject) -> bool:
         """Whether a present object is the written one, which controllers may have changed since.
 
-        Without a UID to compare, it is another object if its first value is not ours.
+        Without a UID to compare, it is another object if its key was created after our write.
         """
         if now.digest == written.digest:
             return True
-        if written.key in self.step.skipped:
+        if written.key in self.results.skipped:
             return False
-        return now.writes > 1 if written.opaque or now.opaque else now.uid == written.uid
+        if written.opaque or now.opaque:
+            return now.created <= self.results.revisions[written.key]
+        return now.uid == written.uid
+
+    def _failure(self, lost: Objects, alive: Objects, total: int) -> Failed:
+        by_fate = defaultdict(list)
+        for key, each in lost.items():
+            by_fate[_fate(self.results.skipped.get(key), is_alive=key in alive)].append(each)
+        names = "; ".join(f"{fate}: {self.naming.listed(some)}" for fate, some in sorted(by_fate.items()))
+        return Failed(
+            f"{len(lost)} of {counted(total, 'object')} did not stay. These were {names}",
+            "the logs of kube-controller-manager and of your operators say why. Run the task again to create what is "
+            "missing, or with `--overwrite` to put back the old values too",
+            rerun=True,
+        )
 
 
-def _is_made_by_controller(each: KubeObject) -> bool:
-    """The API server makes an IPAddress for each Service."""
-    resource = each.place.resource
-    return resource == b"ipaddresses" or (resource in _MADE_FOR_OWNER and bool(each.owners))
+def _fate(skipped: SkipReason | None, *, is_alive: bool) -> str:
+    if skipped is SkipReason.TOO_LARGE:
+        return "too large for etcd"
+    if is_alive:
+        return "written by someone else"
+    return "deleted by someone else, and not written" if skipped else "deleted again"
 
 
-def _failure(lost: Objects, alive: Objects, total: int) -> Failed:
-    lists = {
-        "deleted again, or too large for etcd": [each for key, each in lost.items() if key not in alive],
-        "written by someone else": [each for key, each in lost.items() if key in alive],
-    }
-    names = "; ".join(f"{what}: {Naming().listed(some)}" for what, some in lists.items() if some)
-    return Failed(
-        f"{len(lost)} of {counted(total, 'object')} did not stay. These were {names}",
-        "the logs of kube-controller-manager and of your operators say why. Run the task again to create what is "
-        "missing, or with `--overwrite` to put back the old values too",
-        rerun=True,
-    )
+def _may_be_taken_by_mistake(each: KubeObject) -> bool:
+    return (bool(each.owners) or each.opaque) and controllers.may_be_written_twice(each)
+
+
+def _is_job(each: KubeObject) -> bool:
+    return each.place.resource == places.JOBS
+
+
+def _with_dependents(owners: Objects, among: Objects) -> Objects:
+    """Add what these objects own, directly or not."""
+    index = OwnerIndex(owners.values())
+    found = {**owners, **_only(among, lambda each: bool(index.owners_of(each)))}
+    return _with_dependents(found, among) if len(found) > len(owners) else found
+
+
+def _only(objects: Objects, matches: Callable[[KubeObject], bool]) -> Objects:
+    return {key: each for key, each in objects.items() if matches(each)}

@@ -16,8 +16,9 @@ from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import Objects, read_objects
 from ....observed.kubernetes.places import NAMESPACE_FOLDERS, NamespaceKeys
 from ....observed.state import ClusterState
-from ....plan.step import LossNote
+from ....plan.step import LossNote, Plan
 from ....values import untrusted
+from ....values.codes import Coded
 from ....values.quantities import counted, enumerated
 from ...backups.backup_copies import fetch_copy, list_backups
 from ...backups.fetch import FetchedBackup
@@ -29,21 +30,26 @@ _SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)
 """This namespace cannot be deleted, so its UID identifies a cluster. etcd's own IDs change with every full restore."""
 
 
-def other_cluster_warnings(request: KeyRequest, former: FormerKeys, live: LiveObjects) -> list[str]:
-    """Warn of objects from another Kubernetes cluster. A namespace is refused, unless `--foreign` was given."""
+def check_same_cluster(request: KeyRequest, former: FormerKeys, live: LiveObjects) -> Plan:
+    """Warn of objects from another Kubernetes cluster. A namespace is refused, or with `--foreign` a danger."""
     backup = request.source
     if not isinstance(backup, FetchedBackup) or not former.objects:
-        return []
+        return Plan("")
     uids = {key: each.uid for key, each in former.namespaces.items() if key in _SYSTEM and each.uid}
     if all(now.opaque or now.uid == uids[key] for key, now in live.get(uids).items()):
-        return []
+        return Plan("")
     message = (
         f"{backup.name} is a backup of another Kubernetes cluster: its namespace kube-system has another UID"
     )
-    if isinstance(request.wanted, NamespaceKeys) and not backup.foreign:
-        hint = "choose another backup from `backup.list`, or use the inventory of that cluster"
+    if not isinstance(request.wanted, NamespaceKeys):
+        return Plan("", notes=(LossNote(message),))
+    if not backup.foreign:
+        hint = (
+            "choose another backup from `backup.list`, or use the inventory of that cluster. Add `--foreign` if you "
+            "mean to restore it into this one"
+        )
         raise unchanged(Refused(message, hint))
-    return [LossNote(message)]
+    return Plan("").with_dangers([Coded("foreign-backup", message)])
 
 
 def require_namespace(
@@ -65,9 +71,16 @@ def require_namespace(
     message = f"{request.origin} {lack}"
     if isinstance(request.source, int) and is_terminating:
         revision = _last_active_revision(member, former.selection, request.source)
-        raise unchanged(UsageError(message, f"run `restore --revision {revision} --namespace {name}`"))
-    member.session.ui.tell(f"{message}{_similar(name, known)}. Looking for it in the other backups")
-    raise unchanged(UsageError(message, _search(member.session, state, request.origin, name, known)))
+        hint = f"run `restore --revision {revision} --namespace {name}{_flags(request)}`"
+        raise unchanged(UsageError(message, hint))
+    member.session.ui.tell(f"{message}{_similar(name, known)}")
+    raise unchanged(UsageError(message, _search(member.session, state, request, name, known)))
+
+
+def _flags(request: KeyRequest) -> str:
+    """Return the flags that an advised command keeps, each after a space."""
+    is_foreign = isinstance(request.source, FetchedBackup) and request.source.foreign
+    return (" --foreign" if is_foreign else "") + (" --overwrite" if request.overwrite else "")
 
 
 def _active_names(namespaces: Objects) -> set[str]:
@@ -84,23 +97,27 @@ def _last_active_revision(member: KeyReader, selection: Selection, revision: int
     return revision
 
 
-def _search(session: Session, state: ClusterState, origin: str, name: str, known: set[str]) -> str:
+def _search(session: Session, state: ClusterState, request: KeyRequest, name: str, known: set[str]) -> str:
     """Advise the newest backup that has the namespace, or else the similar names in all backups."""
-    copies = [
-        each for each in list_backups(session, state, sys.maxsize) if each.usable and each.name != origin
-    ]
+    others = [each for each in list_backups(session, state, sys.maxsize) if each.name != request.origin]
+    copies = [each for each in others if each.usable]
+    if copies:
+        session.ui.tell(
+            f"looking for it in up to {counted(len(copies), 'other backup')}, newest first. Ctrl-C is safe"
+        )
     copies.sort(key=lambda copy: copy.written.timestamp() if copy.written else 0, reverse=True)
     searched = 0
     for copy, names in _namespaces_in(session, copies):
         if name in names:
-            return f"the newest backup that has it is {copy.name}: run `restore --from {copy.name} --namespace {name}`"
+            command = f"`restore --from {copy.name} --namespace {name}{_flags(request)}`"
+            return f"the newest backup that has it is {copy.name}: run {command}"
         known = known | names
         searched += 1
-    hint = (
-        f"it is not in the {counted(searched, 'other backup')} either"
-        if searched
-        else "there is no other backup"
-    )
+    hint = f"it is not in the {counted(searched, 'other backup')} either"
+    if not searched:
+        hint = "no other backup could be read" if others else "there is no other backup"
+    elif searched < len(others):
+        hint += f", and {len(others) - searched} more could not be read"
     return hint + (_similar(name, known) or "; check the spelling")
 
 

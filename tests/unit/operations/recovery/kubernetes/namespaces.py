@@ -24,6 +24,16 @@ KINDS = [
 ]
 
 
+def after_the_plan(kube, happen):
+    """Let something happen between the plan and its writes."""
+
+    class Shown(list):
+        def append(self, plan):
+            happen()
+
+    kube.deployment.shown = Shown()
+
+
 @st.composite
 def generated_objects(draw, encrypted):
     """Return a namespace with objects of any kinds. Each may be owned by earlier ones, and many share a name."""

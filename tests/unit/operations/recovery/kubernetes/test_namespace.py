@@ -11,11 +11,19 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.console.run.plans import PlanView, losses
 from etcdctl_remote.errors import Failed, NoTerminal, Refused, UsageError
+from etcdctl_remote.observed.kubernetes.places import NamespaceKeys
+from etcdctl_remote.operations.recovery import key_source
+from etcdctl_remote.operations.recovery.restore_keys import describe_success
 from tests.simulation.cluster import Crash
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 from tests.simulation.kubernetes import MAX_BYTES, KubeEtcd
 from tests.unit.operations.backups.backup_files import flip_bit
-from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE, generated_objects
+from tests.unit.operations.recovery.kubernetes.namespaces import (
+    BASE,
+    OUTSIDE,
+    after_the_plan,
+    generated_objects,
+)
 
 SHOP = BASE[0]
 WEB = Stored("Deployment", "web")
@@ -31,6 +39,10 @@ def deleted(kube, *objects):
     backup = kube.start(*OUTSIDE, *BASE, *objects)
     kube.delete_namespace()
     return backup
+
+
+def last_line(plan):
+    return describe_success(NamespaceKeys(b"shop"), plan)
 
 
 def written(kube):
@@ -63,12 +75,12 @@ def test_with_encrypted_values_the_task_succeeds_exactly_if_all_is_back(kube, ob
     kube.delete_namespace()
     said = ""
     try:
-        kube.restore(backup)
+        kube.restore(backup, confirm="demo")
     except Failed as failure:
         said = failure.message
     lost = [each for key, each in before.items() if kube.etcd.objects.get(key) != each]
     assert bool(said) == bool(lost)
-    assert all(f"{each.kind}/shop/{each.name}" in said for each in lost)
+    assert all(f"{each.kind}/{each.name}" in said for each in lost)
     assert max(map(written(kube).count, written(kube))) <= 2
 
 
@@ -91,6 +103,30 @@ def test_the_plan_counts_by_kind_and_names_what_matters(kube):
     assert bindings.endswith(": RoleBinding/admins")
     assert job == "the Job migrate was unfinished, and will run again"
     assert (written(kube), kube.waits, plan.dangers, plan.incomplete) == ([], [], (), False)
+
+
+def test_a_second_run_says_that_it_counts_only_a_part(kube):
+    backup = deleted(kube, WEB)
+    assert last_line(kube.restore(backup)).startswith("they are back, and were still there 30 s later")
+    kube.etcd.delete(WEB)
+    assert kube.restore(backup).notes[0] == f"1 of the 4 objects of shop in {backup.name}: 1 Deployment"
+
+
+def test_another_programs_key_is_left_out_and_named(kube):
+    key = b"/registry/other-program/shop/lock"
+    kube.etcd.commit({key: b"1"})
+    backup = deleted(kube)
+    kube.etcd.commit({key: None})
+    assert kube.restore(backup).notes[-1].endswith(f"are left out: {key.decode()}")
+    assert set(written(kube)) == {each.key for each in BASE}
+
+
+def test_a_namespace_that_is_too_large_gets_prefixes_of_its_own(kube, monkeypatch):
+    backup = deleted(kube)
+    monkeypatch.setattr(key_source, "MAX_MEMORY_BYTES", 1)
+    with pytest.raises(Refused) as refusal:
+        kube.restore(backup)
+    assert "`--prefix /registry/secrets/shop/`" in refusal.value.hint
 
 
 def test_nothing_outside_the_namespace_is_written(kube):
@@ -143,8 +179,58 @@ def test_an_operators_workload_with_an_encrypted_dependent_stays_at_the_second_w
 def test_a_replica_set_that_its_controller_has_made_anew_is_named_but_is_no_failure(kube):
     backup = deleted(kube, WEB, WEB_1)
     kube.meanwhile = [lambda: (kube.etcd.delete(WEB_1), kube.etcd.put(WEB_1.but(life="new")))]
+    plan = kube.restore(backup)
+    assert kube.warnings == ["their controllers have replaced these objects: ReplicaSet/web-1"]
+    assert last_line(plan).startswith(
+        "Kubernetes has replaced or removed 1 object, as the warnings say. The others are back"
+    )
+
+
+def test_a_replica_set_whose_controller_was_quicker_than_the_write_is_no_failure(kube):
+    backup = kube.start(*OUTSIDE, *BASE, WEB, WEB_1)
+    kube.etcd.delete(WEB_1)
+    after_the_plan(kube, lambda: kube.etcd.put(WEB_1.but(life="new")))
     kube.restore(backup)
-    assert kube.warnings == ["their controllers have replaced these objects: ReplicaSet/shop/web-1"]
+    assert kube.warnings == ["their controllers have replaced these objects: ReplicaSet/web-1"]
+
+
+def test_a_replica_set_that_is_only_gone_is_a_failure(kube):
+    backup = deleted(kube, WEB, WEB_1)
+    kube.meanwhile = [lambda: kube.etcd.delete(WEB_1)] * 2
+    with pytest.raises(Failed, match="These were deleted again: ReplicaSet/web-1\n"):
+        kube.restore(backup)
+    assert kube.warnings == []
+
+
+@pytest.mark.parametrize("owners", [(), (Stored("CronJob", "bill"),)], ids=["alone", "of a CronJob"])
+def test_a_job_that_was_cleaned_up_does_not_run_again_and_is_no_failure(kube, owners):
+    job = Stored("Job", "bill-1", owners=owners)
+    backup = deleted(kube, *owners, job, Stored("ConfigMap", "input", owners=(job,)))
+    kube.meanwhile = [lambda: kube.etcd.delete(job)]
+    plan = kube.restore(backup)
+    (warning,) = kube.warnings
+    assert warning.endswith("they are not written again: ConfigMap/input, Job/bill-1")
+    assert (written(kube).count(job.key), kube.waits) == (1, [30])
+    assert "removed 2 objects" in last_line(plan)
+
+
+def test_a_job_that_was_collected_with_its_owner_is_a_failure_although_the_owner_is_back(kube):
+    job = Stored("Job", "setup", owners=(PART,))
+    backup = deleted(kube, WIDGET, PART, job)
+    kube.meanwhile = [lambda: kube.etcd.delete(PART)]
+    with pytest.raises(Failed, match="These were deleted again: Job/setup\n"):
+        kube.restore(backup)
+    assert (PART.key in kube.contents(), written(kube).count(job.key)) == (True, 1)
+
+
+def test_an_operators_new_secret_is_not_ours_although_it_was_updated_since(kube):
+    backup = deleted(kube, SECRET, OTHER_SECRET)
+    new = SECRET.but(life="new")
+    kube.meanwhile = [
+        lambda: (kube.etcd.delete(SECRET), kube.etcd.put(new), kube.etcd.put(new.but(finalizers=("a",))))
+    ]
+    with pytest.raises(Failed, match="written by someone else: Secret/db"):
+        kube.restore(backup)
 
 
 def test_an_object_is_written_once_more_only_if_its_owner_lives_and_only_once(kube):
@@ -154,7 +240,7 @@ def test_an_object_is_written_once_more_only_if_its_owner_lives_and_only_once(ku
     kube.meanwhile = [lambda: kube.etcd.delete(WEB, PART, of_tenant), lambda: kube.etcd.delete(PART)]
     with pytest.raises(Failed, match="3 of 8 objects did not stay") as failure:
         kube.restore(backup)
-    assert failure.value.message.endswith(": ConfigMap/shop/part, Deployment/shop/web, ReplicaSet/shop/web-1")
+    assert failure.value.message.endswith(": ConfigMap/part, Deployment/web, ReplicaSet/web-1")
     assert sorted(kube.etcd.transactions[-1]) == [of_tenant.key, PART.key]
 
 
@@ -174,7 +260,7 @@ def test_an_updated_object_has_stayed_and_a_new_one_of_its_name_has_not(kube, ea
 
     kube.delete_namespace()
     kube.meanwhile = [lambda: (kube.etcd.delete(each), kube.etcd.put(each.but(life="new")))]
-    with pytest.raises(Failed, match=f"written by someone else: {each.kind}/shop/{each.name}\n"):
+    with pytest.raises(Failed, match=f"written by someone else: {each.kind}/{each.name}\n"):
         kube.restore(backup)
     assert kube.contents()[each.key].life == "new"
 
@@ -182,27 +268,22 @@ def test_an_updated_object_has_stayed_and_a_new_one_of_its_name_has_not(kube, ea
 def test_an_object_that_is_being_deleted_has_not_stayed(kube):
     backup = deleted(kube, WEB)
     kube.meanwhile = [lambda: kube.etcd.put(WEB.but(deleting=True, finalizers=("hold",)))]
-    with pytest.raises(Failed, match="Deployment/shop/web"):
+    with pytest.raises(Failed, match="Deployment/web"):
         kube.restore(backup)
 
 
 def test_an_overwrite_that_lost_against_a_controller_is_reported_although_the_uid_is_the_same(kube):
     backup = kube.start(*OUTSIDE, *BASE, WEB)
     kube.etcd.put(WEB.but(finalizers=("a",)))
-
-    class Shown(list):
-        def append(self, plan):
-            kube.etcd.put(WEB.but(finalizers=("b",)))
-
-    kube.deployment.shown = Shown()
-    with pytest.raises(Failed, match="written by someone else: Deployment/shop/web"):
+    after_the_plan(kube, lambda: kube.etcd.put(WEB.but(finalizers=("b",))))
+    with pytest.raises(Failed, match="written by someone else: Deployment/web"):
         kube.restore(backup, overwrite=True, confirm="demo")
 
 
 def test_a_family_beyond_etcds_limits_is_split_and_a_value_beyond_them_is_named(kube):
     parts = [PART.but(name=f"p{number}", body={"padding": "x" * 9000}) for number in range(200)]
     huge = Stored("ConfigMap", "huge", body={"padding": "x" * MAX_BYTES})
-    with pytest.raises(Failed, match=r"1 of 205 objects .* too large for etcd: ConfigMap/shop/huge\n"):
+    with pytest.raises(Failed, match=r"1 of 205 objects .* too large for etcd: ConfigMap/huge\n"):
         kube.restore(deleted(kube, WIDGET, *parts, huge))
     assert kube.etcd.collected == []
 
@@ -235,10 +316,15 @@ def test_a_terminating_namespace_is_refused_with_what_holds_it(kube):
 def test_a_backup_from_before_kubernetes_was_installed_anew_needs_foreign(kube):
     backup = deleted(kube)
     kube.etcd.put(OUTSIDE[0].but(life="new"))
-    with pytest.raises(Refused, match="another Kubernetes cluster"):
+    with pytest.raises(Refused, match="another Kubernetes cluster") as refusal:
         kube.restore(backup)
-    (warning,) = losses(kube.restore(replace(backup, foreign=True)))
+    assert "`--foreign`" in refusal.value.hint
+    with pytest.raises(NoTerminal):
+        kube.restore(replace(backup, foreign=True))
+    plan = kube.restore(replace(backup, foreign=True), confirm="demo")
+    (warning,) = losses(plan)
     assert "another Kubernetes cluster" in warning
+    assert [danger.code for danger in plan.dangers] == ["foreign-backup"]
 
 
 def test_an_encryption_key_that_no_live_value_uses_needs_the_clusters_name(kube):
@@ -250,6 +336,57 @@ def test_an_encryption_key_that_no_live_value_uses_needs_the_clusters_name(kube)
     (danger,) = kube.restore(backup, confirm="demo").dangers
     assert danger.code == "unknown-encryption-key"
     assert danger.startswith("the key aesgcm:v1:key1 encrypts 1 Secret")
+
+
+@pytest.mark.parametrize(
+    ("key", "said"),
+    [("old", "the key aesgcm:v1:old encrypts 1 Secret of"), ("", "this plan has 1 Secret without")],
+)
+def test_only_live_values_of_the_same_resource_show_that_a_value_can_be_read(kube, key, said):
+    settings = Stored("ConfigMap", "settings", encrypted="old")
+    others = (settings.but(namespace="bank"), BASE[2].but(namespace="bank"), OTHER_SECRET)
+    (danger,) = kube.restore(
+        deleted(kube, SECRET.but(encrypted=key), settings, *others), dry_run=True
+    ).dangers
+    assert (danger.code, danger.startswith(said)) == ("unknown-encryption-key", True)
+
+
+def test_a_namespace_whose_owner_is_gone_is_refused_until_it_is_created_by_hand(kube):
+    tenant = Stored("Tenant", "t")
+    backup = kube.start(*OUTSIDE, tenant, SHOP.but(owners=(tenant,)), *BASE[1:], WEB)
+    kube.delete_namespace()
+    kube.etcd.delete(tenant)
+    with pytest.raises(Refused, match="its owner is gone: the Tenant t"):
+        kube.restore(backup)
+    assert written(kube) == []
+    kube.etcd.put(SHOP.but(life="new"))
+    kube.restore(backup, overwrite=True, confirm="demo")
+    assert (kube.contents()[SHOP.key].life, WEB.key in kube.contents()) == ("new", True)
+
+
+def test_a_claim_whose_owner_was_created_again_makes_the_run_incomplete(kube):
+    database = Stored("StatefulSet", "db")
+    claim, _ = claim_and_volume("data", owners=(database,))
+    backup = deleted(kube, database, claim)
+    kube.etcd.put(SHOP.but(life="new"), database.but(life="new"))
+    plan = kube.restore(backup)
+    assert (plan.incomplete, plan.left_out) == (True, ("PersistentVolumeClaim/data",))
+    assert losses(plan) == ["left out, because their owners do not come back: PersistentVolumeClaim/data"]
+
+
+@pytest.mark.parametrize(("wanted", "home"), [("shop", ""), (b"/registry/statefulsets/", "shop/")])
+def test_what_an_overwritten_owner_would_take_with_it_is_a_danger(kube, wanted, home):
+    database = Stored("StatefulSet", "db")
+    backup = kube.start(*OUTSIDE, *BASE, database, WEB)
+    new = database.but(life="new")
+    claim, volume = claim_and_volume("data", life="new", owners=(new,))
+    of_claim, shared = Stored("ConfigMap", "a", owners=(claim,)), Stored("ConfigMap", "b", owners=(new, WEB))
+    kube.etcd.put(new, claim, volume, of_claim, shared)
+    plan = kube.restore(backup, wanted, overwrite=True, confirm="demo")
+    (danger,) = (each for each in plan.dangers if each.code == "deletes-dependents")
+    assert danger.endswith(f": ConfigMap/{home}a, PersistentVolumeClaim/{home}data")
+    assert losses(plan)[0].startswith("the PersistentVolume disk-data will have no claim")
+    assert {each.key for each in kube.etcd.collected} == {claim.key, volume.key, of_claim.key}
 
 
 def test_the_plan_says_which_checks_the_encryption_prevents(kube):
@@ -345,6 +482,22 @@ def test_a_name_that_no_backup_has_gets_the_similar_ones(kube, name, hint):
     with pytest.raises(UsageError) as error:
         kube.restore(kube.backup(), name)
     assert error.value.hint == f"it is not in the 1 other backup either; {hint}"
+
+
+def test_the_search_says_how_long_it_is_and_its_advice_keeps_the_flags(kube):
+    wanted = deleted(kube)
+    kube.backup()
+    with pytest.raises(UsageError) as error:
+        kube.restore(replace(kube.backup(), foreign=True), overwrite=True)
+    assert "looking for it in up to 2 other backups, newest first. Ctrl-C is safe" in kube.told
+    assert error.value.hint.endswith(f"`restore --from {wanted.name} --namespace shop --foreign --overwrite`")
+
+
+def test_a_backup_that_cannot_be_read_is_not_denied(kube):
+    flip_bit(deleted(kube).path)
+    with pytest.raises(UsageError) as error:
+        kube.restore(kube.backup())
+    assert error.value.hint.startswith("no other backup could be read")
 
 
 def test_a_revision_during_the_deletion_leads_to_the_last_one_before_it(kube):

@@ -8,7 +8,7 @@ from etcdctl_remote.console.run.plans import losses
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.recovery.kubernetes.effects import MAX_WARNINGS
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
-from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE
+from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE, after_the_plan
 
 WEB = Stored("StatefulSet", "web")
 
@@ -66,6 +66,57 @@ def test_keys_that_a_terminating_namespace_loses_again_fail_the_task(kube):
     kube.etcd.control()
     with pytest.raises(Failed, match="StatefulSet/shop/web"):
         kube.restore(backup, b"/registry/statefulsets/")
+
+
+def test_a_pod_and_an_object_that_was_being_deleted_are_not_written_twice(kube):
+    gone = (Stored("Pod", "web-0", owners=(WEB,)), Stored("ConfigMap", "going", owners=(WEB,), deleting=True))
+    backup = kube.start(*OUTSIDE, *BASE, WEB, *gone)
+    kube.etcd.delete(*gone)
+    kube.meanwhile = [lambda: kube.etcd.delete(*gone)]
+    with pytest.raises(Failed, match="These were deleted again: ConfigMap/shop/going\n"):
+        kube.restore(backup, b"/registry/")
+    assert kube.waits == [30]
+    assert kube.warnings == [
+        "these objects are gone again, but their controllers make new ones as needed: Pod/shop/web-0"
+    ]
+
+
+def test_the_pods_of_a_replica_set_that_was_made_anew_are_no_failure(kube):
+    replicas = Stored("ReplicaSet", "web-1", owners=(WEB,))
+    pod = Stored("Pod", "web-1-a", owners=(replicas,))
+    backup = kube.start(*OUTSIDE, *BASE, WEB, replicas, pod)
+    kube.etcd.delete(replicas, pod)
+    kube.meanwhile = [lambda: (kube.etcd.delete(replicas), kube.etcd.put(replicas.but(life="new")))]
+    kube.restore(backup, b"/registry/")
+    assert [line.rpartition(": ")[2] for line in kube.warnings] == [
+        "ReplicaSet/shop/web-1",
+        "Pod/shop/web-1-a",
+    ]
+
+
+@pytest.mark.parametrize(
+    "each",
+    [Stored("Secret", "db", encrypted="key1"), Stored("Pod", "a", owners=(WEB,))],
+    ids=["Secret", "Pod"],
+)
+def test_a_key_that_was_deleted_after_the_plan_is_neither_written_nor_excused(kube, each):
+    backup = kube.start(*OUTSIDE, *BASE, WEB, each)
+    kube.etcd.put(each.but(finalizers=("a",)))
+    after_the_plan(kube, lambda: kube.etcd.delete(each))
+    with pytest.raises(Failed, match=f"deleted by someone else, and not written: {each.kind}/shop/"):
+        kube.restore(backup, b"/registry/", overwrite=True, confirm="demo")
+    assert kube.etcd.transactions == []
+
+
+@pytest.mark.parametrize("cause", ["owner", "namespace"])
+def test_a_volume_whose_claim_will_be_deleted_again_is_warned_of(kube, cause):
+    pair = claim_and_volume("data", owners=(WEB,))
+    backup = kube.start(*OUTSIDE, *BASE, WEB, *pair)
+    kube.etcd.delete(*pair)
+    assert losses(kube.restore(backup, b"/registry/persistentvolume", dry_run=True)) == []
+    kube.etcd.delete(WEB) if cause == "owner" else kube.etcd.put(BASE[0].but(deleting=True))
+    said = losses(kube.restore(backup, b"/registry/persistentvolume", dry_run=True))
+    assert any(line.startswith("the PersistentVolume disk-data will have no claim") for line in said)
 
 
 def test_other_keys_need_no_wait(kube):
