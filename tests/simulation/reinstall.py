@@ -79,7 +79,8 @@ class ReinstallWorld(SiteWorld):
                 old.running = isinstance(step, StartEtcd)
             case MoveAside():
                 assert not old.running, "data was taken from under a running member"
-                old.aside += filter(None, [old.data])
+                assert old.data, "the plan shows a move that does not happen"
+                old.aside.append(old.data)
                 old.data = None
             case RetireUnit():
                 assert old.data is None, "no later run would find this data"

@@ -41,7 +41,7 @@ def _works(host: Host, source: MemberSetup, target: MemberSetup, url: Url) -> bo
     reply = connect(host, Port.CLIENT, url, address, target.client)
     if reply.outcome is not Reach.OK:
         return False
-    return not url.has_tls or _verifies(reply.chain, url, parse_bundle(source.client_cas))
+    return not url.has_tls or verifies(reply.chain, url, parse_bundle(source.client_cas))
 
 
 def _address(host: Host, target: MemberSetup, url: Url) -> str:
@@ -54,7 +54,7 @@ def _address(host: Host, target: MemberSetup, url: Url) -> str:
     return next((str(route.address) for route in found if str(route.address) in target.addresses), "")
 
 
-def _verifies(shown: Bundle, url: Url, trusted: Bundle) -> bool:
+def verifies(shown: Bundle, url: Url, trusted: Bundle) -> bool:
     if not shown:
         return False
     leaf = shown[0]

@@ -59,6 +59,7 @@ def gather(
     evidence = ConnectionEvidence(facts, outsiders=outside, untested=untested)
     paths = [path for path in _sampled(evidence) if path.side in sides]
     attempts = _with_relayed_checked(fleet, _try_all(fleet, evidence, readings, paths))
+    attempts = _without_exited(fleet, evidence, attempts)
     blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
     ends = [end for path in blocked for end in (path.source, path.target)]
     return replace(evidence, attempts=attempts, rules=firewall.read_rules(fleet, ends) if ends else {})
@@ -245,6 +246,24 @@ def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[At
         return attempt
 
     return tuple(map(corrected, attempts))
+
+
+def _without_exited(
+    fleet: Fleet, evidence: ConnectionEvidence, attempts: Sequence[Attempt]
+) -> tuple[Attempt, ...]:
+    """Discard the refusals of a member whose process has ended since its ports were read. No firewall made them."""
+    refusing = {each.path.target for each in attempts if each.reply.outcome is Reach.REFUSED}
+
+    def has_exited(member: MemberFacts) -> bool:
+        before = {each for each in member.host.listeners or () if each.is_etcd}
+        return not before.issubset(host_facts.ask(fleet.hosts[member.node], member.setup, ()).listeners or ())
+
+    answers = fleet.spread({name: evidence.members[name] for name in refusing}, has_exited, HOSTS)
+    exited = Reply(Reach.UNTRIED, "etcd has exited during the test")
+    return tuple(
+        replace(each, reply=exited) if answers.get(each.path.target) is True and not each.works else each
+        for each in attempts
+    )
 
 
 def _connection(attempt: Attempt) -> Connection:

@@ -31,6 +31,7 @@ class ListeningSocket:
     """None if it listens on all addresses."""
     port: int
     process: str = ""
+    pid: int = 0
 
     @property
     def is_etcd(self) -> bool:
@@ -117,8 +118,10 @@ def _listeners(lines: Sequence[str]) -> Iterator[ListeningSocket]:
     for match in filter(None, map(_LISTENER.match, lines)):
         address = as_address(match[1])
         everywhere = address is None or address.is_unspecified
+        process = untrusted.line(match[3] or "", 40)
+        pid = re.search("pid=([0-9]{1,9})", match.string)
         yield ListeningSocket(
-            None if everywhere else address, int(match[2]), untrusted.line(match[3] or "", 40)
+            None if everywhere else address, int(match[2]), process, int(pid[1]) if pid else 0
         )
 
 

@@ -79,7 +79,7 @@ def refuse(
         message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
         if _is_broken_without_keys(surveyed):
-            hint = f"{advise_both_ways(cluster)}. Otherwise, {hint}"
+            hint = advise_both_ways(cluster)
         log_directories = [member.wal for member in surveyed.running.values() if member.wal]
         if any(path in line for path in log_directories for line in (*common, *hosts.values())):
             hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"

@@ -17,6 +17,7 @@ from ...plan.steps.node import StartEtcd, StopEtcd
 from ...remote.runners import Unit
 from ..adoption.host_progress import program_paths
 from ..deploy.other_units import OtherEtcd
+from .obstacles import ExaminedEtcd
 
 
 def stop_plan(state: ClusterState, others: Sequence[OtherEtcd]) -> Plan:
@@ -31,7 +32,9 @@ def start_plan(others: Sequence[OtherEtcd]) -> Plan:
     return Plan("start the other installation again", (Stage("Start its units again", steps),))
 
 
-def move_plan(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherEtcd], stamp: str) -> Plan:
+def move_plan(
+    cluster: ClusterSpec, state: ClusterState, examined: Sequence[ExaminedEtcd], stamp: str
+) -> Plan:
     """The units go only after all data, because the next run finds the data and its members through them."""
 
     def still_stopped(later: ClusterState) -> str | None:
@@ -42,7 +45,9 @@ def move_plan(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherE
         )
         return "; ".join((*later.unreachable.values(), *running)) or None
 
-    data = [step for other in others for step in _move_data(other, stamp)]
+    others = [each.other for each in examined]
+    with_data = (each.other for each in examined if each.contents.has_files or each.other.is_started)
+    data = [step for other in with_data for step in _move_data(other, stamp)]
     units = [
         RetireUnit(other.node, _unit(other).name, _files(cluster, state.hosts[other.node], other), stamp)
         for other in others
@@ -51,7 +56,7 @@ def move_plan(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherE
         Stage("Move its data aside", tuple(data), gate=still_stopped),
         Stage("Move its units and settings aside", tuple(units)),
     )
-    return Plan("move the other installation aside", stages)
+    return Plan("move the other installation aside", tuple(stage for stage in stages if stage.steps))
 
 
 def _unit(other: OtherEtcd) -> Unit:

@@ -47,6 +47,7 @@ class MemberContents:
     members: tuple[ListedMember, ...] = ()
     """Empty if it has no log."""
     had_leader: bool = False
+    has_files: bool = True
 
 
 def read_contents(files: MemberFiles) -> MemberContents:

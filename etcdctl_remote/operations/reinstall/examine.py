@@ -41,7 +41,7 @@ def _examine(host: Host, other: OtherEtcd) -> MemberContents:
         return MemberContents(f"{path} is not mounted, and may have its data")
     data, _ = directory.read_contents(sections.get("data", []))
     if data.blank:
-        return MemberContents("it runs, but its files are gone" if other.etcd.pid else "")
+        return MemberContents("it runs, but its files are gone" if other.etcd.pid else "", has_files=False)
     try:
         return _read_copy(host, places, data)
     except (Failed, Refused) as problem:

@@ -21,6 +21,7 @@ from ...engine.rollout import apply, planner
 from ...engine.rollout.checks.identity import refuse_adoption
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
 from ...engine.session.ownership import has_our_name
 from ...engine.session.session import Session
@@ -43,7 +44,7 @@ def reinstall(session: Session, consent: Consent) -> Plan:
     """Replace the other installation, and return the plan. Without one, this is a plain deploy."""
     cluster = session.cluster
     desired = deploy.desired_state(session)
-    state = apply.observe(session, desired)
+    state = session.observe(paths_to_observe(desired))
     refuse_unreachable(state)
     refuse_adoption(state.hosts)
     others = find_others(
@@ -52,10 +53,11 @@ def reinstall(session: Session, consent: Consent) -> Plan:
     _refuse(session, obstacles.in_installation(cluster, state, others))
     if not others:
         return deploy.deploy(session, consent)
-    _refuse(session, _obstacles_in_data(session, others))
+    examined = examine_all(session.fleet, others)
+    _refuse(session, obstacles.in_data(cluster, examined))
 
     stopping = clearing.stop_plan(state, others)
-    moving = clearing.move_plan(cluster, state, others, f"{datetime.now(UTC):%Y%m%dT%H%M%S}")
+    moving = clearing.move_plan(cluster, state, examined, f"{datetime.now(UTC):%Y%m%dT%H%M%S}")
     cleared = clearing.after(cluster, state, moving)
     apply.refuse(desired, cleared)
     desired = apply.with_archives(session, desired, cleared, dry_run=consent.dry_run)
@@ -101,15 +103,12 @@ def _refusal(session: Session, found: Iterable[tuple[str, str]]) -> Refused | No
     )
 
 
-def _obstacles_in_data(session: Session, others: Sequence[OtherEtcd]) -> obstacles.Obstacles:
-    return obstacles.in_data(session.cluster, examine_all(session.fleet, others))
-
-
 def _stop_unless_used(session: Session, stopping: Plan, others: Sequence[OtherEtcd]) -> None:
     """Stop the units. Start them again unless their files still show that nothing has arrived."""
     try:
         session.execute(stopping)
-        if refusal := _refusal(session, _obstacles_in_data(session, others)):
+        examined = examine_all(session.fleet, others)
+        if refusal := _refusal(session, obstacles.in_data(session.cluster, examined)):
             raise refusal
     except Problem as problem:
         take_back(session, clearing.start_plan(others))

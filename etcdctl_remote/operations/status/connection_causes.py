@@ -9,7 +9,8 @@ from ...engine.session.connectivity import Connectivity, follow_connections
 from ...engine.session.session import Session
 from ...observed.connectivity.attempt import Reach
 from ...observed.connectivity.cause import DATA_DIR, IDENTITY, ConnectionCause
-from ...observed.connectivity.evidence import ConnectionEvidence
+from ...observed.connectivity.client_check import verifies
+from ...observed.connectivity.evidence import Attempt, ConnectionEvidence
 from ...observed.connectivity.setup import Port
 from ...observed.connectivity.wording import without_cause
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
@@ -40,7 +41,7 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
         explained=frozenset(victims - elsewhere - lost_data),
         unusable=tuple(cause.node for cause in causes if cause.shuts_out),
         files=frozenset((cause.node, cause.topic) for cause in new),
-        links=_links(test.evidence),
+        links=_links(test),
     )
 
 
@@ -92,11 +93,24 @@ def _without_cause(
     return []
 
 
-def _links(evidence: ConnectionEvidence) -> dict[tuple[str, str], str]:
+def _links(test: Connectivity) -> dict[tuple[str, str], str]:
     """Take the best outcome for each pair: a member may have several peer URLs."""
-    to_peers = [attempt for attempt in evidence.attempts if attempt.path.side is Port.PEER]
+    to_peers = [attempt for attempt in test.evidence.attempts if attempt.path.side is Port.PEER]
     links = {
-        (attempt.path.source, attempt.path.target): attempt.outcome
+        (attempt.path.source, attempt.path.target): _as_for_etcd(test, attempt)
         for attempt in sorted(to_peers, key=lambda attempt: attempt.works)
     }
     return {} if set(links.values()) <= {Reach.OK, Reach.UNTRIED} else dict(links)
+
+
+def _as_for_etcd(test: Connectivity, attempt: Attempt) -> Reach:
+    """Our own connection accepts any certificate, and etcd rejects some by closing after the handshake."""
+    path = attempt.path
+    ends = (path.source, path.target)
+    if not any(cause.tls and cause.side is Port.PEER and cause.node in ends for cause in test.causes):
+        return attempt.outcome
+    trusted = test.evidence.members[path.source].trusted(Port.PEER)
+    is_unverified = (
+        attempt.works and path.url.has_tls and not verifies(attempt.reply.chain, path.url, trusted)
+    )
+    return Reach.REJECTED if is_unverified or attempt.outcome is Reach.CLOSED else attempt.outcome

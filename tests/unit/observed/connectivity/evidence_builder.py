@@ -141,4 +141,6 @@ class Cluster:
             return Attempt(path, route, Reply(Reach.UNTRIED))
         listens = any(listener.takes(route.address, path.url.port) for listener in target.host.listeners)
         outcome = Reach.OK if listens else Reach.REFUSED
-        return Attempt(path, route, Reply(self.replies.get((path.source, path.target, path.side), outcome)))
+        outcome = self.replies.get((path.source, path.target, path.side), outcome)
+        shown = target.certificates(path.side.flag("cert-file")) if outcome is Reach.OK else ()
+        return Attempt(path, route, Reply(outcome, certificate=chain.pem(leaf.certificate for leaf in shown)))

@@ -5,13 +5,17 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
+from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.connectivity import host_facts, routes
-from etcdctl_remote.observed.connectivity.setup import Url
+from etcdctl_remote.observed.connectivity import gather, host_facts, routes
+from etcdctl_remote.observed.connectivity.attempt import Reach
+from etcdctl_remote.observed.connectivity.setup import Port, Url
 from etcdctl_remote.observed.connectivity.sockets import as_address
+from etcdctl_remote.remote.fleet import Fleet
 from tests.shells import runs
+from tests.unit.observed.connectivity.evidence_builder import Cluster
 from tests.unit.scripts.programs import Programs
 
 
@@ -91,3 +95,18 @@ def test_no_proxy_is_read_as_go_reads_it(host_name, exceptions, straight):
     environment = {"HTTPS_PROXY": "proxy.test", "no_proxy": exceptions}
     variable = routes.proxy_variable(environment, Url("https", host_name, 2380))
     assert variable == ("" if straight else "HTTPS_PROXY")
+
+
+@pytest.mark.parametrize(("pid_afterwards", "outcome"), [(7, Reach.REFUSED), (8, Reach.UNTRIED)])
+def test_a_refusal_counts_only_while_the_same_process_listens(monkeypatch, pid_afterwards, outcome):
+    def listening(pid):
+        line = f'LISTEN 0 4096 10.0.0.12:2380 0.0.0.0:* users:(("etcd",pid={pid},fd=3))'
+        return host_facts.parse(f"@@listeners\n{line}\n", ())
+
+    cluster = Cluster()
+    cluster.replies["n1", "n2", Port.PEER] = Reach.REFUSED
+    evidence = cluster.evidence()
+    evidence = replace(evidence, members={"n2": replace(evidence.members["n2"], host=listening(7))})
+    monkeypatch.setattr(host_facts, "ask", lambda *_: listening(pid_afterwards))
+    attempts = gather._without_exited(Fleet({"n2": None}), evidence, evidence.attempts)
+    assert [attempt.outcome for attempt in attempts if not attempt.works] == [outcome]

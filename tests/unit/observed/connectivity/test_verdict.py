@@ -8,6 +8,7 @@ from itertools import permutations
 
 import pytest
 
+from etcdctl_remote.engine.session.connectivity import Connectivity
 from etcdctl_remote.observed.connectivity import firewall, wording
 from etcdctl_remote.observed.connectivity.attempt import Reach
 from etcdctl_remote.observed.connectivity.evidence import SYSTEM_CAS
@@ -15,10 +16,12 @@ from etcdctl_remote.observed.connectivity.host_facts import FileState, Listening
 from etcdctl_remote.observed.connectivity.routes import IpRoute
 from etcdctl_remote.observed.connectivity.setup import Port
 from etcdctl_remote.observed.connectivity.sockets import as_address
+from etcdctl_remote.observed.connectivity.verdict import find_causes
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import LogComplaint
 from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data
+from etcdctl_remote.operations.status import connection_causes
 from etcdctl_remote.remote.runners import Unit
 from tests.unit.observed.host_states import LIST, NAMES, member
 
@@ -320,3 +323,15 @@ def test_a_server_certificate_that_the_system_trusts_is_no_fault(cluster):
     for node in NAMES:
         cluster.put(node, SYSTEM_CAS[0], public)
     assert cluster.advice() == []
+
+
+def test_the_table_shows_no_link_whose_certificate_the_peers_reject(cluster):
+    cluster.put("n3", "/peer.pem", issue("n1", [address_of("n1")], CA))
+    cluster.replies["n3", "n1", Port.PEER] = Reach.CLOSED
+    evidence = cluster.evidence()
+    links = connection_causes._links(Connectivity(evidence, tuple(find_causes(evidence))))
+    assert (links["n1", "n3"], links["n3", "n1"], links["n3", "n2"]) == (
+        Reach.REJECTED,
+        Reach.REJECTED,
+        Reach.OK,
+    )

@@ -108,7 +108,8 @@ def test_files_that_other_programs_may_share_stay():
     state = ClusterState({"n1": HostState("n1", paths=paths)})
 
     def moved(**flags):
-        return clearing.move_plan(CLUSTER, state, [other(etcd=etcd, **flags)], "date").steps[-1].files
+        examined = ExaminedEtcd(other(etcd=etcd, **flags), MemberContents())
+        return clearing.move_plan(CLUSTER, state, [examined], "date").steps[-1].files
 
     own = (
         "/usr/local/bin/etcd",
