@@ -41,7 +41,7 @@ def _works(host: Host, source: MemberSetup, target: MemberSetup, url: Url) -> bo
     reply = connect(host, Port.CLIENT, url, address, target.client)
     if reply.outcome is not Reach.OK:
         return False
-    return not url.has_tls or verifies(reply.chain, url, parse_bundle(source.client_cas))
+    return not url.has_tls or verifies(reply.chain, url, parse_bundle(source.client_cas), datetime.now(UTC))
 
 
 def _address(host: Host, target: MemberSetup, url: Url) -> str:
@@ -54,10 +54,10 @@ def _address(host: Host, target: MemberSetup, url: Url) -> str:
     return next((str(route.address) for route in found if str(route.address) in target.addresses), "")
 
 
-def verifies(shown: Bundle, url: Url, trusted: Bundle) -> bool:
+def verifies(shown: Bundle, url: Url, trusted: Bundle, now: datetime) -> bool:
     if not shown:
         return False
     leaf = shown[0]
-    in_time = leaf.not_before <= datetime.now(UTC) <= leaf.not_after
+    in_time = leaf.not_before <= now <= leaf.not_after
     signed = not trusted or bool(anchors(shown, trusted))
     return in_time and signed and valid_for(leaf, url.host) and usable_as(leaf, "server")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.connectivity import Connectivity, follow_connections
@@ -109,8 +110,8 @@ def _as_for_etcd(test: Connectivity, attempt: Attempt) -> Reach:
     ends = (path.source, path.target)
     if not any(cause.tls and cause.side is Port.PEER and cause.node in ends for cause in test.causes):
         return attempt.outcome
-    trusted = test.evidence.members[path.source].trusted(Port.PEER)
-    is_unverified = (
-        attempt.works and path.url.has_tls and not verifies(attempt.reply.chain, path.url, trusted)
-    )
+    source = test.evidence.members[path.source]
+    now = datetime.fromtimestamp(source.observed.clock, UTC)
+    is_verified = verifies(attempt.reply.chain, path.url, source.trusted(Port.PEER), now)
+    is_unverified = attempt.works and path.url.has_tls and not is_verified
     return Reach.REJECTED if is_unverified or attempt.outcome is Reach.CLOSED else attempt.outcome
