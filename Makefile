@@ -1,25 +1,30 @@
 # make demo, make test and make check do all their own set-up; a second run reuses it.
 # Tests run on WORKERS processes side by side, each with nodes of its own.
 SHELL := /bin/bash
-# Programs start as users have them: compiled once.
+# Keep Python's compiled files, so that programs start as fast as they do for users.
 unexport PYTHONDONTWRITEBYTECODE
 BIN := .venv/bin
 WORKERS ?= 2
 PYTEST := $(BIN)/pytest -n $(WORKERS)
 QUICK := not slow and not long
-# The gate is changed word by word only where it is not what those trials have seen.
+# `make check` runs the gate's mutation tests only if the gate or its tests have changed since they last passed.
 GATE_CHANGED := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo yes)
-# Those of lib/ are checked where they are included.
+# shellcheck reads the scripts in lib/ through the scripts that include them.
 SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
 FIRST_CLUSTER := tests/journeys/test_first_cluster.py
-# The longest go first, so that the workers end together.
+# The longest journeys start first, so that the workers end at about the same time.
 LONGEST := $(patsubst %,tests/journeys/test_%.py,life members adopt upgrade)
 JOURNEYS := $(LONGEST) $(filter-out $(LONGEST) $(FIRST_CLUSTER),$(sort $(wildcard tests/journeys/test_*.py)))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
+# The flags for the group $1 of the matrix: see tests/matrix_record.py. pytest exits with 5 if it has no test to run.
+RECORDED = -p tests.matrix_record --group=$1 $(if $(UNTIL),--until=$(UNTIL) --began=$$(date +%s))
+OR_NOTHING = || [ $$? = 5 ]
+export WORKERS
+export MATRIX_PARTS = $(PART)
 
-.PHONY: help demo test check lint unit contract first-cluster slow journeys stress lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
+.PHONY: parts help demo test check lint unit contract first-cluster slow journeys stress lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run lint, the quick tests and one journey on lab nodes: after each edit"
@@ -31,7 +36,7 @@ help:
 	@echo "make journeys  run the common tasks on lab nodes"
 	@echo "make stress    look for flaky tests: repeat those without nodes, in random order and under load"
 	@echo "make lives     run random tasks and mishaps on one cluster: SEED=7 STEPS=30 (see CONTRIBUTING.md)"
-	@echo "make matrix    run more tests: PART=certificates for one part (see CONTRIBUTING.md); all parts take hours"
+	@echo "make matrix    run more tests: PART=certificates for one part, MINUTES=90 for the stalest (see CONTRIBUTING.md)"
 	@echo "make bench     measure the speed on lab nodes, compared with plain ssh"
 	@echo "make pictures  record the pictures of the README on lab nodes"
 	@echo "make versions  show the etcd releases that the built-in table lacks, and their changed flags"
@@ -85,39 +90,43 @@ stress:
 	scripts/stress tests/contract 15
 	scripts/stress tests/unit 3
 
-# SEED, STEPS and REPLAY reach the test through the environment. Without a seed, the time is one.
+# SEED, STEPS and REPLAY reach the test through the environment. The default seed is the current time.
 lives:
 	@scripts/setup matrix
 	SEED="$${SEED:-$$(date +%s)}" $(PYTEST) --dist=worksteal --verbose tests/lives
 
-# One group after the other, also past one that failed.
+# Runs the groups one after the other, and goes on if one fails. With MINUTES, no piece begins after that time.
 matrix:
 	$(if $(or $(filter-out $(PARTS),$(PART)),$(if $(strip $(PART)),,none),$(filter $(PARTS),$(MAKECMDGOALS)),$(part)),$(error \
 	  name parts so: make matrix PART="lab status"; there are: $(PARTS). CONTRIBUTING.md says which belongs to which code))
-	@failed=; for group in $(if $(ON_NODES),nodes alone) $(filter faults gate plans,$(PART)); do \
-	  $(MAKE) --no-print-directory matrix-$$group || failed="$$failed $$group"; \
+	@failed=; until=$(if $(MINUTES),$$(($$(date +%s) + 60 * $(MINUTES)))); \
+	for group in $(if $(ON_NODES),nodes alone) $(filter faults gate plans,$(PART)); do \
+	  $(MAKE) --no-print-directory matrix-$$group UNTIL=$$until || failed="$$failed $$group"; \
 	done; [ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }; \
-	echo "passed: $(PART)"
+	echo "$(if $(MINUTES),what ran has passed; tests/matrix_record.tsv shows what is left,passed: $(PART))"
+
+parts:
+	@echo $(PARTS)
 
 matrix-nodes:
 	@scripts/setup matrix
-	$(PYTEST) -m "not alone" --durations=10 $(ON_NODES)
+	$(PYTEST) $(call RECORDED,nodes) -m "not alone" --durations=10 $(ON_NODES) $(OR_NOTHING)
 
 matrix-alone:
-	$(BIN)/pytest -m alone $(ON_NODES) || [ $$? = 5 ]
+	$(BIN)/pytest $(call RECORDED,alone) -m alone $(ON_NODES) $(OR_NOTHING)
 
-# Its cells go to whoever is free; the tests of all other modules share a cluster.
+# Any free worker takes the next cell. Elsewhere a module stays on one worker, because its tests share a cluster.
 matrix-faults:
 	@scripts/setup matrix
-	$(PYTEST) --dist=worksteal --durations=10 tests/matrix/faults
+	$(PYTEST) --dist=worksteal $(call RECORDED,faults) --durations=10 tests/matrix/faults $(OR_NOTHING)
 
 matrix-gate:
 	@scripts/setup tools
-	$(BIN)/pytest tests/matrix/gate
+	$(BIN)/pytest $(call RECORDED,gate) tests/matrix/gate $(OR_NOTHING)
 
 matrix-plans:
 	@scripts/setup matrix
-	$(PYTEST) -m "long or hypothesis" --hypothesis-profile=unhurried tests/unit tests/contract
+	$(PYTEST) $(call RECORDED,plans) -m "long or hypothesis" --hypothesis-profile=unhurried tests/unit tests/contract $(OR_NOTHING)
 
 bench:
 	@scripts/setup check

@@ -1,0 +1,78 @@
+"""`make matrix MINUTES=N` runs the stalest pieces first, stops in time, and goes on from there."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.matrix_record import (
+    FAILED,
+    NEVER,
+    RECORD,
+    Result,
+    read_record,
+    stalest_first,
+    within,
+    write_record,
+)
+
+ROOT = Path(__file__).parents[2]
+
+
+def test_failed_pieces_come_first_then_new_ones_then_the_oldest():
+    commits = ("newest", "old", NEVER, "rebased", FAILED)
+    record = {("nodes", commit): Result(commit) for commit in commits}
+    order = [name for _, name in stalest_first(record, ["newest", "old"])]
+    assert order == [FAILED, NEVER, "rebased", "old", "newest"]
+
+
+@pytest.mark.parametrize(("minutes", "count"), [(1, 1), (14, 1), (15, 2), (20, 3)])
+def test_only_pieces_that_share_the_machine_take_half_the_time(minutes, count):
+    record = {piece: Result(NEVER, 10) for piece in (("nodes", "a"), ("alone", "b"), ("faults", "c"))}
+    assert within(minutes, list(record), record, workers=2) == list(record)[:count]
+
+
+def test_the_record_names_only_modules_that_exist():
+    modules = {name.partition(" ")[0] for _, name in read_record(ROOT / RECORD)}
+    assert modules
+    assert [module for module in modules if not (ROOT / module).is_file()] == []
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    folder = tmp_path / "tests/matrix/part"
+    folder.mkdir(parents=True)
+    for name, assertion in (("a", True), ("b", False), ("c", True)):
+        (folder / f"test_{name}.py").write_text(f"def test_one(): pass\ndef test_two(): assert {assertion}\n")
+    (tmp_path / ".gitignore").write_text("__pycache__\n")
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p no:cacheprovider\n")
+    write_record(tmp_path / RECORD, {("nodes", "tests/matrix/part/test_a.py"): Result("older", 3)})
+    git = "git init -q && git add . && git -c user.name=t -c user.email=t@example.org commit -qm first"
+    subprocess.run(["sh", "-c", git], cwd=tmp_path, check=True)
+    return tmp_path
+
+
+def run_matrix(checkout, seconds, *flags):
+    """Return what the record then says of each module."""
+    now = time.time()
+    limit = ["--group=nodes", f"--began={now}", f"--until={now + seconds}"]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests"), "WORKERS": "1", "CASES": ""}
+    command = [sys.executable, "-m", "pytest", "-p", "matrix_record", *limit, *flags]
+    subprocess.run(command, cwd=checkout, env=environment, capture_output=True, check=False)
+    results = {name[-4]: each.commit for (_, name), each in read_record(checkout / RECORD).items()}
+    return {name: commit if commit in (FAILED, "older") else "passed" for name, commit in results.items()}
+
+
+@pytest.mark.slow
+def test_a_run_records_what_fits_and_the_next_goes_on(checkout):
+    assert run_matrix(checkout, -1) == {"a": "older"}
+    assert run_matrix(checkout, 7 * 60, "-n2") == {"a": "older", "b": FAILED, "c": "passed"}
+    (checkout / "edited").touch()
+    assert run_matrix(checkout, 7 * 60)["a"] == "older"
+    (checkout / "edited").unlink()
+    assert run_matrix(checkout, 7 * 60) == {"a": "passed", "b": FAILED, "c": "passed"}
