@@ -3,6 +3,7 @@
 ssh supports tokens, smart cards, host and user certificates, algorithms and settings that no library does. Through it, we
 can do whatever `ssh HOST` can. ssh shares its connection on a socket (`ControlMaster`), which carries the packets of
 SSH's connection protocol unchanged: see PROTOCOL.mux in OpenSSH's source, "proxy" mode, since OpenSSH 7.4.
+We ask for OpenSSH 7.6, which added `StrictHostKeyChecking=accept-new`.
 """
 
 from __future__ import annotations
@@ -149,7 +150,7 @@ def _open_proxy(path: Path, patience: Timeouts) -> SocketWithCleanup:
     try:
         control.sendall(struct.pack(">III", 8, PROXY, 0))
         if _read_answer(control) != PROXIED:
-            raise ConnectionError("ssh does not share its connection: OpenSSH 7.4 or newer is needed")
+            raise ConnectionError("ssh does not share its connection: OpenSSH 7.6 or newer is needed")
     except BaseException:
         control.close()
         raise
