@@ -58,7 +58,7 @@ def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estim
         if measurement.copied >= MIN_SAMPLE_BYTES
     }
     if not last:
-        basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, the slowest speed seen with any etcd"
+        basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, a little below the slowest speed seen"
         return Estimate(START + used / MIN_BYTES_PER_SECOND, basis)
     measurement = last.get(node) or min(last.values(), key=lambda other: other.speed)
     took = f"{seconds(measurement.seconds)} for {size(measurement.copied)}"
