@@ -2,6 +2,10 @@
 
 Invoke gives each flag to one task, and takes any task's name for a further task. Each rule here finds one such
 misreading and corrects the line, and the next rule judges the corrected line. All of this is pure.
+
+A doubtful line is asked about, not corrected silently. Scripts rely on what a chain of tasks means to Invoke, so only a
+person is asked. A person has a terminal on standard input, and their shell makes the program lead its process group. A
+script's commands share the script's terminal, but also its group.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 `carry_out` checks this before a plan is confirmed. The executor checks it again right before each stage that starts
 a member, and afterwards that the member still has its log.
+
+The inode and birth time of the log's directory must stay the same, because a log that began anew can have the same IDs.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 The base is restored as one of two members, and gets a new log that has the old requests as committed entries. Without the
 other member there is never a leader, so no lease expires and nothing is added. The last entry removes the member: etcd
 then writes its database, and exits. No `.snap` file, certificate or password of the damaged member is needed.
+
+We replay instead of repairing files, because each kind of damage would need a repair of its own, for each version of
+etcd. An entry that cannot be read is never skipped: later transactions could then decide differently.
 """
 
 from __future__ import annotations

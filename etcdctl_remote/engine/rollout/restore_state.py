@@ -5,6 +5,13 @@
 2. *Serving.* The data is in place and has had a quorum. Repairs may run again, but the run still owes its ending: the
    verification, auth, the clients' files and Patroni (`recovery/ending.py`).
 3. *Done.* The note only serves an undo. An undo has the same phases, but deletes the note at its end.
+
+The note is written only once the new data is prepared, so the previous restore can still be undone if the preparation
+fails. Until then a run only marks the previous note, so that an undo knows which of the two the operator means.
+
+If a run ended with *Serving*, a killed run would leave auth off and nobody would know. Without that phase, a client's
+dead host would block the repair of a member. A task that ends another's rebuild takes over its parts. Whether a rerun
+continues depends on whether the new data has had a leader, and never on a clock.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Copies are ranked only within one history. Members are compared as raft compares them, by the ends of their logs. A
 backup has no log, so it wins only if its revision is above any that the best member can have.
+
+Revisions cannot rank members, because they miss changes of users and leases. Equal IDs do not prove a common history,
+so copies that contradict each other are kept apart.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Such a setting is dangerous because the start may succeed. Drop-ins and other sources are compared with our unit. The
 unit itself is compared with what the member has been running with, and with the inventory.
+
+The command line and the environment are judged twice: as systemd has loaded them, and as the files say. Asking systemd
+alone would miss what a reboot loads, and reloading systemd would activate the wrong setting.
 """
 
 from __future__ import annotations

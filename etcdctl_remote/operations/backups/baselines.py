@@ -2,6 +2,9 @@
 
 A member that starts again without its data keeps its ID, and so may a restore by hand. Our own restores, and a deploy
 after `destroy`, make a new ID. What the cluster had reached is known from the journal and from the newest manifests.
+
+A revision is compared with the last accepted backup, not with the highest ever seen. After a restore by hand, `backup
+--accept` therefore only has to store a new backup, which every operator's tasks find.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Find the backup that the operator named, fetch, decrypt and unpack it, and check it against its manifest."""
+"""Find the backup that the operator named, fetch, decrypt and unpack it, and check it against its manifest.
+
+The file is always copied, because others may change a location after the checksum was computed.
+"""
 
 from __future__ import annotations
 

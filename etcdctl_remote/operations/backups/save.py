@@ -11,6 +11,9 @@ Dangers, and what is done about them:
 - A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
 - CA keys could leak from a store. They are stored encrypted, or not at all.
 - Others may write to a store. The manifest is signed, and `restore` checks the signature.
+
+The snapshot is encrypted during its drill, because the download keeps Python busy, and the drill does not. Each
+location gets a file of its own, so one bad sector cannot damage two copies.
 """
 
 from __future__ import annotations

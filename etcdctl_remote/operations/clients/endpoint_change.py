@@ -6,6 +6,9 @@ Dangers, and what is done about them:
 - Patroni does not read `hosts` on a reload. It asks a member for the list: after a failure, and once in ten times its
   ttl. So an endpoint stays until Patroni is sure to know another one, or no client is connected to it.
 - All endpoints may go at once, or change their scheme. That is a danger of the plan, with the commands that help.
+
+A member that listens on both endpoints would be faster than that wait, but costs one more restart, and cannot help when
+a member is removed.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A member applies no write while it hashes, so its clients wait. Members are therefore asked one at a time, and only if
 that wait is short (see `stall.py`).
+
+Hashes come before snapshots, which cost a download from every member. We never ask for the hash at the revision of a
+compaction: etcd would answer with the one that it saved then, and hide later damage.
 """
 
 from __future__ import annotations

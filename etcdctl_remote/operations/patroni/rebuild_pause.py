@@ -2,6 +2,11 @@
 
 A paused Patroni neither promotes nor demotes, and only a running primary takes the leader key.
 `patroni/resume.py` ends the pause.
+
+With the old leader key, a replica promotes itself. Without a leader key, a replica that lags can win the race. A copy
+of the current leader key may be outdated by the time of the switch, and is lost if etcd is lost. A pause set beforehand
+is overwritten by the restore, and one set afterwards comes too late. So a temporary etcd writes the pause into the
+snapshot.
 """
 
 from __future__ import annotations

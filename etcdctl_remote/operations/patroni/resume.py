@@ -8,6 +8,8 @@ Dangers, and what is done about them:
 - If etcd was down before the pause, the primary has demoted itself, and no member takes that key. The last primary is
   asked to take it, once all members have reported and there is no doubt which one it was. Otherwise Patroni stays paused,
   and the task says why.
+
+The primary's keys alone prove nothing, because they outlive a restart of etcd.
 """
 
 from __future__ import annotations

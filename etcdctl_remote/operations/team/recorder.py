@@ -2,6 +2,9 @@
 
 The store's history is written first, then the shared location, then the hosts. So after a kill at any point, this
 folder knows the hosts' state, and the hosts name no file that is missing.
+
+A record that was written after the steps would be missing when a killed run has changed one host. A failure to write it
+is only a warning, because a full disk must not hold up its own repair.
 """
 
 from __future__ import annotations

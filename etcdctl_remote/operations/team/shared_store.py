@@ -7,6 +7,9 @@ Dangers, and what is done about them:
 - An old inventory still lists a colleague who has left. The hosts' record says so, and that key gets nothing.
 - Two folders may both have changed. Issued certificates are carried over. A store that has anything else which the newer
   one lacks is replaced only on request, and every store that is replaced is moved aside.
+
+Only the shared location has secrets, and only the hosts have checksums, so neither can forge a store alone. Only the
+list of issued certificates is merged, because a revocation needs all of it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """The copy of a data directory that is made before a start which may erase that directory.
 
 Bitnami's start script tries etcd first, and deletes the directory if that fails, with all that was moved aside in it.
+
+We cannot foresee what makes it fail. The copy is an archive in a directory of root's, because the place beside the data
+may be outside the volume, or another user's.
 """
 
 from __future__ import annotations
