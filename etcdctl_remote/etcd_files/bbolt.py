@@ -4,6 +4,9 @@ A file has two meta pages, and trees of branch and leaf pages. The leaves of the
 bucket lies inside that entry. Source: etcd-io/bbolt, internal/common (file version 2, in etcd 3.4 to 3.7).
 
 No page is read twice and no two entries may overlap, so the time grows only with the size of the file.
+
+We read snapshots ourselves, because a range over all keys would load the cluster, and a temporary etcd needs Linux.
+etcd's API also shows neither history nor pages.
 """
 
 from __future__ import annotations

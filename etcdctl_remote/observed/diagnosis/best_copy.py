@@ -1,4 +1,9 @@
-"""Advise how to bring a cluster back from the best copy of its data. Pure."""
+"""Advise how to bring a cluster back from the best copy of its data. Pure.
+
+A start is advised only if every leader that could be elected has the best data. Members that have started empty, or
+whose disks were rolled back, can elect a stale leader, which overwrites the newest log. So `status` reads the logs of a
+cluster that is down. It downloads the databases only if the hosts or the logs show a loss.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Make the requests of `interface` through etcd's API, on a host where this program has not installed etcdctl."""
+"""Make the requests of `interface` through etcd's API, on a host where this program has not installed etcdctl.
+
+An upload of etcdctl would leave a file, and root must not run a container's program. Before each change an empty script
+runs on the host, so that the lock and the gate's deadline apply.
+"""
 
 from __future__ import annotations
 

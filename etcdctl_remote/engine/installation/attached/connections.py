@@ -1,4 +1,9 @@
-"""Connections to members that we do not manage. They use gRPC: the owner's JSON gateway may be off, or broken."""
+"""Connections to members that we do not manage. They use gRPC: the owner's JSON gateway may be off, or broken.
+
+A member is recognised by the cluster ID in its log, which a stopped member has too. Its TLS port must show a
+certificate from its own files, or from its CA. Names and dates are not checked, because the connection starts on that
+host.
+"""
 
 from __future__ import annotations
 
