@@ -12,6 +12,9 @@ name. So a run that has lost the lock can change nothing more on that host.
 
 A command that a dead laptop started may continue for a while, such as an unpack or a stop. So every writing command
 holds a shared lock on a second file for as long as it lives, and the next run waits for that file too.
+
+A lock file would outlive a killed run, and people would learn to delete it. Hosts are locked in the order of their
+names, so one of two runs gets them all.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 fabric accepts every host key, reads only part of ssh_config, reverses the order of jump hosts and can wait for an hour
 on a frozen peer. So everything is given to it explicitly: a connected socket, this program's own login and host key
 policy, and a watchdog.
+
+Commands and files use raw SSH channels instead of fabric's `run` and `put`, which would also need SFTP.
 """
 
 from __future__ import annotations
