@@ -16,7 +16,7 @@ from tests.lab.fixture_types import MIXED
 from . import access
 
 ORIGINS = (
-    {"deployed": ("3.4.23", "3.5.37", "3.6.18", "3.7.5"), "replaced": ("3.5.37", "3.6.18")},
+    {"deployed": ("3.4.23", "3.5.37", "3.6.18", "3.7.5")},
     {"kubespray": ("3.5.37", "3.6.18"), "percona": ("3.5.37", "3.6.18")},
     dict.fromkeys(released.COMMITS, (compatibility.ETCD,)),
 )
@@ -25,6 +25,8 @@ ATTACHED = {"attached-kubespray": ("3.4.23", "3.5.37", "3.6.18"), "attached-perc
 """The origins of every third seed."""
 ATTACHED_OPTIONS = ("encrypted", "alone")
 OPTIONS = ("auth", "clients", "schedule", "encrypted", "shared")
+REPLACED = "replaced"
+"""The option of a deployed cluster whose hosts first had a failed installation."""
 _ADOPTED = {"kubespray": ("adopted", "root"), "percona": ("adopted", "http")}
 
 
@@ -40,16 +42,18 @@ class Birth:
     def parse(cls, text):
         origin, version, *options = text.split(",")
         assert any(origin in kind for kind in (*ORIGINS, ATTACHED)), f"unknown origin: {origin}"
-        known = (*(ATTACHED_OPTIONS if origin in ATTACHED else OPTIONS), *UUTILS)
+        known = (*(ATTACHED_OPTIONS if origin in ATTACHED else OPTIONS), *UUTILS, REPLACED)
         assert set(options) <= set(known), f"the options are: {', '.join(known)}"
         return cls(origin, version, tuple(options))
 
     @classmethod
-    def chosen(cls, random, *, attached):
+    def chosen(cls, random, *, attached, replaces=False):
         kind = ATTACHED if attached else random.choice(ORIGINS)
         origin, versions = random.choice(list(kind.items()))
         options = ATTACHED_OPTIONS if attached else OPTIONS
-        return cls(origin, random.choice(versions), tuple(name for name in options if random.random() < 0.5))
+        version = random.choice(versions)
+        chosen = tuple(name for name in options if random.random() < 0.5)
+        return cls(origin, version, (*chosen, REPLACED) if replaces and origin == "deployed" else chosen)
 
     def __str__(self):
         return ",".join((self.origin, self.version, *self.options))
@@ -134,7 +138,7 @@ def _managed(life, birth, program):
 @contextmanager
 def _declared(life, birth):
     life.edit(nodes={access.HOST: None}, backup=_backup(life, birth))
-    if birth.origin == "replaced":
+    if REPLACED in birth.options:
         installers.fail_to_install(
             replace(life.here, nodes=life.here.nodes[:3]), birth.version, life.place / "old"
         )

@@ -73,7 +73,7 @@ def chosen(seed, length):
 def _choose(seed, length, met):
     """Take the step that makes the most new pairs, and of those the rarest so far. Add to `met`."""
     random = Random(seed)  # noqa: S311 - no secret
-    birth = Birth.chosen(random, attached=is_attached(seed))
+    birth = Birth.chosen(random, attached=is_attached(seed), replaces=seed % 2 == 1)
     names = []
     facts = birth.facts
     seen = {later for _, later in met}

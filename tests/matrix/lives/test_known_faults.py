@@ -24,7 +24,7 @@ LIVES = {
     "half-lost-during-upgrade": "deployed,3.5.37 add-node open-upgrade-3.6 lost-half",
     "learner-left-unsaid": "deployed,3.5.37 killed-addition:a:5",
     "disk-lost-during-replacement": "attached-kubespray,3.5.37 killed-replacement:b:6 lost-disk:a:4 finish restore",
-    "after-a-failed-installation": "replaced,3.5.37 restore undo",
+    "after-a-failed-installation": "deployed,3.5.37,replaced restore undo",
     "salvage-after-a-restore": "attached-percona,3.5.37,alone restore damaged-databases",
 }
 FOUND_IN_RELEASES = {

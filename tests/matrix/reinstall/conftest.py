@@ -1,5 +1,13 @@
 """The lab of the hand-made cluster."""
 
-from tests.matrix.mistakes.conftest import cluster
+from __future__ import annotations
 
-__all__ = ["cluster"]
+import pytest
+
+from tests.matrix.mistakes.hand_made import hand_made
+
+
+@pytest.fixture
+def cluster(lab_factory, release):
+    with hand_made(lab_factory(4), release) as made:
+        yield made
