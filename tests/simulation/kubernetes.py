@@ -3,6 +3,7 @@
 The controllers are as quick as they can be: they act after every transaction. What they do is what `order.py` relies on:
 
 - The garbage collector deletes an object none of whose owners exists.
+- It does not notice that an overwritten owner has another UID. We assume that it does after a restart.
 - It also deletes an object with a formerly deleted owner, if a dependent follows that object without a pause.
 - A namespace gets a default service account, and a Service gets Endpoints, if these are missing.
 - A volume without its claim is deleted, and so is every object in a terminating namespace.
@@ -50,6 +51,8 @@ class KubeEtcd:
         self.budget = None
         """How many more transactions arrive before the task is killed."""
         self.deleted_owners = set()
+        self.overwritten = set()
+        """The UIDs that a transaction has replaced. The garbage collector still takes them for living owners."""
         self.unseen = []
         """What has come since the last pause. The garbage collector may see that in any order."""
         self.collected = []
@@ -111,7 +114,11 @@ class KubeEtcd:
             return {}
         self.budget = self.budget and self.budget - 1
         self.transactions.append(list(puts))
+        before = self.objects
         self.commit(puts)
+        self.overwritten |= {each.uid for each in before.values()} - {
+            each.uid for each in self.objects.values()
+        }
         header = {"revision": len(self.history) - 1}
         self.control([self.known[value] for value in puts.values() if value in self.known])
         return {"header": header, "succeeded": True}
@@ -132,19 +139,24 @@ class KubeEtcd:
         if missing := self._missing():
             self.put(*missing)
 
+    def restart_controllers(self):
+        self.overwritten.clear()
+        self.control()
+
     def _unwanted(self):
         objects = self.objects.values()
         uids = {each.uid for each in objects}
         terminating = {each.name for each in objects if each.kind == "Namespace" and each.deleting}
 
-        def needs(each):
-            claim = each.body.get("spec", {}).get("claimRef")
-            return {claim["uid"]} if claim else {owner.uid for owner in each.owners}
+        def is_abandoned(each):
+            if claim := each.body.get("spec", {}).get("claimRef"):
+                return claim["uid"] not in uids
+            return each.owners and not {owner.uid for owner in each.owners} & (uids | self.overwritten)
 
         return [
             each
             for each in objects
-            if (needs(each) and not needs(each) & uids) or (each.home in terminating and not each.finalizers)
+            if is_abandoned(each) or (each.home in terminating and not each.finalizers)
         ]
 
     def _missing(self):

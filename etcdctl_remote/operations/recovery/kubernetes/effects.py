@@ -23,7 +23,7 @@ _CHECKED = (places.NAMESPACES, places.SERVICES, places.CLAIMS, places.VOLUMES, p
 def warnings(writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
     """List the plan's notes on these writes. All role bindings are named, however many they are.
 
-    `doomed` are the objects, written or live, that the garbage collector will delete.
+    `doomed` are the objects without owners. The garbage collector deletes a written one at once, a live one at any time.
     """
     if bindings := sorted(naming.word(each) for each in writes.values() if each.place.resource in _BINDINGS):
         yield LossNote(
@@ -68,7 +68,9 @@ def _volumes_without_claim(
     for volume in volumes:
         claim = claims.get(volume.bound_to)
         if claim is None or not _is_bound(volume, claim):
-            yield f"{naming.the(volume)} will have no claim: with the reclaim policy Delete, its disk is deleted"
+            is_disowned = volume.bound_to in doomed and volume.bound_to not in writes
+            fate = "may lose its claim" if is_disowned else "will have no claim"
+            yield f"{naming.the(volume)} {fate}: with the reclaim policy Delete, its disk is deleted"
 
 
 def _lasting(objects: Objects, writes: Objects, doomed: Objects, live: LiveObjects) -> Objects:
@@ -88,11 +90,18 @@ def _is_bound(volume: KubeObject, claim: KubeObject) -> bool:
 
 
 def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Coded]:
+    """Warn of objects whose owners get other UIDs. The garbage collector does not notice that at once."""
     if disowned:
+        owners, they, them = (
+            ("its owner", "It", "it") if len(disowned) == 1 else ("their owners", "They", "them")
+        )
         yield Coded(
             "deletes-dependents",
-            f"Kubernetes will delete {by_kind(disowned.values())}, because `--overwrite` gives their owners other "
-            f"UIDs: {naming.listed(disowned.values())}",
+            f"{by_kind(disowned.values())} will lose {owners}, because `--overwrite` changes UIDs: "
+            f"{naming.listed(disowned.values())}. {they} may keep running beside the restored objects, or block "
+            f"those. Kubernetes may delete {them} at any later time, even a claim with its data. The clean way: save "
+            "the data that you need, delete the re-created objects or their namespace with kubectl, and restore "
+            "without `--overwrite`",
         )
 
 

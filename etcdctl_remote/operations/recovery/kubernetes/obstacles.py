@@ -86,7 +86,7 @@ def orphans(writes: Objects, former: Objects, live: LiveObjects) -> Objects:
 
 
 def disowned(overwrites: Objects, writes: Objects, live: LiveObjects) -> Objects:
-    """Find the live objects that the garbage collector would delete, because their owners get other UIDs."""
+    """Find the live objects that lose all their owners, because those get other UIDs."""
     present = live.get(overwrites).values()
     replaced = [now for now in present if not now.opaque and now.uid != overwrites[now.key].uid]
     if not replaced:

@@ -375,7 +375,7 @@ def test_a_claim_whose_owner_was_created_again_makes_the_run_incomplete(kube):
 
 
 @pytest.mark.parametrize(("wanted", "home"), [("shop", ""), (b"/registry/statefulsets/", "shop/")])
-def test_what_an_overwritten_owner_would_take_with_it_is_a_danger(kube, wanted, home):
+def test_what_loses_its_owner_by_an_overwrite_is_a_danger(kube, wanted, home):
     database = Stored("StatefulSet", "db")
     backup = kube.start(*OUTSIDE, *BASE, database, WEB)
     new = database.but(life="new")
@@ -384,9 +384,26 @@ def test_what_an_overwritten_owner_would_take_with_it_is_a_danger(kube, wanted, 
     kube.etcd.put(new, claim, volume, of_claim, shared)
     plan = kube.restore(backup, wanted, overwrite=True, confirm="demo")
     (danger,) = (each for each in plan.dangers if each.code == "deletes-dependents")
-    assert danger.endswith(f": ConfigMap/{home}a, PersistentVolumeClaim/{home}data")
-    assert losses(plan)[0].startswith("the PersistentVolume disk-data will have no claim")
+    assert danger.startswith("1 ConfigMap, 1 PersistentVolumeClaim will lose their owners")
+    assert f": ConfigMap/{home}a, PersistentVolumeClaim/{home}data. They may keep running" in danger
+    assert losses(plan)[0].startswith("the PersistentVolume disk-data may lose its claim")
+    assert kube.etcd.collected == []
+    kube.etcd.restart_controllers()
     assert {each.key for each in kube.etcd.collected} == {claim.key, volume.key, of_claim.key}
+
+
+def test_one_pod_that_loses_its_owner_stays_and_the_danger_names_the_clean_way(kube):
+    database = Stored("StatefulSet", "db")
+    backup = kube.start(*OUTSIDE, *BASE, database)
+    new = database.but(life="new")
+    kube.etcd.put(new, pod := Stored("Pod", "db-0", owners=(new,)))
+    danger = kube.restore(backup, overwrite=True, confirm="demo").dangers[0]
+    assert danger.startswith(
+        "1 Pod will lose its owner, because `--overwrite` changes UIDs: Pod/db-0. It may"
+    )
+    assert "may delete it at any later time" in danger
+    assert danger.endswith("with kubectl, and restore without `--overwrite`")
+    assert pod.key in kube.contents()
 
 
 def test_the_plan_says_which_checks_the_encryption_prevents(kube):
