@@ -50,10 +50,14 @@ def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -
     volumes = after(writes, live, (claim.bound_to for claim in claims))
     for claim in claims:
         volume = volumes.get(claim.bound_to)
-        if volume is None or (volume.bound_to and not _is_bound(volume, claim)):
-            name = untrusted.key(claim.bound_to.rpartition(b"/")[2])
-            state = "belongs to another claim" if volume else "is gone"
-            yield f"{naming.the(claim)} will be Lost: its volume {name} {state}"
+        lost = f"{naming.the(claim)} will be Lost: its volume {_volume_name(claim)}"
+        if volume is None:
+            yield (
+                f"{lost} is gone. If the disk still exists, bring the volume back afterwards: "
+                f"`restore --from BACKUP --key {untrusted.key(claim.bound_to)}`"
+            )
+        elif _is_taken(volume, claim):
+            yield f"{lost} belongs to another claim"
 
 
 def _volumes_without_claim(
@@ -87,6 +91,14 @@ def _bound(objects: Iterable[KubeObject], resource: bytes) -> list[KubeObject]:
 
 def _is_bound(volume: KubeObject, claim: KubeObject) -> bool:
     return volume.bound_to == claim.key and (claim.opaque or volume.claim_uid in (b"", claim.uid))
+
+
+def _is_taken(volume: KubeObject, claim: KubeObject) -> bool:
+    return bool(volume.bound_to) and not _is_bound(volume, claim)
+
+
+def _volume_name(claim: KubeObject) -> str:
+    return untrusted.key(claim.bound_to.rpartition(b"/")[2])
 
 
 def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Coded]:

@@ -136,7 +136,10 @@ def test_nothing_outside_the_namespace_is_written(kube):
     kube.etcd.delete(*outside)
     plan = kube.restore(backup)
     assert set(written(kube)) == {each.key for each in (*BASE, claim)}
-    assert losses(plan) == ["the PersistentVolumeClaim data will be Lost: its volume disk-data is gone"]
+    assert losses(plan) == [
+        "the PersistentVolumeClaim data will be Lost: its volume disk-data is gone. If the disk still exists, bring "
+        "the volume back afterwards: `restore --from BACKUP --key /registry/persistentvolumes/disk-data`"
+    ]
 
 
 def test_a_claim_is_warned_of_only_if_its_volume_cannot_be_bound(kube):
