@@ -60,6 +60,29 @@ def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -
             yield f"{lost} belongs to another claim"
 
 
+def kept_claims(kept: Objects, present: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
+    """Warn of claims that were created again, and lack the former volume. `kept` are the former objects."""
+    claims = _bound(kept.values(), places.CLAIMS)
+    volumes = live.staying(claim.bound_to for claim in claims)
+    for claim in claims:
+        now, volume = present.get(claim.key), volumes.get(claim.bound_to)
+        if now is None or now.opaque:
+            continue
+        if now.bound_to == claim.bound_to and not (volume and _is_taken(volume, now)):
+            continue
+        if volume is None or _is_taken(volume, claim):
+            advice = f"That volume {'belongs to another claim' if volume else 'is gone'}"
+        else:
+            advice = (
+                "To get that data back, save what you need from the present claim, whose own data may be deleted with "
+                "it. Then delete the workload and the claim with kubectl, and run the task again"
+            )
+        yield (
+            f"{naming.the(claim)} is kept, but does not have its former volume {_volume_name(claim)}, so the "
+            f"application will not see its old data. {advice}"
+        )
+
+
 def _volumes_without_claim(
     writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming
 ) -> Iterator[str]:

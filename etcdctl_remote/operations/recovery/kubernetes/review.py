@@ -152,10 +152,13 @@ class NamespaceReview:
             yield ANNOUNCEMENT
 
     def _kept_notes(self, differ: Objects) -> Iterator[str]:
-        kept = [each for each in differ.values() if not is_left_to_controllers(each)]
-        if kept and not self.request.overwrite:
-            names = Naming(self.name).listed(kept)
-            yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
+        kept = {key: each for key, each in differ.items() if not is_left_to_controllers(each)}
+        if self.request.overwrite or not kept:
+            return
+        naming = Naming(self.name)
+        present = self.live.get(kept)
+        yield f"objects with another value are kept, unless you add `--overwrite`: {naming.listed(kept.values())}"
+        yield from effects.limited(effects.kept_claims(kept, present, self.live, naming))
 
     def _left_out_notes(self, blocked: Collection[KubeObstacle], orphans: Objects) -> Iterator[str]:
         naming = Naming(self.name)

@@ -471,6 +471,36 @@ def test_overwriting_a_new_claim_warns_of_its_volume(kube):
     assert warning.startswith("the PersistentVolume new will have no claim")
 
 
+@pytest.mark.parametrize(
+    "volume_name", ["new", "", "disk-data"], ids=["bound", "pending", "waits for the old"]
+)
+def test_a_kept_claim_without_the_former_volume_is_warned_of_until_it_is_deleted(kube, volume_name):
+    claim, volume = claim_and_volume("data")
+    backup = deleted(kube, claim, volume)
+    kube.etcd.put(new := claim.but(life="new", body={"spec": {"volumeName": volume_name}}))
+    (warning,) = losses(kube.restore(backup, dry_run=True))
+    assert warning.startswith(
+        "the PersistentVolumeClaim data is kept, but does not have its former volume disk-data"
+    )
+    assert warning.endswith("delete the workload and the claim with kubectl, and run the task again")
+    kube.etcd.delete(new)
+    assert losses(kube.restore(backup)) == []
+    assert kube.contents()[claim.key] == claim
+
+
+def test_nobody_is_told_to_delete_a_kept_claim_for_a_volume_that_it_has_or_cannot_get(kube):
+    claim, volume = claim_and_volume("data")
+    backup = deleted(kube, claim, volume)
+    kube.etcd.put(*claim_and_volume("data", life="new"))
+    assert losses(kube.restore(backup, dry_run=True)) == []
+    kube.etcd.put(claim.but(life="newer", body={}))
+    assert losses(kube.restore(backup, dry_run=True))[0].endswith(
+        "old data. That volume belongs to another claim"
+    )
+    kube.etcd.delete(volume)
+    assert losses(kube.restore(backup, dry_run=True))[0].endswith("old data. That volume is gone")
+
+
 def test_names_from_a_backup_stay_text(kube):
     odd = "a\x1b[2J\n`stop`\u202e"
     plan = kube.restore(deleted(kube, Stored("RoleBinding", odd), Stored(odd, "b"), Stored("Job", odd)))
