@@ -157,7 +157,14 @@ class NamespaceReview:
             return
         naming = Naming(self.name)
         present = self.live.get(kept)
-        yield f"objects with another value are kept, unless you add `--overwrite`: {naming.listed(kept.values())}"
+        same = {key for key, now in present.items() if not now.opaque and now.uid == kept[key].uid}
+        if same:  # controllers write to most objects, also straight after a restore
+            yield Fact(
+                f"changed since, but with the same UID, and kept without `--overwrite`: {counted(len(same), 'object')}"
+            )
+        if others := _without(kept, same):
+            names = naming.listed(others.values())
+            yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
         yield from effects.limited(effects.kept_claims(kept, present, self.live, naming))
 
     def _left_out_notes(self, blocked: Collection[KubeObstacle], orphans: Objects) -> Iterator[str]:

@@ -14,6 +14,7 @@ from etcdctl_remote.errors import Failed, NoTerminal, Refused, UsageError
 from etcdctl_remote.observed.kubernetes.places import NamespaceKeys
 from etcdctl_remote.operations.recovery import key_source
 from etcdctl_remote.operations.recovery.restore_keys import describe_success
+from etcdctl_remote.plan.step import Fact
 from tests.simulation.cluster import Crash
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 from tests.simulation.kubernetes import MAX_BYTES, KubeEtcd
@@ -499,6 +500,16 @@ def test_nobody_is_told_to_delete_a_kept_claim_for_a_volume_that_it_has_or_canno
     )
     kube.etcd.delete(volume)
     assert losses(kube.restore(backup, dry_run=True))[0].endswith("old data. That volume is gone")
+
+
+def test_kept_objects_are_only_counted_if_they_have_the_same_uid(kube):
+    backup = kube.start(*OUTSIDE, *BASE, WEB, WIDGET, SECRET)
+    kube.etcd.put(WEB.but(finalizers=("a",)))
+    (note,) = kube.restore(backup).notes
+    assert isinstance(note, Fact)
+    assert note == "changed since, but with the same UID, and kept without `--overwrite`: 1 object"
+    kube.etcd.put(WIDGET.but(life="new"), SECRET.but(finalizers=("a",)))
+    assert kube.restore(backup).notes[-1].endswith("unless you add `--overwrite`: Secret/db, Widget/w")
 
 
 def test_names_from_a_backup_stay_text(kube):
