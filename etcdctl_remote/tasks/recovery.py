@@ -65,8 +65,8 @@ def restore(
     """
     if prefix or key or namespace or revision or overwrite:
         mistakes = {
-            "--undo cannot be used for some keys": undo,
-            "--outdated cannot be used for some keys": outdated,
+            "--undo cannot be used with --prefix, --key, --namespace, --revision or --overwrite": undo,
+            "--outdated cannot be used with --prefix, --key, --namespace, --revision or --overwrite": outdated,
             "--revision and --overwrite need --prefix, --key or --namespace": not (
                 prefix or key or namespace
             ),

@@ -93,7 +93,9 @@ def _plan(
 def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
     """Return what the task's last line says after the title of the plan that has run."""
     excused = next((note for note in plan.notes if isinstance(note, ExcusedNote)), None)
-    others = f"{excused}, as the warnings say. The others" if excused else ""
+    exceptions = ["not all objects could be restored"] if plan.left_out else []
+    exceptions += [f"{excused}, as the warnings say"] if excused else []
+    others = ". ".join((*exceptions, "The others")) if exceptions else ""
     if isinstance(wanted, Selection):
         return f"{others or 'the keys in the plan'} are back"
     return (

@@ -138,6 +138,8 @@ def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> Non
     [
         (("--undo", "--from", "latest"), "--undo cannot be used with --from"),
         (("--undo", "--foreign"), "--undo cannot be used with --foreign"),
+        (("--undo", "--namespace", "shop"), "--undo cannot be used with --prefix, --key, --namespace"),
+        (("--outdated", "--key", "a"), "--outdated cannot be used with --prefix, --key, --namespace"),
         ((), "restore needs a backup"),
         (("--from", "latest", "--namespace", ""), "is not the name of a namespace"),
         (("--from", "latest", "--namespace", "shop/web"), "is not the name of a namespace"),

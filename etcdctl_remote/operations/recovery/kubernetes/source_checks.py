@@ -73,8 +73,9 @@ def require_namespace(
         revision = _last_active_revision(member, former.selection, request.source)
         hint = f"run `restore --revision {revision} --namespace {name}{_flags(request)}`"
         raise unchanged(UsageError(message, hint))
-    member.session.ui.tell(f"{message}{_similar(name, known)}")
-    raise unchanged(UsageError(message, _search(member.session, state, request, name, known)))
+    member.session.ui.tell(message if is_terminating else f"{message}{_similar(name, known)}")
+    hint = _search(member.session, state, request, name, None if is_terminating else known)
+    raise unchanged(UsageError(message, hint))
 
 
 def _flags(request: KeyRequest) -> str:
@@ -97,8 +98,13 @@ def _last_active_revision(member: KeyReader, selection: Selection, revision: int
     return revision
 
 
-def _search(session: Session, state: ClusterState, request: KeyRequest, name: str, known: set[str]) -> str:
-    """Advise the newest backup that has the namespace, or else the similar names in all backups."""
+def _search(
+    session: Session, state: ClusterState, request: KeyRequest, name: str, known: set[str] | None
+) -> str:
+    """Advise the newest backup that has the namespace, or else the similar names in all backups.
+
+    `known` are the names in the request's source; None if the spelling is not in doubt.
+    """
     others = [each for each in list_backups(session, state, sys.maxsize) if each.name != request.origin]
     copies = [each for each in others if each.usable]
     if copies:
@@ -107,18 +113,19 @@ def _search(session: Session, state: ClusterState, request: KeyRequest, name: st
         )
     copies.sort(key=lambda copy: copy.written.timestamp() if copy.written else 0, reverse=True)
     searched = 0
+    seen: set[str] = set()
     for copy, names in _namespaces_in(session, copies):
         if name in names:
             command = f"`restore --from {copy.name} --namespace {name}{_flags(request)}`"
             return f"the newest backup that has it is {copy.name}: run {command}"
-        known = known | names
+        seen |= names
         searched += 1
     hint = f"it is not in the {counted(searched, 'other backup')} either"
     if not searched:
         hint = "no other backup could be read" if others else "there is no other backup"
     elif searched < len(others):
         hint += f", and {len(others) - searched} more could not be read"
-    return hint + (_similar(name, known) or "; check the spelling")
+    return hint if known is None else hint + (_similar(name, known | seen) or "; check the spelling")
 
 
 def _namespaces_in(session: Session, copies: Collection[DataCopy]) -> Iterator[tuple[DataCopy, set[str]]]:

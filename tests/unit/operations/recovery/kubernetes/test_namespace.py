@@ -427,6 +427,7 @@ def test_a_service_whose_address_is_taken_comes_only_once_that_is_free(kube, ip,
     plan = kube.restore(backup)
     assert (plan.incomplete, plan.left_out, web.key in kube.contents()) == (True, ("Service/web",), False)
     assert f"the Service bank/new has the {taken} now" in losses(plan)[0]
+    assert last_line(plan).startswith("not all objects could be restored. The others are back")
     assert kube.restore(backup).incomplete
     kube.etcd.delete(thief)
     assert not kube.restore(backup).incomplete
@@ -543,6 +544,16 @@ def test_a_name_that_no_backup_has_gets_the_similar_ones(kube, name, hint):
     with pytest.raises(UsageError) as error:
         kube.restore(kube.backup(), name)
     assert error.value.hint == f"it is not in the 1 other backup either; {hint}"
+
+
+def test_a_namespace_that_was_being_deleted_gets_no_other_names(kube):
+    kube.etcd.put(*OUTSIDE, Stored("Namespace", "shop-2"), SHOP.but(deleting=True))
+    kube.backup()
+    backup = kube.backup()
+    with pytest.raises(UsageError) as error:
+        kube.restore(backup)
+    assert f"{backup.name} has the namespace shop only while it was being deleted" in kube.told
+    assert error.value.hint == "it is not in the 1 other backup either"
 
 
 def test_the_search_says_how_long_it_is_and_its_advice_keeps_the_flags(kube):
