@@ -38,6 +38,7 @@ SAMPLES = {
     "--identity": "inventory.yaml",
     "--import": "inventory.yaml,inventory.yaml",
     "--keep": "7",
+    "--key": "/app/config",
     "--name": "n2",
     "--namespace": "shop",
     "--node": "n2",
