@@ -1,4 +1,4 @@
-"""Adopt a lab's foreign cluster as an operator does, and look at what became of it."""
+"""Adopt a lab's foreign cluster as an operator does, and inspect the result."""
 
 from __future__ import annotations
 
@@ -18,14 +18,17 @@ ELECTION_TIMEOUT = 1.0
 
 
 def look(lab, *more, nodes=None, program=drive.PROGRAM, task="adopt"):
-    """Run the first step."""
+    """Run `adopt --host …` or `attach --host …`, which inspects the hosts and writes the inventory."""
     hosts = [word for node in nodes or lab.nodes for word in ("--host", node.address)]
     login = ("--user", "ops", "--key", str(lab.key), "--known-hosts", str(lab.known_hosts))
     return drive.run(lab, task, "--cluster", lab.name, *login, *hosts, *more, program=program)
 
 
 def written(lab):
-    """Look, and return the inventory as it was written. Then point it to the lab's release archives."""
+    """Run `look`, and return the inventory that it wrote and the run.
+
+    Then point the inventory to the lab's release archives.
+    """
     done = look(lab)
     assert done.code == 0, done
     found = yaml.safe_load(lab.inventory.read_text("utf-8"))
@@ -50,7 +53,7 @@ def edit(lab, **sections):
 
 
 def managers(lab, installer):
-    """Say for each node who runs its etcd: `ours`, `theirs`, `nobody`, or `unknown` in the middle of a change."""
+    """Return who runs etcd on each node: `ours`, `theirs`, `nobody`, or `unknown` in the middle of a change."""
     script = """pid=$(pgrep -x etcd) || { echo nobody; exit; }
     if grep -qz ^ETCDCTL_REMOTE_DIGEST= /proc/$pid/environ; then echo ours
     elif grep -q "/$1\\$" /proc/$pid/cgroup && systemctl is-enabled -q "$1"; then echo theirs
@@ -84,6 +87,6 @@ find etc usr/local opt -xdev -type f -print0 | sort -z | xargs -0 cksum"""
 
 
 def files(lab):
-    """Take down the nodes' programs and configuration: names, rights and contents, but no times."""
+    """List the nodes' programs and configuration with names, permissions and contents, but without times."""
     found = each(lab.nodes, lambda node: execute(node, _LISTING).splitlines())
     return {f"{node.name}: {line}" for node, lines in zip(lab.nodes, found, strict=True) for line in lines}

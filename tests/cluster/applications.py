@@ -25,13 +25,13 @@ NEWEST_PATRONI = "4.1.5"
 KUBERNETES = "1.34.3"
 PACKAGES = ("patroni", "postgresql", "python3-etcd", "python3-dnspython", "prometheus", "curl")
 PACE = {"ttl": 90, "loop_wait": 2, "retry_timeout": 40}
-"""A recovery has no quorum for some seconds. Patroni has to be set to outlast that, or it rightly demotes."""
+"""A recovery loses the quorum for some seconds. Patroni's timeouts must outlast that, or it rightly demotes the primary."""
 KUBECTL = "curl -sfk -m 20 -H 'Authorization: Bearer lab' https://localhost:6443"
 UNITS = ("sql-writer", "sql", "kube-apiserver", "scraper")
 
 until = partial(waiting.until, pause=0.5)
 
-# The lab is used again. Its reset deletes the files of packages, so none may stay listed as installed.
+# The lab is reused. Its reset deletes the files of packages, so no package may stay listed as installed.
 _REMOVE = f"""systemctl stop "$@"; pkill -KILL -u postgres; for unit do rm -f "/etc/systemd/system/$unit.service"; done
 DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y --autoremove {" ".join(PACKAGES)} >/dev/null
 rm -rf /etc/sql /etc/kubernetes /opt/newest /usr/local/bin/patroni /var/lib/postgresql /var/lib/prometheus"""
@@ -63,7 +63,7 @@ def declared(host):
 
 @contextmanager
 def installed(lab, node, *, newest):
-    """Install Debian's packages and Kubernetes' programs; with `newest`, that Patroni over Debian's."""
+    """Install Debian's packages and Kubernetes' programs. With `newest`, a newer Patroni replaces Debian's."""
     debian_packages.offer(node, packages(lab.os, node))
     write(node, "/etc/postgresql-common.conf", b"create_main_cluster = false\n")
     script = """set -e
@@ -163,7 +163,7 @@ def patroni_paused(node):
 
 
 def enable_failsafe_mode(node):
-    """As the guide recommends: no task can pause Patroni once the quorum is lost."""
+    """Turn on failsafe mode, as the guide recommends: no task can pause Patroni once the quorum is lost."""
     execute(node, 'curl -sf -X PATCH -d "$1" 127.0.0.1:8008/config', '{"failsafe_mode": true}')
     until(lambda: "pg1" in execute(node, "curl -s 127.0.0.1:8008/failsafe; :"), "Patroni's failsafe mode")
 

@@ -1,8 +1,7 @@
-"""The arguments of every process that is started: by the kernel's audit, else by looking again and again.
+"""Record the arguments of every process that starts, with the kernel's audit or else by polling /proc.
 
-The audit tells of every single one, on this machine and in its containers. It needs root, and a kernel
-whose audit nobody uses: there it has to tell. Elsewhere processes that live for some milliseconds only
-may be missed, and who looks says so.
+The audit reports every process on this machine and in its containers. It needs root, and nobody else may be using it.
+Polling can miss a process that lives for a few milliseconds, so the result says which method was used.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import LabNode
 
 EXECUTED = 1309
-"""The kind of message with a program's arguments; this and the next ones are from linux/audit.h."""
+"""The type of the audit message that has a program's arguments. This constant and the next ones are from linux/audit.h."""
 _ERROR = 2
 _GET = 1000
 _SET = 1001
@@ -51,11 +50,11 @@ BY_AUDIT = "the kernel's audit"
 
 @dataclass
 class Seen:
-    """What was seen; complete once the watch has ended."""
+    """The recorded arguments. They are complete once the watch has ended."""
 
     texts: list[bytes] = field(default_factory=list)
     by: str = ""
-    """How; only the audit misses nothing."""
+    """The method that recorded them. Only the audit misses no process."""
 
 
 @contextmanager
@@ -84,7 +83,7 @@ def watched(node: LabNode) -> Iterator[Seen]:
 
 
 def why_no_audit(node: LabNode) -> str:
-    """Say why the kernel's audit cannot tell of a node's processes; empty if it can."""
+    """Return why the kernel's audit cannot report a node's processes; empty if it can."""
     if Path(_BOOT).read_text() != execute(node, f"cat {_BOOT}"):
         return "the node runs on another machine"
     if platform.machine() not in _EXEC:
@@ -113,7 +112,7 @@ def _look_at(node: LabNode, seen: Seen, ended: Event) -> None:
 
 @contextmanager
 def _conversation() -> Iterator[_Audit]:
-    """Talk to the kernel about its audit. OSError where it does not."""
+    """Open a netlink socket to the kernel's audit. Raises OSError if that is not possible."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _AUDIT) as sock:
         sock.bind((0, 0))
         sock.settimeout(0.3)
@@ -123,12 +122,12 @@ def _conversation() -> Iterator[_Audit]:
 
 @contextmanager
 def _audit() -> Iterator[_Audit]:
-    """Have the kernel tell of every program that is started."""
+    """Have the kernel report every program that starts during the block."""
     with _conversation() as audit:
         rule = _rule()
         *_, backlog, lost, _ = audit.status()
         audit.set(1, os.getpid(), 1 << 16)
-        with suppress(FileExistsError):  # by a run that was killed
+        with suppress(FileExistsError):  # a killed run may have left the rule
             audit.ask(_ADD_RULE, rule)
         try:
             yield audit
@@ -139,7 +138,7 @@ def _audit() -> Iterator[_Audit]:
 
 
 def _rule() -> bytes:
-    """Build the rule: each program that was started, whoever did."""
+    """Build the audit rule that matches every successful execve and execveat."""
     calls = [0] * 64
     fields = [0] * 64
     values = [0] * 64
@@ -151,14 +150,14 @@ def _rule() -> bytes:
 
 
 class _Audit:
-    """The kernel's side of a conversation about its audit."""
+    """A netlink connection to the kernel's audit."""
 
     def __init__(self, sock: socket.socket) -> None:
         self.socket = sock
         self.number = 0
 
     def listen(self, seen: Seen, ended: Event) -> None:
-        """Take down what is told, until all is that began before the end."""
+        """Record audit messages until all from before the end of the watch have arrived."""
         last = float("inf")
         while True:
             if ended.is_set() and last == float("inf"):
@@ -176,16 +175,16 @@ class _Audit:
                 return
 
     def status(self) -> tuple[int, ...]:
-        """Ask how it is set: mask, enabled, failure, pid, rate, backlog limit, lost, backlog."""
+        """Return the audit's status: mask, enabled, failure, pid, rate, backlog limit, lost, backlog."""
         found: tuple[int, ...] = _STATUS.unpack_from(self.ask(_GET))
         return found
 
     def set(self, enabled: int, pid: int, backlog: int) -> None:
-        """Switch it on or off, and say who listens."""
+        """Turn the audit on or off, and set the process that receives its messages."""
         self.ask(_SET, _STATUS.pack(_ENABLED | _PID | _BACKLOG, enabled, 0, pid, 0, backlog, 0, 0))
 
     def ask(self, kind: int, content: bytes = b"") -> bytes:
-        """Ask, and wait until it is done; what is told meanwhile is too late to matter."""
+        """Send a request and wait for its acknowledgement. Audit messages that arrive meanwhile are dropped."""
         self.number += 1
         size = _HEADER.size + len(content)
         self.socket.send(_HEADER.pack(size, kind, _REQUEST_ACK, self.number, 0) + content)
@@ -209,6 +208,6 @@ class _Audit:
 
 
 def words(record: bytes) -> bytes:
-    """Read the arguments of a program, or a part of a very long one: as they are, or in hexadecimal digits."""
+    """Decode the arguments in an audit record, which has each of them as plain text or in hexadecimal."""
     found = _WORD.findall(record)
     return b"\n".join(plain or bytes.fromhex(digits.decode()) for plain, digits in found)

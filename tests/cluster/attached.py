@@ -45,7 +45,7 @@ def says_unfinished(lab):
 
 
 def owners_files(lab):
-    """All programs and settings on the nodes, without our records."""
+    """List all programs and settings on the nodes, without our records."""
     return {line for line in adopting.files(lab) if ": var/lib/etcdctl-remote" not in line}
 
 

@@ -1,4 +1,4 @@
-"""What tests about CAs share: one of two is replaced; looks past the program, with openssl, etcdctl, from a node."""
+"""Helpers for tests of CAs: replace one of the two, and check the result with openssl and etcdctl."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----\n",
 
 
 def replaced(lab: Lab, which: str) -> None:
-    """Two rolling restarts, as planned; new files and a new issuer for the one CA, the same ones for the other."""
+    """Replace one CA. Assert two rolling restarts, and that only this CA's files and issuer have changed."""
     before = in_force(lab)
     starts = drive.started(lab)
     wire = issuers(lab)
@@ -51,12 +51,12 @@ def replaced(lab: Lab, which: str) -> None:
 
 
 def restarts(lab: Lab, before: dict[str, int]) -> set[int]:
-    """Count the starts of each member since; one number where all had as many."""
+    """Return how often the members have started since `before`. The set has one number if all counts are equal."""
     return {count - before[name] for name, count in drive.started(lab).items()}
 
 
 def issuers(lab: Lab) -> dict[int, set[str]]:
-    """Who has signed what each port shows, over all members."""
+    """Return the issuers of the certificates that the members serve, by port."""
     return {
         port: {drive.served(node, port).issuer.rfc4514_string() for node in lab.nodes}
         for port in PORTS.values()
@@ -64,7 +64,7 @@ def issuers(lab: Lab) -> dict[int, set[str]]:
 
 
 def in_force(lab: Lab) -> dict[str, str]:
-    """Take down the sum of each file that a member reads, by `node/file`."""
+    """Return the SHA-256 of each certificate file that a member uses, by `node/file`."""
     script = 'cd "$1" && sha256sum *'
     found = each(lab.nodes, lambda node: execute(node, script, drive.PKI).splitlines())
     return {
@@ -90,7 +90,7 @@ def shown(node: LabNode, port: int) -> list[bytes]:
 
 
 def verify(node: LabNode, port: int, root: Path, folder: Path) -> None:
-    """Have openssl verify what a port shows, down from a root that was never on a node's disk."""
+    """Have openssl verify the chain that a port serves against `root`."""
     leaf, *rest = shown(node, port)
     (folder / "leaf.crt").write_bytes(leaf)
     (folder / "rest.crt").write_bytes(b"".join(rest))
@@ -111,7 +111,7 @@ def etcdctl(programs: Path, lab: Lab, files: Path, name: str, *words: str) -> st
 
 @contextmanager
 def tunnel(lab: Lab, source: LabNode, target: LabNode, port: int) -> Iterator[int]:
-    """Dial a member from another node's address, by the ssh program; gives the port on this machine."""
+    """Open an SSH tunnel to a member through another node, so that it sees that node's address. Yield the local port."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         here: int = free.getsockname()[1]
     to = f"{here}:{target.address}:{port}"
@@ -138,7 +138,7 @@ def _await(port: int, process: subprocess.Popen[bytes]) -> None:
 
 
 def asked(address: str, port: int, files: tuple[Path, Path], path: str = "/version") -> tuple[int, str]:
-    """Ask for a path with this certificate and key: status and answer; 0 and why where it is refused."""
+    """Request a path with this certificate and key. Return status and body, or 0 and the error if the connection fails."""
     context = ssl.create_default_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -165,6 +165,9 @@ def saved(lab: Lab, node: LabNode, folder: Path) -> tuple[Path, Path]:
 
 
 def from_node(lab: Lab, source: LabNode, member: LabNode, own: tuple[Path, Path]) -> int:
-    """Dial a member's peer port as a node would: the address it comes from has to fit the certificate."""
+    """Connect to a member's peer port from a node, and return the HTTP status.
+
+    etcd demands that the source address matches the certificate.
+    """
     with tunnel(lab, source, member, 2380) as port:
         return asked("127.0.0.1", port, own)[0]

@@ -1,4 +1,4 @@
-"""What the canary of the newest run told, and what it left."""
+"""Read the canary's report of the newest run, and check that it left nothing behind."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from . import matrix
 from .killing import last_run
 
 SEES = 0.5
-"""Seconds between a stop and when the canary's next question finds it, on a busy machine."""
+"""Seconds from a stop until the canary's next request notices it, on a busy machine."""
 
 
 def last_report(lab: Lab) -> dict[str, Any]:
-    """Return what stands in the journal."""
+    """Return the canary's entry in the journal of the newest run."""
     (entry,) = (entry for entry in last_run(lab) if entry["event"] == "canary")
     return entry
 
 
 def assert_cleaned_up(lab: Lab) -> None:
-    """No key and no lease of a canary, and every member holds the same."""
+    """Assert that no key or lease of a canary is left, and that all members have the same data."""
     first = lab.nodes[0]
     assert execute(first, f"etcdctl.sh get {PREFIX} --prefix --keys-only").strip() == ""
     assert not json.loads(execute(first, "etcdctl.sh lease list -w json")).get("leases")

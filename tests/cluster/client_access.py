@@ -22,5 +22,5 @@ def run_printed_etcdctl(
 
 
 def members_accept(lab: Lab, programs: Path, line: str) -> set[bool]:
-    """Tell whether each member, asked by itself, let a printed line in."""
+    """Run a printed line against each member alone, and return the set of outcomes: True if it was accepted."""
     return set(each(lab.nodes, lambda node: run_printed_etcdctl(programs, line, node).returncode == 0))

@@ -1,4 +1,4 @@
-"""What the applications that write through a rotation have seen and lost, and who takes them."""
+"""Check clients that write during a rotation: which writes were lost, and which members accept them."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from tests.waiting import PATIENCE
 __all__ = ["accepted", "equip", "lost", "summary", "trust", "writing", "writing_on"]
 
 REFUSALS = {"TLSV1_ALERT_UNKNOWN_CA", "SSLV3_ALERT_BAD_CERTIFICATE"}
-"""What a member says to a certificate of a CA that it does not trust. All else is no answer."""
+"""The TLS alerts for a certificate from an untrusted CA. Any other error does not count as a refusal."""
 
 
 def writing_on(lab: Lab, folder: Path, pause: float = PAUSE) -> AbstractContextManager[dict[str, Seen]]:
-    """Write on a machine that other tests keep busy: a write fails after fifteen seconds; the matrix allows three."""
+    """Write with long timeouts, because other tests keep the machine busy. A write fails after 15 s instead of 3 s."""
     return writing(lab, folder, retry=True, pause=pause, wait=1.0)
 
 
 def summary(found: Mapping[str, Seen]) -> str:
-    """Say in one line what was written, for whoever reads the run."""
+    """Describe the clients' writes in one line, for the summary of the test run."""
     return "; ".join(
         f"{mode} {len(seen.acked)} writes, {len(seen.retried)} tried again, {len(seen.failed)} failed, "
         f"longest gap {seen.longest_gap:.2f} s"
@@ -50,7 +50,7 @@ def lost(lab: Lab, found: Mapping[str, Seen]) -> list[str]:
 
 
 def accepted(lab: Lab, folder: Path) -> dict[str, bool]:
-    """Tell which members take the client in a folder; one that just starts is waited for."""
+    """Return whether each member accepts the client in a folder. Waits for a member that is starting."""
     return {node.name: _takes(f"https://{node.address}:2379", folder) for node in lab.nodes}
 
 

@@ -1,4 +1,4 @@
-"""The program on a computer whose clock is wrong; this one's, and the nodes', stay as they are."""
+"""Run the program with a wrong clock. The real clocks of this computer and the nodes do not change."""
 
 from __future__ import annotations
 
@@ -34,5 +34,5 @@ main()
 
 
 def run(lab: Lab, ahead: timedelta, *words: str) -> drive.Done:
-    """Run one task by a clock that is so far ahead; the fork server has all of the program loaded."""
+    """Run one task with a clock that is `ahead` of the real one. The fork server has imported the whole program already."""
     return drive.run(lab, *words, program=(sys.executable, "-c", _WRONG.format(ahead.total_seconds())))

@@ -1,4 +1,4 @@
-"""An operator deployed with a released version, and goes on with this one: the steps that tests share."""
+"""Shared steps for tests that deploy with a released version and continue with this checkout."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ ENDS = (
     (4, {"paths": "{data: /srv/etcd}"}, ("deploy", "-y")),
     (2, {}, ("destroy", "--confirm", "another")),
 )
-"""The exit code, after what change to the inventory, of which task."""
+"""Each case has the expected exit code, a change of the inventory, and the task."""
 STOPPED = "stop etcd"
 MOVED_ASIDE = "move * aside*"
 SWITCHED = "write /etc/etcd/identity"
@@ -40,7 +40,10 @@ def program(former: Installed) -> tuple[str, ...]:
 
 
 def kill_after(lab: Lab, former: Installed, step: str, *words: str) -> None:
-    """Kill a released version once all hosts of a stage have done a step. Its own script does that: it fits its code."""
+    """Kill a released version once all hosts of a stage have done a step.
+
+    This uses the release's own `kill_at_step.py`, which matches its code.
+    """
     script = former.source / "tests/cluster/kill_at_step.py"
     done = drive.run(lab, "all", step, "held", *words, program=(*former.python, str(script)))
     assert done.code == KILLED, done
@@ -64,7 +67,7 @@ def member_ids(lab: Lab) -> dict[str, str]:
 
 
 def await_learner(lab: Lab, name: str) -> None:
-    """Wait until a learner has told its name: a killed run has not waited for that."""
+    """Wait until a learner has published its name. A killed run has not waited for that."""
     until(lambda: f"{name}*" in invariants.member_list(lab.nodes[0]), f"the learner {name}", pause=0.2)
 
 

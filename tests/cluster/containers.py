@@ -168,7 +168,7 @@ def value(lab):
 
 
 def go_through_trouble(lab, setup):
-    """Attach, and then go through a full database, a stop, a restore and its undo, by the printed advice."""
+    """Attach, and then follow the printed advice through a full database, a stop, a restore and its undo."""
     start(lab, setup)
     etcdctl(lab, "put precious kept")
     assert setup.data in adopting.attach(lab).out

@@ -1,8 +1,8 @@
-"""Run the program, and write down what it asks of one host.
+"""Run the program, and record what it sends to one host.
 
-`python -m tests.cluster.count_round_trips FILE HOST TASK …` writes JSON: what each command but an observation is
-about, and how often the cluster was observed. How long hosts take must not change either: so no
-observation is too old here, and one that is repeated after a pause counts once.
+`python -m tests.cluster.count_round_trips FILE HOST TASK …` writes JSON: the `about` of each command that is no
+observation, and the number of observations. Neither may depend on the speed of the hosts. So no observation expires here,
+and one that is repeated after a pause counts once.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ calls: Counter[str] = Counter()
 
 
 def listen(owner, name, note) -> None:
-    """Have `note` see the result and the arguments of every call of a function."""
+    """Wrap a function, so that `note` gets the result and the arguments of every call."""
     real = getattr(owner, name)
 
     def listening(*args, **options):
@@ -36,7 +36,7 @@ def listen(owner, name, note) -> None:
 
 
 def count(node: str) -> None:
-    """Listen to all that costs `node` a round trip."""
+    """Record every call that costs a round trip to `node`."""
 
     def command(_, host, sent, *rest) -> None:
         if host.name == node and sent.about != "observe":

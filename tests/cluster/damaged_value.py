@@ -11,13 +11,16 @@ KEY = "/app/balance"
 GOOD = "GOOD-7f3a91c2d4"
 EVIL = "EVIL-7f3a91c2d4"
 
-# Also in free pages. etcd reads the file through the same memory.
+# This also overwrites copies in free pages. etcd maps the file into memory, so it sees the change.
 _OVERWRITE = """db=/var/lib/etcd/member/snap/db
 for at in $(grep -abo "$1" $db | cut -d: -f1); do printf EVIL | dd of=$db bs=1 seek="$at" conv=notrunc status=none; done"""
 
 
 def put(lab):
-    """etcd commits a value to its file a little later, and may serve it from a buffer until the write after that."""
+    """Write the value, and wait until it is in each member's file.
+
+    etcd commits a value a little later, and may serve it from a buffer until the next write.
+    """
     drive.put(lab.nodes[0], KEY, GOOD)
     stored = 'grep -ac "$1" /var/lib/etcd/member/snap/db || true'
     until(lambda: all(int(execute(node, stored, GOOD)) for node in lab.nodes[:3]))
@@ -25,7 +28,10 @@ def put(lab):
 
 
 def damage(node):
-    """A snapshot makes etcd commit now. A later commit could reuse a page between the search and the write."""
+    """Overwrite the value in a member's file.
+
+    The snapshot makes etcd commit first. A later commit could reuse a page between the search and the write.
+    """
     execute(node, "etcdctl.sh snapshot save /root/committed.db && rm /root/committed.db")
     execute(node, _OVERWRITE, GOOD)
     assert drive.get(node, KEY) == EVIL

@@ -1,4 +1,4 @@
-"""Fill a member's database as fast as etcd takes it, and ask a member all the time, to see when it answers nobody."""
+"""Fill a member's database quickly, and measure how long members do not answer."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 from . import drive
 
 PIECE = 1_000_000
-"""Bytes in one transaction: etcd takes 1.5 MiB."""
+"""Bytes in one transaction. etcd's limit is 1.5 MiB."""
 EACH = 100
-"""Operations in one transaction: etcd takes 128."""
+"""Operations in one transaction. etcd's limit is 128."""
 
 
 def trusted(node: LabNode, folder: Path) -> ssl.SSLContext:
-    """Take the certificates with which a node's own etcdctl asks."""
+    """Return a TLS context with the certificates of a node's own etcdctl."""
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (folder / name).write_text(execute(node, 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
@@ -42,7 +42,7 @@ class GatewayClient:
         self._connection = http.client.HTTPSConnection(node.address, 2379, context=context, timeout=timeout)
 
     def __call__(self, path: str, body: object) -> Any:
-        """Ask; AssertionError with what etcd says if it refuses."""
+        """Send a request. Raises AssertionError with etcd's answer if it fails."""
         self._connection.request("POST", path, json.dumps(body))
         response = self._connection.getresponse()
         text = response.read()
@@ -50,17 +50,16 @@ class GatewayClient:
         return json.loads(text)
 
     def close(self) -> None:
-        """Close the connection."""
         self._connection.close()
 
 
 def text(raw: bytes) -> str:
-    """Write bytes as the gateway takes them."""
+    """Encode bytes in base64, as the gateway expects."""
     return base64.b64encode(raw).decode()
 
 
 def fill(ask: GatewayClient, megabytes: int, prefix: str = "fill") -> None:
-    """Put so much into the database, in values of ten kilobytes."""
+    """Write this many megabytes, in values of ten kilobytes."""
     for number in range(megabytes):
         puts = [
             {
@@ -87,7 +86,7 @@ def fill_with_text(ask: GatewayClient, size: int) -> None:
 
 
 def document() -> bytes:
-    """Some kilobytes of JSON with random names."""
+    """Return a few kilobytes of JSON with random names."""
     items = [
         {"name": f"pod-{os.urandom(4).hex()}", "uid": os.urandom(6).hex(), "phase": "Running"}
         for _ in range(55)
@@ -96,7 +95,7 @@ def document() -> bytes:
 
 
 def delete(ask: GatewayClient, prefix: str, until: str = "") -> None:
-    """Delete what was filled in, up to a piece; its history stays until it is compacted."""
+    """Delete the keys below a prefix, or only those before `until`. Their history stays until a compaction."""
     end = f"{prefix}/{until}" if until else f"{prefix}0"
     ask("/v3/kv/deleterange", {"key": text(f"{prefix}/".encode()), "range_end": text(end.encode())})
 
@@ -113,7 +112,7 @@ def sizes(lab: Lab) -> dict[str, tuple[int, int]]:
 
 @contextmanager
 def silences(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
-    """Ask each member for a key of its own copy, again and again; say for how long each answered nobody at most."""
+    """Poll each member with serializable reads during the block. Yield each member's longest wait, in seconds."""
     longest = {node.name: 0.0 for node in lab.nodes}
     over = threading.Event()
 

@@ -1,4 +1,4 @@
-"""Debian's own etcd packages, for nodes that reach no mirror: fetched by this machine, and offered from a folder."""
+"""Download Debian's etcd packages on this machine, and offer them from a folder to nodes that reach no mirror."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def rebuilt(packages, folder):
 
 
 def offer(node, packages):
-    """Make these packages all that the node's mirror has. Its lists are not updated."""
+    """Make these packages the only ones in the node's mirror. This does not run `apt-get update`."""
     execute(node, f"rm -rf {MIRROR} /etc/apt/sources.list.d/*; mkdir -p {MIRROR}")
     index = []
     for package in packages:

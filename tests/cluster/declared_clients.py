@@ -8,7 +8,7 @@ from etcdctl_remote.lab.hosts import execute
 
 from . import drive
 
-# etcdctl is the application; it takes all it knows from the delivered files.
+# etcdctl plays the application, and takes all its settings from the delivered files.
 _AS_CLIENT = """set -a; . "$1/etcdctl.env"; [ ! -f "$1/password" ] || ETCDCTL_USER=$(cat "$1/username"):$(cat "$1/password")
 shift; exec /usr/local/bin/etcdctl --command-timeout=20s --dial-timeout=20s "$@" 2>&1"""
 

@@ -20,7 +20,7 @@ class Distribution:
     config: str
     """Empty if etcd gets flags, for which FLAGS stands in the script."""
     script: str
-    """The program of its unit."""
+    """The script that its unit runs."""
     prepare: str = ":"
 
     @property
@@ -130,7 +130,7 @@ def remove(node, distribution):
 
 
 def _write_certificates(node, folder):
-    """Return etcd's settings for them."""
+    """Write a CA and a server certificate to the node, and return etcd's settings for them."""
     ca = issue("etcd-server-ca", [])
     certificate, key = as_pem(issue("etcd-server", ["127.0.0.1"], ca))
     write(node, f"{folder}/server-ca.crt", as_pem(ca)[0])

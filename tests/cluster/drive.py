@@ -1,4 +1,4 @@
-"""Use the program as an operator does, and look at the nodes past it."""
+"""Run the program as an operator does, and inspect the nodes directly."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ Seen = TypeVar("Seen")
 
 ROOT = Path(__file__).parents[2]
 PROGRAM = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
-"""What the installed console script does."""
+"""The equivalent of the installed console script."""
 TYPED = ("env", *PROGRAM)
-"""The same with arguments that the kernel knows of, as its users start it: else it is forked (`fork_server`)."""
+"""`PROGRAM` as a new process, as users start it. The kernel does not see the arguments of a fork from `fork_server`."""
 FIRST = ("nice", "-n", "-15", *PROGRAM)
-"""The same before all others on a busy machine: how long it then takes is its own doing."""
+"""`PROGRAM` with a high priority, so that other load on the machine does not distort its timing."""
 INVOKE = (sys.executable, "-m", "invoke")
 """What an operator types in a checkout."""
 Factory = Callable[..., Lab]
@@ -49,16 +49,16 @@ LEAVES = ("server", "peer", "etcdctl")
 PKI = "/etc/etcd/pki/current"
 BLANK = """systemctl kill -s KILL etcd; systemctl disable -q --now etcd
 rm -rf /etc/etcd /var/lib/etcd /etc/systemd/system/etcd.service /usr/local/bin/etcd*; systemctl daemon-reload"""
-"""Leaves what another machine with the same address and the release would be."""
+"""Makes a node look like a new machine that has the same address and the release."""
 ERROR = {"error", "error_code", "hint", "hosts", "host_codes"}
 """The keys of an error as JSON."""
 
 _TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(("init", "lab.")))
 _PRINTED = re.compile(rf"`(?:{_TASKS})(?: -[^`]*)?`")
 
-# One line a path: what it is, its rights, when it changed, its content or its target. For the content of what is
-# bigger than 1 MiB (programs, logs of etcd, databases: 190 MB a node) stand its size and when the kernel saw it
-# change last (%C), which nobody can set.
+# One line for each path: type, permissions, modification time, and checksum or link target. Files above 1 MiB (programs,
+# etcd's logs and databases: 190 MB a node) are not hashed. Their size and their ctime (%C), which nobody can set, stand
+# in for the content.
 _LISTING = r"""
 cd / && find etc usr/local opt var/lib -xdev \( -path var/lib/etcd -o -path 'var/lib/etcd*' -o ! -path 'var/lib/*' \) \
   \( -type f -size +1024k -printf '%p|%y %m %u:%g %T@ %C@ %s\n' -o -printf '%p|%y %m %u:%g %T@ %l\n' \) | LC_ALL=C sort
@@ -77,7 +77,7 @@ class Done:
     seconds: float
 
     def json(self) -> Any:
-        """Read standard output, which must be exactly one document."""
+        """Parse standard output, which must be exactly one JSON document."""
         return json.loads(self.out)
 
     def __str__(self) -> str:
@@ -85,12 +85,12 @@ class Done:
 
 
 class Started(ForkedProcess):
-    """The program while it runs, with a folder of its own for what is temporary."""
+    """A running process of the program, with its own temporary folder."""
 
     inventory: Path
     temporary: Path
     released: bool = False
-    """Whether it is a released commit, and not this one."""
+    """Whether it runs a released version instead of this checkout."""
 
 
 def start(
@@ -133,18 +133,18 @@ def interrupt(process: Started) -> Done:
 
 
 def suspend(process: Started) -> None:
-    """Stop a program, but not while it holds the journal: no other run could write there."""
+    """Send SIGSTOP, but not while the program has the journal locked: that would block every other run."""
     with beside(process.inventory).open() as journal:
         fcntl.flock(journal, fcntl.LOCK_EX)
         process.send_signal(signal.SIGSTOP)
 
 
 def await_event(lab: Lab, process: Started, event: str, text: str = "", runs: int = 0) -> None:
-    """Wait until the journal's runs after the first `runs` tell of an event with that text."""
+    """Wait until the journal has an event that contains `text`. The first `runs` runs are ignored."""
     journal = beside(lab.inventory)
     deadline = time.monotonic() + 4 * PATIENCE
     while time.monotonic() < deadline:
-        # Whole, and without the last line: reading line by line can split one that is being appended.
+        # Read the whole file and drop the last line, which may be only half written.
         written = journal.read_text("utf-8").split("\n")[:-1] if journal.exists() else []
         entries = [json.loads(line) for line in written]
         known = list(dict.fromkeys(entry["run"] for entry in entries))[:runs]
@@ -158,9 +158,9 @@ def await_event(lab: Lab, process: Started, event: str, text: str = "", runs: in
 
 
 def finish(process: Started, timeout: float = 4 * PATIENCE) -> Done:
-    """Wait for a started program; no private key may be in what it says, notes or leaves.
+    """Wait for a started program, and assert that its output, journal and temporary files have no private key.
 
-    One that hangs is told to say where each of its threads stands.
+    A program that hangs gets SIGABRT, so that it prints the stack of each thread.
     """
     began = time.monotonic()
     try:
@@ -183,7 +183,7 @@ def without_inventory(inventory: Path, done: Done) -> Done:
 
 
 def assert_no_leak(inventory: Path, temporary: Path, done: Done) -> None:
-    """Assert that a run has told nobody a private key, and cleaned up unless it was killed."""
+    """Assert that a run has leaked no private key, and has removed its temporary files unless it was killed."""
     journal = beside(inventory)
     keys = secrets.Keys.below(inventory.parent / "certs")
     noted = journal.read_bytes() if journal.is_file() else b""
@@ -200,7 +200,7 @@ def run(
     env: Mapping[str, str] | None = None,
     inventory: Path | None = None,
 ) -> Done:
-    """Run one task to its end, whatever the end is."""
+    """Run one task, and accept any exit code."""
     return finish(start(lab, *words, program=program, env=env, inventory=inventory))
 
 
@@ -212,7 +212,7 @@ def must(lab: Lab, *words: str, program: Sequence[str] = PROGRAM, inventory: Pat
 
 
 def deploy(lab: Lab) -> Done:
-    """Deploy without being asked; one or two members have none to spare, and that takes the name."""
+    """Deploy without a question. One or two members tolerate no failure, so that also needs `--confirm`."""
     return must(lab, "deploy", "-y", *(("--confirm", lab.name) if len(lab.nodes) < 3 else ()))
 
 
@@ -227,7 +227,6 @@ def assert_converged(lab: Lab) -> None:
 
 
 def site_packages() -> Path:
-    """Return where the environment that runs the tests keeps its packages."""
     return Path(sysconfig.get_path("purelib"))
 
 
@@ -248,14 +247,14 @@ def edit(lab: Lab, **sections: str) -> None:
 
 
 def shorten_connect_timeout(lab: Lab) -> None:
-    """Wait six seconds for a host, not ten, where a test has switched one off: once in an inventory."""
+    """Lower the SSH timeout from ten seconds to six, for tests that switch a host off. Call it once for an inventory."""
     text = lab.inventory.read_text(encoding="utf-8")
     assert text.count("ssh: {") == 1
     lab.inventory.write_text(text.replace("ssh: {", "ssh: {timeout: 6, "), encoding="utf-8")
 
 
 def edit_node(lab: Lab, name: str, value: str) -> None:
-    """Replace what the inventory says of one node."""
+    """Replace one node's entry in the inventory."""
     text = lab.inventory.read_text(encoding="utf-8")
     new, count = re.subn(rf"^  {name}: .*$", f"  {name}: {value}", text, flags=re.MULTILINE)
     assert count == 1, text
@@ -263,7 +262,7 @@ def edit_node(lab: Lab, name: str, value: str) -> None:
 
 
 def name_only(lab: Lab, *names: str) -> None:
-    """Have the inventory name these nodes of the lab, each by its address."""
+    """Replace the inventory's nodes with these nodes of the lab."""
     text = lab.inventory.read_text(encoding="utf-8")
     lines = "".join(f"  {name}: {lab.node(name).address}\n" for name in names)
     new, count = re.subn(r"(?:^  n\d+: .*\n)+", lines, text, flags=re.MULTILINE)
@@ -275,7 +274,7 @@ def name_only(lab: Lab, *names: str) -> None:
 
 
 def put(node: LabNode, key: str, value: str) -> None:
-    """Write a key by the node's own wrapper; Failed if it is not acknowledged."""
+    """Write a key with the node's `etcdctl.sh`. Raises Failed if the write is not acknowledged."""
     assert execute(node, 'etcdctl.sh put "$1" "$2"', key, value).strip() == "OK"
 
 
@@ -309,7 +308,7 @@ def started(lab: Lab) -> dict[str, int]:
 
 
 def in_one_term(lab: Lab, look: Callable[[], Seen]) -> tuple[str, Seen]:
-    """Return the leader, and what was seen while it led: a busy machine may have them elect anew."""
+    """Call `look` until no election interrupts it, and return the leader and the result. A busy machine causes elections."""
     for _ in range(10):
         before = _lead(lab)
         seen = look()
@@ -335,7 +334,7 @@ def certificates(lab: Lab) -> dict[str, int]:
 
 
 def served(node: LabNode, port: int) -> x509.Certificate:
-    """Return the certificate that a port of a node shows on the wire."""
+    """Return the certificate that a node serves on a port."""
     pem = ssl.get_server_certificate((node.address, port), timeout=10)
     return x509.load_pem_x509_certificate(pem.encode())
 
@@ -344,20 +343,20 @@ def served(node: LabNode, port: int) -> x509.Certificate:
 
 
 def files(node: LabNode) -> dict[str, str]:
-    """Take down every path below /etc, /usr/local, /opt and /var/lib/etcd*, as one line each."""
+    """Describe every path below /etc, /usr/local, /opt and /var/lib/etcd* in one line each."""
     found: dict[str, str] = {}
     for line in execute(node, _LISTING).splitlines():
         left, _, right = line.partition("|")
         if left.startswith(("etc", "usr", "opt", "var")):
             found[f"/{left}"] = right
         else:
-            # A file that came after the first listing has only its sum.
+            # A file that was created after the first listing has only its checksum.
             found[right] = f"{found.get(right, '')} {left}"
     return found
 
 
 def all_files(lab: Lab) -> dict[str, str]:
-    """Take down the files of every node, by `node:path`."""
+    """List the files of every node, by `node:path`."""
     listings = each(lab.nodes, files)
     return {
         f"{node.name}:{path}": line
@@ -367,7 +366,7 @@ def all_files(lab: Lab) -> dict[str, str]:
 
 
 def folder(path: Path) -> dict[str, str]:
-    """Take down the operator's own folder."""
+    """Describe every path in a local folder: mode, owner, modification time and checksum."""
     found = {}
     for entry in sorted(path.rglob("*")):
         about = entry.lstat()
@@ -377,7 +376,7 @@ def folder(path: Path) -> dict[str, str]:
 
 
 def differences(before: Mapping[str, str], after: Mapping[str, str]) -> str:
-    """Say what differs between two listings; empty if nothing does."""
+    """Return a diff of two listings; empty if they are equal."""
     return "\n".join(difflib.unified_diff(_lines(before), _lines(after), "before", "after", "", "", 0, ""))
 
 
@@ -386,12 +385,12 @@ def _lines(listing: Mapping[str, str]) -> list[str]:
 
 
 def changed(before: Mapping[str, str], after: Mapping[str, str]) -> set[str]:
-    """Return the paths that came, went or changed."""
+    """Return the paths that were added, removed or changed."""
     return {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}
 
 
 def leftovers(lab: Lab) -> list[str]:
-    """Return what a cut-off run may leave behind: temporary files, half releases, archives."""
+    """List what an interrupted run may leave behind: temporary files, partly unpacked releases, archives."""
     script = r"""find /etc /usr/local /opt /run -xdev \( -name '.etcdctl-remote*' -o -name 'etcdctl-remote.??????' \
         -o -name '*.part-*' -o -name '*.new.*' -o -name '*.broken.*' -o -name 'etcd-v*.tar.gz' \)"""
     found = each(lab.nodes, lambda node: execute(node, script).split())
@@ -400,9 +399,9 @@ def leftovers(lab: Lab) -> list[str]:
 
 @contextmanager
 def untouched(lab: Lab, but: str = "") -> Iterator[None]:
-    """Assert that nothing changes on any node meanwhile, but for `node:path`s that a pattern finds.
+    """Assert that no file or etcd process changes during the block, except each `node:path` that matches `but`.
 
-    A member that serves writes to its data directory whenever it likes.
+    A running member may write to its data directory at any time.
     """
     before = all_files(lab), pids(lab)
     yield
@@ -417,7 +416,7 @@ def untouched(lab: Lab, but: str = "") -> Iterator[None]:
 
 
 def fails(lab: Lab, code: int, *said: str, task: str = "deploy", inventory: Path | None = None) -> Done:
-    """Run a task that has to end with this exit code and to say all of this on standard error."""
+    """Run a task, and assert its exit code and that standard error contains each text in `said`."""
     agreed = {"deploy": ("-y",), "start": ("-y",), "stop": ("--confirm", lab.name)}
     done = run(lab, task, *agreed.get(task, ()), inventory=inventory)
     assert done.code == code, str(done)
@@ -427,7 +426,7 @@ def fails(lab: Lab, code: int, *said: str, task: str = "deploy", inventory: Path
 
 
 def assert_line(done: Done, *words: str) -> None:
-    """Assert that some one line on standard error has all these words."""
+    """Assert that one line on standard error contains all these words."""
     assert list(lines_with(done.err, *words)), f"no line has all of {words}\n{done}"
 
 

@@ -1,4 +1,4 @@
-"""Who led since when, by what etcd itself wrote into the journals of all nodes."""
+"""Read elections and leadership transfers from etcd's log in the journals of all nodes."""
 
 from __future__ import annotations
 
@@ -14,28 +14,27 @@ JOURNAL = "journalctl --sync; journalctl -q -u etcd.service -o json --no-pager"
 LED = re.compile(r"\w+ became leader at term (\d+)")
 HANDED = re.compile(r"\w+ \[term (\d+)\] received MsgTimeoutNow from \w+ and starts an election")
 FOLLOWED = re.compile(r"skipped leadership transfer; local server is not leader")
-"""What a member says as it stops, if it does not lead."""
+"""What a follower logs when it stops."""
 
 
 @dataclass(frozen=True)
 class Elections:
-    """What was told since a moment."""
+    """The elections that the members have logged since some time."""
 
     terms: frozenset[int]
-    """In which somebody came to lead."""
+    """The terms in which a leader was elected."""
     handed: frozenset[int]
-    """Those of them that began by a hand-over."""
+    """The terms that began with a leadership transfer."""
     followers: tuple[str, ...]
-    """Who stopped, each time it did, and did not lead then."""
+    """A node's name for each time that it stopped as a follower."""
 
     @property
     def by_themselves(self) -> frozenset[int]:
-        """Those in which the members elected anew, as they do where a machine is too busy for a heartbeat."""
+        """The terms that began without a transfer, as happens when a busy machine misses heartbeats."""
         return self.terms - self.handed
 
 
 def elections(lab: Lab, since: float) -> Elections:
-    """Read all journals."""
     entries = [(node.name, line) for node in lab.nodes for line in _lines(node, since)]
     terms = frozenset(int(found[1]) for _, line in entries if (found := LED.match(line)))
     handed = frozenset(int(found[1]) + 1 for _, line in entries if (found := HANDED.match(line)))

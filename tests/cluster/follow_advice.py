@@ -1,12 +1,12 @@
-"""Follow the advice of the program word for word: run the first command that its last message names.
+"""Follow the program's advice word for word: run the first command that its last message names.
 
-`obey(lab)` begins with `status`, runs what that advises, then what the answer to that advises, until the cluster is well:
-every member serves, `status` has no advice, and nothing is left to do. More than three commands, one that cannot be
-run as it is printed, or a message of which all was done already, fails with the whole conversation.
+`follow(lab)` runs `status`, then the advised command, then what that one advises, until the cluster is healthy: every
+member serves, `status` has no advice, and nothing is left to do. It fails with the whole transcript if it needs more than
+three commands, if a command cannot be run as printed, or if a message names only commands that have run already.
 
-Commands that only look (`logs`, `check`) are skipped where the same message names one that helps. What has to be known to
-fill in a placeholder, such as a backup's file, is given: `obey(lab, FILE=path)`. A question is answered with yes, and the
-cluster's name is typed where it is asked for. Shell commands run on the host that their line is about.
+Read-only commands (`logs`, `check`) are skipped if the same message names one that repairs. Pass the values of
+placeholders as keywords: `follow(lab, FILE=path)`. Questions are answered with yes, or with the cluster's name. A shell
+command runs on the host that its line names.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ SHELL = frozenset(
     ]
 )
 OWN = ("ssh-keygen -R ", "ssh ")
-"""Beginnings of what is done on the operator's own computer."""
+"""Prefixes of the commands that run on the operator's computer."""
 PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT|CONT)[A-Z]{2,}\b")
 LIMIT = 3
 _HOW_TO_CONFIRM = re.compile(r"to confirm, give (--confirm \S+(?: --[a-z-]+)*)")
@@ -55,7 +55,7 @@ _HOW_TO_CONFIRM = re.compile(r"to confirm, give (--confirm \S+(?: --[a-z-]+)*)")
 
 @dataclass(frozen=True)
 class Command:
-    """One thing in backticks that can be run, and the host whose line it stands in."""
+    """A command that a message has in backticks, and the host that its line names."""
 
     text: str
     host: str = ""
@@ -71,13 +71,13 @@ class Command:
 
 @dataclass
 class Transcript:
-    """What was run, and what was answered."""
+    """The commands that were run, and their output."""
 
     lab: Lab
     known: dict[str, str]
     commands: list[str] = field(default_factory=list)
     done: list[str] = field(default_factory=list)
-    """Those that ended well: he goes on with the next one of the same sentence."""
+    """The commands that succeeded. They are skipped when a message names them again."""
     said: list[str] = field(default_factory=list)
 
     def fail(self, why: str) -> AssertionError:
@@ -104,13 +104,13 @@ def follow(lab: Lab, *first: str, limit: int = LIMIT, **known: object) -> list[s
 
 
 def _again(talk: Transcript, message: Iterable[str]) -> Command | None:
-    """Return the last command if only that is asked for."""
+    """Return the previous command if the message says to run the task again."""
     again = any("run the task again" in line for line in message)
     return Command(talk.commands[-1]) if again and talk.commands else None
 
 
 def next_command(message: Iterable[str], lab: Lab, done: Collection[str] = ()) -> Command | None:
-    """Pick the first command of a message that does something, and was not done yet; or else the first that looks."""
+    """Pick the message's first command that changes something and has not run yet, or else its first read-only one."""
     names = [node.name for node in lab.nodes]
     found = [each for each in _commands(message, names) if each.text not in done]
     return next((each for each in found if not each.looks), found[0] if found else None)
@@ -126,7 +126,7 @@ def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
 
 
 def _look(talk: Transcript) -> list[str]:
-    """Return what is wrong; nothing if the cluster is well."""
+    """Return the advice or error of `status`, `health` or `plan`; empty if the cluster is healthy."""
     done = drive.run(talk.lab, "status", "-o", "json")
     talk.said.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
     if done.code:
@@ -146,7 +146,7 @@ def _look(talk: Transcript) -> list[str]:
 
 
 def _run(talk: Transcript, command: Command) -> list[str]:
-    """Do as told; return what the answer asks for, or nothing if it was done."""
+    """Run an advised command. Return the lines of its error; empty if it succeeded."""
     text = command.text
     for name, value in talk.known.items():
         text = re.sub(rf"\b{name}\b", lambda _, value=value: shlex.quote(value), text)
@@ -180,7 +180,7 @@ def confirming_flags(done: drive.Done) -> list[str]:
 
 
 def _own(words: list[str]) -> list[str]:
-    """Do it here; who logs in by hand answers `yes` to a new host key, and leaves."""
+    """Run a command on this computer. An `ssh` login accepts the new host key and exits, as an operator would."""
     login = [words[0], "-o", "StrictHostKeyChecking=accept-new", *words[1:], "true"]
     done = subprocess.run(login if words[0] == "ssh" else words, capture_output=True, text=True, check=False)
     return [f"{shlex.join(words)}: {done.stderr}"] if done.returncode else []
@@ -198,7 +198,7 @@ def _on_host(talk: Transcript, host: str, text: str) -> list[str]:
 
 
 def error_lines(done: drive.Done) -> list[str]:
-    """Read an error as a person does: the way out stands at its end; else each host's line has its own."""
+    """Return the lines of the last error, with the hints (`→`) first, because an operator follows those."""
     text = done.err[done.err.rfind("error:") :] if "error:" in done.err else f"{done.out}{done.err}"
     lines = [line.strip() for line in text.splitlines()]
     ways = [line for line in lines if line.startswith("→")]

@@ -1,8 +1,8 @@
 """A fork server: the program is imported once, and forked for each run.
 
-Most of a short command's time is Python loading libraries, and the tests give thousands of commands. The fork server
-has them loaded; a run is a fork of it, with words, environment, folder and streams of its own. It is a child of
-the test's process like any other, to be waited for, stopped and killed.
+Most of a short command's time goes into imports, and the tests run thousands of commands. Each fork gets its own
+arguments, environment, working directory and streams. It becomes a child of the test's process, which can wait for it,
+stop it and kill it.
 """
 
 from __future__ import annotations
@@ -28,18 +28,18 @@ import etcdctl_remote
 
 ROOT = Path(__file__).parents[2]
 ENVIRONMENT = dict(os.environ)
-"""The server's, taken before any test changes it: which test starts the server must not matter."""
+"""The server's environment. It is copied at import, so that it does not depend on which test starts the server."""
 LARGEST = 1 << 18
-"""Bytes of an order: words and environment."""
+"""The maximum size of a request in bytes, with its arguments and environment."""
 ADOPTS_ORPHANS = 36
 """PR_SET_CHILD_SUBREAPER of prctl(2)."""
 
 
 class ForkedProcess(subprocess.Popen[str]):
-    """A run by the fork server, if it is one of this Python's, `-c CODE …` or `-m MODULE …`; else as ever."""
+    """A `Popen` that has the fork server run this Python's `-c CODE …` or `-m MODULE …`. Other commands start as usual."""
 
     def _execute_child(self, *given: Any) -> None:
-        """Have it begun; the rest of `Popen` sees no difference."""
+        """Request a fork instead of starting a process. The rest of `Popen` works unchanged."""
         args = given[0]
         folder = given[5]
         environment = given[6]
@@ -55,7 +55,7 @@ class ForkedProcess(subprocess.Popen[str]):
 def request_fork(
     words: Sequence[str], folder: str, environment: Mapping[str, str], streams: Sequence[int]
 ) -> int:
-    """Have a run begin; give its process id."""
+    """Have the fork server start a run, and return its process ID."""
     work = start_server()
     request = json.dumps({"words": words, "folder": folder, "environment": dict(environment)}).encode()
     socket.send_fds(work, [request], streams)
@@ -64,7 +64,7 @@ def request_fork(
 
 @functools.cache
 def start_server() -> socket.socket:
-    """Start this process's fork server, which ends with it; whoever it begins becomes a child of this process."""
+    """Start a fork server that ends with this process. This process becomes a subreaper, so it adopts the forks."""
     ctypes.CDLL(None).prctl(ADOPTS_ORPHANS, 1, 0, 0, 0)
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     command = [sys.executable, "-m", __name__, str(there.fileno())]
@@ -77,7 +77,7 @@ def start_server() -> socket.socket:
 
 
 def load() -> None:
-    """Import what the program would, and keep the collector off it: pages that nobody writes to are shared."""
+    """Import the whole program. Then freeze the garbage collector, so that forks keep sharing the memory pages."""
     for module in pkgutil.walk_packages(etcdctl_remote.__path__, "etcdctl_remote."):
         if not module.name.startswith(("etcdctl_remote.lab", "etcdctl_remote.__main__")):
             importlib.import_module(module.name)
@@ -87,7 +87,7 @@ def load() -> None:
 
 
 def serve(work: socket.socket) -> None:
-    """Begin what is ordered, until nobody can order any more."""
+    """Fork a run for each request, until the socket is closed."""
     while True:
         request, streams, _, _ = socket.recv_fds(work, LARGEST, 3)
         if not request:
@@ -99,7 +99,7 @@ def serve(work: socket.socket) -> None:
             if run == 0:
                 begin(json.loads(request), streams)
             os.write(writer, str(run).encode())
-            os._exit(0)  # the run has lost its parent, and is adopted
+            os._exit(0)  # orphans the run, so that the test's process adopts it
         os.waitpid(between, 0)
         work.send(os.read(reader, 32))
         for each in (reader, writer, *streams):
@@ -107,7 +107,7 @@ def serve(work: socket.socket) -> None:
 
 
 def begin(order: Mapping[str, Any], streams: Sequence[int]) -> NoReturn:
-    """Be the run, from its first line to the end of the process."""
+    """In the fork, take over the request's streams, folder and environment, run its command, and exit."""
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
     os.closerange(3, 256)

@@ -1,4 +1,4 @@
-"""A database at its quota, and what gives it writes again; the journeys and the matrix tell it of different releases."""
+"""Fill a database to its quota, and make it accept writes again. The journeys and the matrix share this."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ QUOTA = 40
 
 
 def takes_writes_again(lab: Lab, ask: GatewayClient) -> None:
-    """Old revisions are compacted away; where the keys themselves are too many, it is said what helps."""
+    """Resolve a NOSPACE alarm twice: once caused by old revisions, and once by too many keys."""
     old_revisions(lab, ask)
     too_many_keys(lab, ask)
 
 
 def old_revisions(lab: Lab, ask: GatewayClient) -> None:
-    """One megabyte was written again and again."""
+    """Fill the database by rewriting one megabyte. `alarms.resolve` alone must then free the space."""
     overfill(ask, "again", 1)
     assert {alarm["alarm"] for alarm in drive.document(lab, "alarms")["alarms"]} == {"NOSPACE"}
     said = drive.must(lab, "status").out
@@ -32,9 +32,9 @@ def old_revisions(lab: Lab, ask: GatewayClient) -> None:
 
 
 def too_many_keys(lab: Lab, ask: GatewayClient) -> None:
-    """Nothing is disarmed before some are deleted."""
+    """Fill the database with live keys. `alarms.resolve` must fail until some are deleted."""
     prefixes = ("more", "and more", "and still more")
-    for prefix in prefixes:  # each time less of it is free
+    for prefix in prefixes:  # each round leaves less to reclaim
         overfill(ask, prefix, QUOTA)
         done = drive.run(lab, "alarms.resolve", "-y")
         if done.code:
@@ -48,7 +48,7 @@ def too_many_keys(lab: Lab, ask: GatewayClient) -> None:
 
 
 def overfill(ask: GatewayClient, prefix: str, megabytes: int) -> None:
-    """Write so many megabytes of keys again and again, until etcd takes no more."""
+    """Rewrite this many megabytes of keys until etcd reports that the database is full."""
     for _ in range(2 * QUOTA):
         try:
             database_load.fill(ask, megabytes, prefix)

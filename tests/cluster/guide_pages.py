@@ -88,7 +88,7 @@ def _faults(shown, real):
 
 
 def _normalised(text):
-    """Line breaks do not count, because the lab's addresses and paths are longer than the page's."""
+    """Collapse whitespace and mask what varies. Lines break elsewhere because the lab's addresses and paths are longer."""
     text = " ".join(text.split())
     for pattern, word in _VARYING.items():
         text = re.sub(pattern, word, text)

@@ -28,7 +28,7 @@ def page(name):
 
 
 class Reader:
-    """`home` is the reader's home directory, and `hosts` has the example address of each of the lab's nodes."""
+    """Runs a guide's commands. `home` is the reader's home directory, and `hosts` has each node's example address."""
 
     def __init__(self, lab, screen, home, hosts):
         self.lab = lab

@@ -1,4 +1,4 @@
-"""Run the program as one that makes the mistake of a released tool, with the gate in its way or without.
+"""Run the program with a bug that another tool has released, with or without the gate.
 
 `python -m tests.cluster.injected_bugs GATE MISTAKE TASK …`: GATE is `gated` or `ungated`; MISTAKE is one of `MISTAKES`.
 """
@@ -21,27 +21,27 @@ from etcdctl_remote.program import main
 
 
 def without_gates() -> None:
-    """Ask no gate before a step."""
+    """Disable every check of the gate."""
     vars(carry_out)["refuse_closed_gates"] = vars(execute)["refuse_unpermitted"] = lambda plan: None
     execute.Executor._check = lambda self, stage, last=None: None  # type: ignore[method-assign]
 
 
 def nothing() -> None:
-    """Do all as it is done."""
+    """Inject no bug."""
 
 
 def one_batch() -> None:
-    """Restart all members side by side."""
+    """Restart all members at once, in a stage that has a permit."""
     _change(restart, lambda todo: _at_once(todo, permit.permit_for_steps(_restarts(todo))))
 
 
 def by_the_way() -> None:
-    """Restart all members side by side, from a place that asks no gate."""
+    """Restart all members at once, in a stage that has no permit."""
     _change(restart, lambda todo: _at_once(todo, None))
 
 
 def missed_removal() -> None:
-    """Clear the host of a member whose removal came to nothing, and look at no list."""
+    """Skip the removal of a member and the wait for the member list, but still clear its host."""
     RemoveMember.run = lambda self, host, progress: None  # type: ignore[method-assign]
     _change(remove, lambda todo: [replace(stage, until=None) for stage in todo.stages])
 
@@ -58,7 +58,7 @@ def _at_once(todo: Plan, gate: Gate | None) -> list[Stage]:
 
 
 def _change(task: Any, stages: Callable[[Plan], list[Stage]]) -> None:
-    """Have a task carry out other stages than it planned."""
+    """Replace the stages that a task plans."""
     planned = task.plan
 
     def plan(*given: Any) -> Plan:

@@ -1,4 +1,4 @@
-"""Clusters as other tools leave them, made on lab nodes without any code of the product: see `INSTALLERS`."""
+"""Install clusters on lab nodes as other tools do, without any code of the product. See `INSTALLERS`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ UNITS = "/etc/systemd/system"
 
 @dataclass(frozen=True)
 class Installer:
-    """What is special in one tool's installation."""
+    """The details in which one tool's installation differs from the others."""
 
     version: str
     style: str
@@ -51,12 +51,12 @@ class Installer:
     afterwards: str = ":"
     nodes: int = 3
     service: str = "Type=notify"
-    """Lines of the unit."""
+    """Lines for the unit's `[Service]` section."""
     counts_processors: bool = False
     name: str = "{name}"
     advertised: str = "{address}"
     first_data: bool = False
-    """Whether the data stays that Debian's package made at its first start."""
+    """Whether to keep the data that Debian's package created at its first start."""
 
     @property
     def scheme(self):
@@ -104,7 +104,7 @@ INSTALLERS = {
 
 @contextmanager
 def installed(lab, installer, folder):
-    """Run such a cluster, without an inventory. `folder` gets `ca.crt`, `ca.key` and a client's `client.pem`."""
+    """Install and start the cluster, without an inventory. `folder` gets `ca.crt`, `ca.key` and a client's `client.pem`."""
     lab.inventory.unlink()
     files = _certificates(lab, installer, folder)
     try:
@@ -132,7 +132,7 @@ def end(node, installer):
     execute(node, _END, installer.unit)
 
 
-# Leaves only our own keys, where the search for leaked keys looks for them.
+# Removes the installer's keys, so that the search for leaked keys finds only ours.
 _END = """systemctl kill -s KILL "$1" etcd 2>/dev/null; systemctl stop "$1" etcd backup-etcd.timer 2>/dev/null
 ! dpkg -s etcd-server >/dev/null 2>&1 || dpkg --purge etcd-server etcd-client pipexec >/dev/null 2>&1
 rm -rf /etc/etcd /data /var/log/etcd.log; [ ! -e /etc/etcdctl-remote/pki/current ] || mv /etc/etcdctl-remote /etc/etcd"""

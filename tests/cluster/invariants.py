@@ -1,4 +1,4 @@
-"""What must be true of a cluster after anything was done to it, seen past the program."""
+"""Check the invariants of a cluster directly on its nodes, without the program."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from . import clients
 
 
 def ask_member(node: LabNode, *words: str) -> Any:
-    """Ask a member on its own node, as JSON."""
+    """Run `etcdctl.sh` on a node, and return its JSON."""
     return json.loads(execute(node, 'etcdctl.sh -w json "$@"', *words).strip().splitlines()[-1])
 
 
@@ -34,7 +34,7 @@ def member_list(node: LabNode) -> dict[str, str]:
 
 
 def assert_consistent(nodes: Iterable[LabNode]) -> None:
-    """Assert that all members hold the same, at one revision, in one cluster, without an alarm."""
+    """Assert that all members have the same hash at one revision, the same cluster ID, and no alarm."""
     members = list(nodes)
     revision = ask_member(members[0], "endpoint", "status")[0]["Status"]["header"]["revision"]
     end = time.monotonic() + PATIENCE
@@ -51,7 +51,7 @@ def assert_consistent(nodes: Iterable[LabNode]) -> None:
 
 
 def _hash(node: LabNode, revision: int) -> tuple[int, int] | None:
-    """The hash of a member at a revision, and up to where it is compacted; None while it is not there yet."""
+    """Return a member's hash at a revision, and its compact revision; None if it cannot answer yet."""
     try:
         reply = ask_member(node, "endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]
     except (Failed, LookupError, ValueError):
@@ -60,7 +60,7 @@ def _hash(node: LabNode, revision: int) -> tuple[int, int] | None:
 
 
 def assert_writes_kept(node: LabNode, seen: Mapping[str, Seen]) -> int:
-    """Assert that every write that was acknowledged is there; return how many those are."""
+    """Assert that a member has every acknowledged write, and return their number."""
     total = 0
     for mode, client in seen.items():
         reply = ask_member(node, "get", "--prefix", f"{mode}/")
@@ -77,7 +77,7 @@ def _text(encoded: str) -> str:
 
 @dataclass(frozen=True)
 class Stop:
-    """One time that a member was away, in seconds."""
+    """One period in which a member was down. Times are in seconds."""
 
     node: str
     began: float
@@ -85,7 +85,7 @@ class Stop:
 
 
 def nothing_lost(lab: Lab, found: Mapping[str, Seen]) -> None:
-    """Every write that was acknowledged is on every member, and there were some."""
+    """Assert that each client made over 30 writes, that none failed, and that every member has them all."""
     for mode, seen in found.items():
         assert len(seen.acked) > 30, mode
         assert seen.failed == [], mode
@@ -93,14 +93,14 @@ def nothing_lost(lab: Lab, found: Mapping[str, Seen]) -> None:
 
 
 def running_releases(lab: Lab) -> dict[str, str]:
-    """Return which release each member says it is."""
+    """Return the version of etcd that each member reports."""
     ask = "etcdctl.sh endpoint status -w json"
     versions = each(lab.nodes, lambda node: json.loads(execute(node, ask))[0]["Status"]["version"])
     return {node.name: version for node, version in zip(lab.nodes, versions, strict=True)}
 
 
 def settled_on(lab: Lab, line: str) -> None:
-    """The members have agreed on a line, keep their data in its format, and go nowhere else."""
+    """Assert that every member has the storage version of this minor release, and that no downgrade is enabled."""
     for node in lab.nodes:
         status = json.loads(execute(node, "etcdctl.sh endpoint status -w json"))[0]["Status"]
         assert status["storageVersion"] == f"{line}.0", status
@@ -108,7 +108,7 @@ def settled_on(lab: Lab, line: str) -> None:
 
 
 def stops(lab: Lab, since: float) -> list[Stop]:
-    """Read from the journals how long each restart took, from the order to stop until etcd was ready."""
+    """Read from the journals how long each restart took, from the stop request until etcd was ready."""
     found: list[Stop] = []
     for node in lab.nodes:
         found += _stops(node, since)
@@ -134,5 +134,4 @@ def _stops(node: LabNode, since: float) -> list[Stop]:
 
 
 def same_everywhere(lab: Lab) -> None:
-    """All members of a lab have one hash of all that there is, at one revision."""
     assert_consistent(lab.nodes)

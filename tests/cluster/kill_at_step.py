@@ -23,13 +23,13 @@ from etcdctl_remote.program import main
 
 
 def die() -> NoReturn:
-    """End as a laptop does whose battery is empty: nothing is cleaned up."""
+    """Kill this process with SIGKILL, so that nothing is cleaned up."""
     os.kill(os.getpid(), signal.SIGKILL)
     raise AssertionError("still alive")
 
 
 def cut(host: str, number: int, when: str) -> None:
-    """Have the journal, which hears of each event first, end the process at the right one."""
+    """Patch the journal, which gets each event first, to kill the process at the chosen step."""
     record = Journal.__call__
     seen: Counter[type[Event]] = Counter()
 
@@ -55,7 +55,7 @@ def cut(host: str, number: int, when: str) -> None:
 
 
 def cut_once_all_did(title: str, *, held: bool) -> None:
-    """Have the journal end the process when the last host of a stage has done the step. With `held`, none goes on."""
+    """Patch the journal to kill the process when a stage's last host has done the step. With `held`, no host continues."""
     record = Journal.__call__
     missing: set[str] = set()
 

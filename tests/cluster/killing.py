@@ -1,8 +1,8 @@
-"""The cut points of a deploy, how a laptop dies at one, and what the journal has of a run.
+"""List the points at which a deploy can be killed, kill it there, and read a run's journal.
 
-Right after every step is a cut point, on every host in turn: the first step on the first host, the second on
-the second. So are, on the first host, half-way through each step, and before the first step of a stage:
-inside one, "before" is the same as "after the one before".
+There is a kill point after every step, with the hosts taking turns: the first step on the first host, the second step on
+the second. The first host also has one halfway through each step, and one before the first step of each stage. Within a
+stage, "before" a step is the same as "after" the previous one.
 """
 
 from __future__ import annotations
@@ -26,19 +26,19 @@ _EARLY: tuple[When, ...] = ("before", "during")
 
 @dataclass(frozen=True)
 class Cut:
-    """One point of a plan."""
+    """A point in a plan at which a run is killed."""
 
     host: str
     number: int
-    """Which of the host's steps, from 0."""
+    """The index of the step among the host's steps, from 0."""
     step: str
     when: When
     seconds: float
-    """How long the step took where nobody cut it."""
+    """How long the step took in an uninterrupted run."""
 
     @property
     def words(self) -> tuple[str, ...]:
-        """What the wrapper is told."""
+        """The arguments for `kill_at_step`."""
         moment = f"{self.seconds / 2:.3f}" if self.when == "during" else self.when
         return self.host, str(self.number), moment
 
@@ -47,7 +47,7 @@ class Cut:
 
 
 def cuts(entries: tuple[dict[str, Any], ...], when: When) -> Iterator[Cut]:
-    """Name every cut point of a run that its journal tells of."""
+    """Yield a run's kill points of one kind, from its journal entries."""
     number: dict[str, int] = {}
     fresh: set[str] = set()
     for entry in entries:
@@ -67,14 +67,14 @@ def last_run(lab: Lab) -> tuple[dict[str, Any], ...]:
 
 
 def last_plan(lab: Lab) -> list[dict[str, Any]]:
-    """Return the stages that the newest run set out to do."""
+    """Return the planned stages of the newest run."""
     (plan,) = (entry for entry in last_run(lab) if entry["event"] == "plan")
     stages: list[dict[str, Any]] = plan["stages"]
     return stages
 
 
 def restarts_in(stages: list[dict[str, Any]]) -> list[str]:
-    """Return in which order the stages of a plan restart members: one a stage."""
+    """Return the order in which a plan restarts members, and assert that no stage restarts more than one."""
     rolling = [
         steps
         for steps in (stage["steps"] for stage in stages)
@@ -85,7 +85,7 @@ def restarts_in(stages: list[dict[str, Any]]) -> list[str]:
 
 
 def points(lab: Lab) -> list[Cut]:
-    """Name every cut point of the newest run: after each step, hosts in turn, before and in each of the first one's."""
+    """List the kill points of the newest run, as the module's docstring describes them."""
     entries = last_run(lab)
     hosts = [node.name for node in lab.nodes]
     early = [cut for when in _EARLY for cut in cuts(entries, when) if cut.host == hosts[0]]
@@ -94,30 +94,30 @@ def points(lab: Lab) -> list[Cut]:
 
 
 def at_each(points: Sequence[Cut], check: Callable[[Cut], None]) -> None:
-    """Check every point; then fail with all that went wrong, by point."""
+    """Check every point, and then fail with all errors together."""
     wrong: dict[Cut, str] = {}
     for point in points:
         try:
             check(point)
-        except Exception as error:  # told below, with all others
+        except Exception as error:  # reported below, with the others
             wrong[point] = f"{type(error).__name__}: {error}"
     assert not wrong, "\n\n".join(f"=== {point}\n{what}" for point, what in wrong.items())
 
 
 def killed_at(lab: Lab, cut: Cut) -> None:
-    """Deploy, and die at the cut."""
+    """Run `deploy`, and kill it at this point."""
     done = drive.run(lab, *cut.words, "deploy", "-y", program=CUT)
     assert done.code == KILLED, done
 
 
 def killed_once_all_did(lab: Lab, step: str) -> None:
-    """Deploy, and die the moment a step of this title is done on every host of its stage."""
+    """Run `deploy`, and kill it as soon as every host of a stage has done the step with this title."""
     done = drive.run(lab, "all", step, "after", "deploy", "-y", program=CUT)
     assert done.code == KILLED, done
 
 
 def converges(lab: Lab) -> None:
-    """One more run completes; after it nothing is left to do, and nothing lies about."""
+    """Deploy again, and assert that nothing is left to do and no temporary file remains."""
     drive.deploy(lab)
     drive.assert_converged(lab)
     assert drive.leftovers(lab) == []

@@ -28,7 +28,7 @@ SYSCTLS = {
     "kernel/keys/root_maxkeys": 1000000,
     "kernel/keys/root_maxbytes": 25000000,
 }
-"""What kubelet demands. The kernel is this machine's, so kubelet is shown plain files instead."""
+"""The kernel settings that kubelet demands. The kernel is this machine's, so kubelet is shown plain files instead."""
 
 _CONTAINERD = """version = 2
 [plugins."io.containerd.grpc.v1.cri"]
@@ -230,5 +230,5 @@ def await_write(node):
 
 
 def api_server(node):
-    """Return its process ID."""
+    """Return the API server's process ID."""
     return int(execute(node, "pgrep -x kube-apiserver"))

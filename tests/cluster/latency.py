@@ -1,6 +1,6 @@
-"""Nodes that are far from the others: each packet to and from them is on its way for a while.
+"""Add network latency to a node.
 
-Many kernels lack netem. So a node's link leads through a program that holds packets back.
+Many kernels lack netem, so the node's link is routed through a program that delays packets.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ INTERFACES = Path("/sys/class/net")
 
 @contextmanager
 def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
-    """Have a round trip to a node take that long, from wherever."""
+    """Make every round trip to a node take this long during the block."""
     switch = need("vde_switch", "vde-switch")
     wire = need("wirefilter", "vde-wirefilter")
     link = _outer_end(node)
@@ -38,7 +38,7 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
             sh(["ip", "link", "set", one, "master", master, "up"])
         stack.callback(sh, ["ip", "link", "set", link, "master", network])
         sh(["ip", "link", "set", bridge, "up"])
-        # An engine may drop what is not from a bridge of its own, and give it another source address.
+        # A container engine may drop or masquerade packets that are not from one of its own bridges.
         for rule in (
             ["filter", "FORWARD", "-i", bridge, "-j", "ACCEPT"],
             ["raw", "PREROUTING", "-i", bridge, "-j", "NOTRACK"],
@@ -55,7 +55,7 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
 
 @contextmanager
 def _running(words: list[str], folder: Path) -> Iterator[None]:
-    """Run a program for as long; its standard input stays open, for at the end of that it would end."""
+    """Run a program during the block. Its standard input stays open, because it would exit at end of file."""
     with (folder / "log").open("ab") as log:
         program = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=log, stderr=log)
     try:
@@ -66,6 +66,6 @@ def _running(words: list[str], folder: Path) -> Iterator[None]:
 
 
 def _outer_end(node: LabNode) -> str:
-    """Name this machine's end of a node's link."""
+    """Return the name of this machine's end of a node's veth pair."""
     number = execute(node, "cat /sys/class/net/eth0/iflink").strip()
     return next(one.name for one in INTERFACES.iterdir() if (one / "ifindex").read_text().strip() == number)

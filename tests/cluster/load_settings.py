@@ -3,6 +3,6 @@
 from __future__ import annotations
 
 DATA_IN_MEMORY = {"/var/lib/etcd": 400}
-"""What is measured is TLS: data in memory does not wait for a disk that other tests keep busy."""
+"""These tests measure TLS. Data in memory does not wait for a disk that other tests keep busy."""
 CPU_SHARE = 20480
-"""Of the CPU, twenty times what any other container gets: for etcd, not for its neighbours."""
+"""Twenty times the default CPU share of a container, so that other tests do not starve etcd."""

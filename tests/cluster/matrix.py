@@ -1,9 +1,8 @@
-"""Every task that disturbs, under every fault: it completes, or it stops and the cluster is no worse.
+"""The fault matrix: under every fault, each disruptive task must complete, or stop and leave the cluster no worse.
 
-A task is data: how there comes to be something to do, its words, and in which step the fault strikes; so is
-a fault. A cell of the matrix runs the one under the other while applications write, then mends what was
-broken and runs the same task again: it has to complete, nothing acknowledged may be lost, the members have
-to hold the same, and nobody may have restarted more often than the task needs.
+Tasks and faults are data. A cell runs one task under one fault while clients write. Then it repairs the fault and runs
+the task again, which must complete. No acknowledged write may be lost, all members must have the same data, and no member
+may have restarted more often than the task needs.
 """
 
 from __future__ import annotations
@@ -27,48 +26,48 @@ from .killing import CUT, KILLED, last_run
 from .matrix_tasks import HEALTHY, TASKS, Task, base, bring, healthy, moved_to, within
 
 CELL = "cell"
-"""The name under which a test's report carries a verdict, as JSON: task, fault, text."""
+"""The name of the report property that carries a verdict, as JSON: task, fault, text."""
 ELECTION = 1.0
 """Seconds: etcd's election timeout in this lab."""
 STOPPED = (1, 3, 4)
-"""The exit codes of a run that saw a fault: a step failed, a host is out of reach, a gate said no."""
+"""The exit codes of a run that met a fault: a step failed, a host is unreachable, or the gate refused."""
 LONGEST = 400
 """Seconds a run may take: it waits five minutes for a member that was restarted."""
 FREED = 40.0
-"""Seconds for a host to free the lock of a run of which it hears nothing: thirty, and some on a busy machine."""
+"""Seconds until a host releases the lock of a silent run: thirty, plus a margin for a busy machine."""
 UNLOCKED = f"""n=0; until flock -n /run/etcdctl-remote.lock true
 do n=$((n+1)); [ $n -lt {FREED:.0f} ] || exit 1; sleep 1; done"""
-"""Waits for that, also on a host that has left the inventory since: another task would be refused."""
+"""Waits until the lock is released, also on a host that has left the inventory. The next task would be refused otherwise."""
 ENDINGS = """journalctl -u etcd -o short-precise | grep -E 'systemd|panic|fatal|removed|IsLocal' | tail -n 50 | cut -c-300"""
 PACE = 0.1
-"""Seconds between two writes of an application where gaps of less do not matter: each makes a new connection."""
+"""Seconds between a client's writes. Each makes a new connection, and shorter gaps do not matter here."""
 BRIEF = 5.0
-"""Seconds of a fault that passes by itself."""
+"""Seconds that a transient fault lasts."""
 SERVES = """n=0; until etcdctl.sh --command-timeout=2s put probe 1 >/dev/null 2>&1
 do n=$((n+1)); [ $n -lt 30 ] || exit 1; sleep 0.2; done"""
 
 
 def spare(lab: Lab, node: LabNode) -> None:
-    """Leave a node as it is."""
+    """Do nothing to the node."""
 
 
 @dataclass(frozen=True)
 class Fault:
-    """What happens to a node."""
+    """A fault on one node: how to cause it and how to repair it."""
 
     name: str
     strike: Callable[[Lab, LabNode], None] = spare
     heal: Callable[[Lab, LabNode], None] = spare
     ready: Callable[[Lab, LabNode], None] = spare
-    """What it needs on every node, before anybody writes."""
+    """Prepares the lab for the fault, before the clients start writing."""
     early: bool = False
     """Whether it strikes before the task begins."""
     starts: int | None = 0
-    """How often the node's etcd starts by it alone; None: nobody can tell."""
+    """How many starts of the node's etcd the fault itself causes; None if that is unpredictable."""
     parts: bool = False
-    """Whether it parts the node from the others: an etcd that joins then ends, and systemd starts it again."""
+    """Whether it partitions the node from the others. A joining etcd then exits, and systemd restarts it."""
     each: bool = False
-    """Whether something strikes after each step, in as many runs, on the host that has just done it: see `IN_TURN`."""
+    """Whether the task is run once for each step, with a fault after that step on its host. See `IN_TURN`."""
 
     def __str__(self) -> str:
         return self.name
@@ -76,18 +75,18 @@ class Fault:
 
 @dataclass(frozen=True)
 class Verdict:
-    """How a cell ended: what is true of it is `completed` or `stopped`; all else is a failure."""
+    """The result of a cell: `completed` or `stopped`. Any other outcome fails the test."""
 
     task: str
     fault: str
     code: int
     seen: str
     steps: int = 0
-    """How many the run under the fault has done."""
+    """How many steps the run completed under the fault."""
 
     @property
     def text(self) -> str:
-        """One word, and what an operator saw."""
+        """`completed` or `stopped`, followed by what the operator saw."""
         return f"completed{self.seen}" if self.code == 0 else f"stopped{self.seen}"
 
 
@@ -103,20 +102,23 @@ rm -rf /var/lib/etcd.big; cp -a /var/lib/etcd /var/lib/etcd.big; umount /var/lib
 rmdir /var/lib/etcd; mv /var/lib/etcd.big /var/lib/etcd
 [ "$run" = inactive ] || { systemctl reset-failed etcd; systemctl start --no-block etcd; }"""
 ANSWERS = f"systemctl is-enabled -q etcd 2>/dev/null || exit 0; ({HEALTHY}) || :"
-"""Waits for a member; what never became one is not waited for, what is half a one not for ever."""
+"""Waits until a member is healthy, for a limited time. A node whose unit is not enabled is skipped."""
 FLOWING = """n=0; while ss -Hti state established '( sport = :2380 or dport = :2380 )' | grep -q backoff:
 do n=$((n+1)); [ $n -lt 130 ] || exit 1; sleep 1; done"""
-"""Waits for the connections between members. etcd keeps them through a partition, and each goes on only at its next
-retransmission, two minutes later at most: a member may have its leader back, and not yet the third one."""
+"""Waits for the connections between members.
+
+etcd keeps them through a partition, and each resumes only at its next retransmission, up to two minutes later. So a
+member may reach its leader again, but not yet the third member.
+"""
 
 
 def _cut_ssh(lab: Lab, node: LabNode) -> None:
-    """Every connection ends, not what runs there; new ones are welcome."""
+    """Kill all SSH connections, but not the commands that they started. New connections work."""
     execute(node, "pkill -KILL '^sshd'; systemctl reset-failed ssh; systemctl restart ssh")
 
 
 def _pull(lab: Lab, node: LabNode) -> None:
-    """Nothing comes through to sshd any more, and nobody is told."""
+    """Drop all SSH packets silently, as a pulled cable does."""
     faults.close(node, 22)
 
 
@@ -178,7 +180,7 @@ NONE = Fault("no fault")
 REBOOTED = Fault("node rebooted", _reboot, starts=1)
 KILLED_TOOL = Fault("kill -9")
 IN_TURN = (KILLED_TOOL, Fault("cable pulled", _pull, _rejoin), REBOOTED)
-"""What strikes after each step: one of them after a step, another one after the same step of the next task."""
+"""The faults that strike after a step. They take turns by step, and each task starts with a different one."""
 FAULTS = (
     NONE,
     Fault("SSH cut", _cut_ssh),
@@ -198,7 +200,7 @@ ip addr del "$1/24" dev eth0 2>/dev/null; true"""
 
 
 def forget(lab: Lab) -> None:
-    """Take away what a cell that failed may have left, as far as a reset of the lab does not."""
+    """Remove what a failed cell may have left and a reset of the lab does not remove."""
     for node in lab.nodes:
         if node.handle().status == "running":
             execute(node, FORGET, moved_to(lab))
@@ -208,7 +210,7 @@ def forget(lab: Lab) -> None:
 
 
 def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = None) -> Verdict:
-    """Run a task under a fault, which may strike after a certain step; then mend, run it again, and judge."""
+    """Run a task under a fault, optionally after step number `point`. Then repair, run it again, and check the result."""
     bring(lab, task.version)
     fault.ready(lab, lab.node(task.other))
     task.prepare(lab)
@@ -225,7 +227,7 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
         assert last_run(lab)[-1].get("code") != "bug", done
         seen = _seen(lab, done)
         steps = sum(entry["event"] == "done" for entry in last_run(lab))
-        if fault is NONE:  # the canary's word to the operator
+        if fault is NONE:  # check what the canary reported to the operator
             losses = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
             assert losses == ([0] if task.disturbs else [])
         if not task.thin or struck in ("", task.subject):
@@ -249,7 +251,7 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
 
 
 def once_more(lab: Lab, task: Task) -> None:
-    """Run a task again, which has to complete; a lock that its own former run left behind is waited for, as it says."""
+    """Run a task again, which must complete. Retry while the previous run's lock is still held."""
     end = time.monotonic() + FREED
     while True:
         done = drive.run(lab, *task.typed(lab, again=True))
@@ -260,7 +262,7 @@ def once_more(lab: Lab, task: Task) -> None:
 
 
 def everywhere(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
-    """Have something strike after each step of a task, one run after the other."""
+    """Run a task once for each of its steps, with a fault after that step."""
     points = range(cell(lab, task, NONE, folder).steps)
     first = TASKS.index(task)
     struck = [IN_TURN[(first + point) % len(IN_TURN)] for point in points]
@@ -273,7 +275,7 @@ def everywhere(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
 
 
 def _under(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive.Done, str]:
-    """Run a task while a fault strikes; how it ended, and which node was struck, if any was."""
+    """Run a task while a fault strikes. Return the run, and the name of the struck node or an empty string."""
     words = task.typed(lab)
     node = lab.node(task.other)
     if fault.strike is spare:
@@ -290,7 +292,10 @@ def _under(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive
 
 
 def _strikes(lab: Lab, step: str | int, process: drive.Started, known: int) -> str | None:
-    """Wait for a step of this title to begin, or for so many and one more to be done; None if the task ends before."""
+    """Wait until a step with this title begins, or the step with this index is done.
+
+    Return its host, or None if the task ends first.
+    """
     end = time.monotonic() + 120
     while process.poll() is None and time.monotonic() < end:
         entries = list(_whole(read(beside(lab.inventory))[known:]))
@@ -305,7 +310,7 @@ def _strikes(lab: Lab, step: str | int, process: drive.Started, known: int) -> s
 
 
 def _whole(lines: Iterable[str]) -> Iterator[dict[str, Any]]:
-    """Read the lines of a journal that is being written: half a one comes whole the next time."""
+    """Parse the lines of a journal that is being written, and stop at a half-written one."""
     for line in lines:
         try:
             yield json.loads(line)
@@ -314,20 +319,20 @@ def _whole(lines: Iterable[str]) -> Iterator[dict[str, Any]]:
 
 
 def _cleared(lab: Lab) -> dict[str, int]:
-    """Forget what former applications wrote; how often each member has started so far."""
+    """Delete the keys of earlier clients, and return how often each member has started so far."""
     for prefix in ("fresh/", "kept/"):
         execute(lab.nodes[0], 'etcdctl.sh del --prefix "$1" >/dev/null', prefix)
     return drive.started(lab)
 
 
 def serves(lab: Lab, but: Collection[str]) -> None:
-    """Assert that the nodes that nothing befell take a write."""
+    """Assert that every node except those in `but` accepts a write."""
     whole = [node for node in base(lab).nodes if node.name not in but]
     each(whole, lambda node: execute(node, SERVES))
 
 
 def same(lab: Lab) -> None:
-    """Assert that all members hold the same at one revision."""
+    """Assert that all members have the same hash at one revision."""
     read = execute(lab.nodes[0], "etcdctl.sh get probe -w json")
     revision = json.loads(read)["header"]["revision"]
     ask = 'etcdctl.sh get probe >/dev/null && etcdctl.sh endpoint hashkv --rev="$1" -w json'
@@ -338,8 +343,7 @@ def same(lab: Lab) -> None:
 def _judge(lab: Lab, task: Task, fault: Fault, before: Mapping[str, int], struck: str) -> None:
     """Assert that no member was started more often than the task and the fault account for.
 
-    But for one that is on its way in, and is parted from the others or rebooted: etcd ends there, and systemd starts
-    it again.
+    A joining member is exempt if it was partitioned or rebooted: its etcd exits, and systemd restarts it.
     """
     for name, count in drive.started(lab).items():
         own = fault.starts if name == struck else 0
@@ -353,7 +357,7 @@ def _judge(lab: Lab, task: Task, fault: Fault, before: Mapping[str, int], struck
 
 
 def _seen(lab: Lab, done: drive.Done) -> str:
-    """Return what a run ended with, for the table: how its journal has it, or its last word."""
+    """Describe a failed run for the table: its exit code, and the journal's last message or its last line of output."""
     if done.code == 0:
         return ""
     end = last_run(lab)[-1]
@@ -364,7 +368,6 @@ def _seen(lab: Lab, done: drive.Done) -> str:
 # -- the table -----------------------------------------------------------------------------
 
 CELLS = tuple(product(TASKS, FAULTS))
-"""Every task under every fault."""
 
 
 INTRODUCTION = """# The fault matrix

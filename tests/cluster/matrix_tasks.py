@@ -1,4 +1,4 @@
-"""The tasks of the fault matrix as data: how there comes to be something to do, the words, and the way back."""
+"""The tasks of the fault matrix as data: their preparation, their command line, and how to undo them."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ ADDRESS = """printf '%s\\n' '[Unit]' Before=etcd.service '[Service]' Type=onesho
   "ExecStart=/bin/sh -c 'ip addr show to $1 | grep -q . || ip addr add $1/24 dev eth0'" \
   '[Install]' WantedBy=multi-user.target >/etc/systemd/system/lab-address.service
 systemctl daemon-reload; systemctl enable -q --now lab-address"""
-"""Gives a node one address more, after each boot anew."""
+"""Adds an address to a node, also after each boot."""
 ORDER = """gateway=$(ip route show default | cut -d' ' -f3); old=$1; shift
 ip addr del "$old/24" dev eth0; for each; do ip addr add "$each/24" dev eth0 2>/dev/null; done
 [ -z "$gateway" ] || ip route replace default via "$gateway" """
-"""Takes the first address from a node, then gives it the others; connections leave from the first of those."""
+"""Removes the first given address from a node and adds the others. Outgoing connections use the first of those."""
 
 
 def nothing(lab: Lab) -> None:
@@ -36,42 +36,42 @@ def nothing(lab: Lab) -> None:
 
 @dataclass(frozen=True)
 class Task:
-    """What is done to a cluster of three, and what it takes to do it again."""
+    """A task on a cluster of three, with all that is needed to repeat it."""
 
     name: str
     words: tuple[str, ...]
-    """What is typed; `@` stands for the cluster, `@220` for the address to which the third node moves."""
+    """The command line. `@` stands for the cluster's name, and `@220` for the third node's new address."""
     prepare: Callable[[Lab], None]
-    """Gives it something to do, in a cluster where nothing is left to do."""
+    """Gives the task something to do in a converged cluster."""
     step: str
     """Part of the title of the step in which a fault strikes, on that step's host."""
     restarts: int = 0
-    """How often it starts each member at most."""
+    """The maximum number of times that it restarts each member."""
     resumes: bool = True
     """Whether a second run does only what is left; otherwise it restarts every member again."""
     again: tuple[str, ...] = ()
-    """Its words when it goes on; empty: the same."""
+    """The command line of the second run; empty if it is the same."""
     undo: Callable[[Lab], None] = nothing
-    """Brings back what `prepare` started from; nothing is left to do afterwards."""
+    """Returns the cluster to the converged state that `prepare` started from."""
     other: str = "n2"
     """The node that is down at the start of "one other node down"."""
     subject: str = ""
-    """The node that it brings or moves: until it is done, nobody asks what that serves."""
+    """The node that the task adds or moves. It need not serve until the task is done."""
     leaves: str = ""
-    """The node that goes; nor what this one serves."""
+    """The node that the task removes. It need not serve either."""
     begins: int = 0
-    """How often it starts that node besides."""
+    """How many more times the task starts `subject`."""
     version: str = VERSION
-    """The release that has to run before it."""
+    """The version of etcd that must run before the task."""
     thin: bool = False
-    """Whether just a quorum serves before it: then a further node cannot be missing."""
+    """Whether only a bare quorum serves before the task, so that no further node may be down."""
     disturbs: bool = True
     """Whether applications may notice it, so that it has a canary."""
     settle: Callable[[Lab], None] = drive.assert_converged
     """Asserts that nothing is left to do after it."""
 
     def typed(self, lab: Lab, *, again: bool = False) -> tuple[str, ...]:
-        """Return what is typed; `again` where it goes on."""
+        """Return the command line with its placeholders filled in. With `again`, return that of the second run."""
         stands = {"@": lab.name, "@220": moved_to(lab)}
         return tuple(stands.get(word, word) for word in ((again and self.again) or self.words))
 
@@ -83,25 +83,25 @@ class Task:
 
 
 def base(lab: Lab) -> Lab:
-    """The same with the first three nodes."""
+    """Return the lab with only its first three nodes."""
     return replace(lab, nodes=tuple(node for node in lab.nodes if node.name in BASE))
 
 
 def within(lab: Lab) -> Lab:
-    """The same with the nodes that the inventory names now."""
+    """Return the lab with only the nodes that the inventory names now."""
     names = re.findall(r"^  (n\d+): ", lab.inventory.read_text(encoding="utf-8"), re.MULTILINE)
     return replace(lab, nodes=tuple(node for node in lab.nodes if node.name in names))
 
 
 def only_base(lab: Lab) -> None:
-    """Have the inventory name the first three nodes alone."""
+    """Remove all but the first three nodes from the inventory."""
     lines = lab.inventory.read_text(encoding="utf-8").splitlines(keepends=True)
     kept = "".join(line for line in lines if not re.match(r"  n[4-9]: ", line))
     lab.inventory.write_text(kept, encoding="utf-8")
 
 
 def named(lab: Lab, name: str) -> None:
-    """Have the inventory name a node after all others, unless it does."""
+    """Append a node to the inventory, unless it is there."""
     text = lab.inventory.read_text(encoding="utf-8")
     if f"\n  {name}: " not in text:
         *_, last = re.finditer(r"^  n\d+: .*\n", text, re.MULTILINE)
@@ -116,7 +116,7 @@ def healthy(lab: Lab, but: Collection[str] = ()) -> None:
 
 
 def moved_to(lab: Lab) -> str:
-    """The address that the third node has besides, and moves to."""
+    """Return the second address of the third node, to which it moves."""
     return lab.node("n3").address.rpartition(".")[0] + ".220"
 
 
@@ -137,7 +137,7 @@ etcdctl.sh compact --physical "$(etcdctl.sh get waste -w json | grep -o '"revisi
 
 
 def leave_free_pages(lab: Lab) -> None:
-    """Have every database take more room than its keys need."""
+    """Leave free pages in every database, so that `defrag` has something to do."""
     execute(lab.nodes[0], WASTE)
 
 
@@ -162,7 +162,7 @@ def _wipe_third(lab: Lab) -> None:
 
 
 def learner(lab: Lab, name: str) -> None:
-    """Leave a node a learner that runs: whoever added it died then."""
+    """Leave a node as a running learner, by killing `add-node` after it has started etcd."""
     named(lab, name)
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
@@ -189,7 +189,7 @@ def _second_address(lab: Lab) -> None:
 
 
 def _leave_first_address(lab: Lab) -> None:
-    """Nothing is left to do; and again nothing once the old address is off the host and out of the inventory."""
+    """Assert that nothing is left to do, before and after the old address is removed from the host and the inventory."""
     old = lab.node("n3").address
     new = moved_to(lab)
     drive.assert_converged(lab)
@@ -212,7 +212,7 @@ def _first_address(lab: Lab) -> None:
 
 
 def bring(lab: Lab, version: str) -> None:
-    """Have the cluster run a release; in the order of `TASKS` hardly anything is left to do for that."""
+    """Upgrade or downgrade the cluster to a version, if needed. The order of `TASKS` makes that rare."""
     if f'version: "{version}"' not in lab.inventory.read_text(encoding="utf-8"):
         words = ("upgrade", "--to", NEXT) if version == NEXT else ("downgrade", "--to", LINE)
         drive.must(lab, *words, "-y")

@@ -19,7 +19,7 @@ from tests.ports import free_port
 from . import declared_clients, drive, postgres
 from .postgres import USER, Postgres
 
-# Delivered files on this computer are only their owner's, so Patroni gets a copy.
+# Only their owner can read the files delivered to this computer, so Patroni gets a copy.
 _RELOAD = """cd {base} && cp delivered/current/* given/ && sed -i s,delivered/current,given, given/patroni.yml &&
 chown -R postgres given && for file in pg?/pid; do [ ! -f "$file" ] || kill -s HUP "$(cat "$file")"; done"""
 # Patroni waits until a stopped PostgreSQL is reaped, which a container's first process may never do.
@@ -99,7 +99,10 @@ class Pair:
 
     @contextmanager
     def keeping(self, primary, *, running=True):
-        """After the block it is the primary, with all rows, and not paused. With `running`, it has never stopped."""
+        """Assert that after the block this member is still the primary, has all rows, and is not paused.
+
+        With `running`, its PostgreSQL must never have stopped.
+        """
         member = self.members[primary]
         question = f"select (count(*), {'pg_postmaster_start_time()' if running else 0})::text from kept"  # noqa: S608
         (other,) = (each for each in self.members.values() if each is not member)
@@ -123,7 +126,7 @@ class Pair:
         )
 
     def stop(self, name, how=signal.SIGTERM):
-        """As `systemctl stop patroni` does. PostgreSQL stops too, unless Patroni is paused."""
+        """Stop Patroni as `systemctl stop patroni` does. PostgreSQL stops too, unless Patroni is paused."""
         file = self.members[name].place / "pid"
         if file.exists():
             os.kill(int(file.read_text()), how)

@@ -1,4 +1,4 @@
-"""PostgreSQL under Patroni on this machine, with a lab's cluster for its decisions; and somebody who writes to it."""
+"""Run PostgreSQL under Patroni on this machine, with a lab's cluster as its store and a client that keeps writing."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from tests.ports import free_port
 
 PACKAGES = ("patroni[etcd3]==4.1.5", "psycopg[binary]==3.3.10")
 USER = "postgres"
-"""Whom Debian's package makes: PostgreSQL does not run as root."""
+"""The user that Debian's package creates. PostgreSQL refuses to run as root."""
 TTL = 20
-"""Seconds, the least that Patroni takes, until somebody whom etcd does not hear is no leader any more."""
+"""Seconds until a leader that cannot reach etcd loses its lock. This is the lowest value that Patroni accepts."""
 PACE = {"ttl": TTL, "loop_wait": 2, "retry_timeout": 8}
 
 _LEADS = "I am (pg1), the leader with the lock"
@@ -46,7 +46,7 @@ with open(place, "a", buffering=1) as seen:
 
 
 def programs() -> Path | str:
-    """Find the newest PostgreSQL of this machine's packages; else say why there is none."""
+    """Return the folder of the newest PostgreSQL on this machine, or the reason why there is none."""
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[4]))
     if not found:
         return "there is no PostgreSQL here: `scripts/setup matrix` installs it"
@@ -54,9 +54,9 @@ def programs() -> Path | str:
 
 
 def environment(place: Path) -> Path | str:
-    """Install Patroni into an environment of its own, and return its programs; else say why it cannot be had.
+    """Install Patroni into a virtual environment. Return the folder of its programs, or the reason for a failure.
 
-    It is of the distribution's Python: the one that runs the tests may lie where PostgreSQL's user cannot go.
+    This uses the distribution's Python, because PostgreSQL's user may have no access to the one that runs the tests.
     """
     python = [str(place / "bin" / "python"), "-m", "pip", "install", "-q", "--disable-pip-version-check"]
     for words in (["/usr/bin/python3", "-m", "venv", str(place)], [*python, *PACKAGES]):
@@ -68,13 +68,13 @@ def environment(place: Path) -> Path | str:
 
 @dataclass(frozen=True)
 class Postgres:
-    """One member of PostgreSQL that Patroni keeps."""
+    """One PostgreSQL server that Patroni manages."""
 
     place: Path
     programs: Path
     port: int
     processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
-    """Patroni first."""
+    """The first is Patroni."""
 
     def restart_patroni(self, section: dict[str, Any]) -> None:
         """Give Patroni another section for etcd. It is killed, so that PostgreSQL keeps running."""
@@ -99,17 +99,17 @@ class Postgres:
 
     @property
     def writes(self) -> list[float]:
-        """When a write was acknowledged."""
+        """The times of the acknowledged writes."""
         seen = self.place / "written"
         return [float(line) for line in seen.read_text("ascii").splitlines()] if seen.exists() else []
 
     @property
     def longest_gap(self) -> float:
-        """Seconds between two writes that were acknowledged, or since the last one."""
+        """The longest time in seconds between two acknowledged writes, or since the last one."""
         return max(after - before for before, after in pairwise([*self.writes, time.time()]))
 
     def ask(self, query: str) -> str:
-        """Ask PostgreSQL as one more client."""
+        """Run a query over a new connection, and return its first value."""
         code = "import sys, psycopg; print(psycopg.connect(sys.argv[1]).execute(sys.argv[2]).fetchone()[0])"
         words = [str(self.programs / "python"), "-c", code, self.address, query]
         return subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
@@ -124,7 +124,7 @@ def place() -> Path:
 
 @contextmanager
 def folder() -> Iterator[Path]:
-    """A folder with Patroni in it; the test is skipped where that, or PostgreSQL, cannot be had."""
+    """Yield a folder with Patroni installed. Skip the test if Patroni or PostgreSQL is not available."""
     made = place()
     try:
         found = programs()
@@ -141,7 +141,7 @@ def folder() -> Iterator[Path]:
 def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
     """Run PostgreSQL under Patroni, and write to it all the time.
 
-    It is told of etcd as `certs.issue --kind patroni` says, and reads the files there: below `base`.
+    `section` is Patroni's configuration for etcd, as `certs.issue --kind patroni` gives it. Its files are below `base`.
     """
     found = programs()
     assert isinstance(found, Path)
@@ -172,7 +172,7 @@ def _give_files(section: dict[str, Any]) -> None:
 
 
 def until(true: Callable[[], object], seconds: float, log: Callable[[], str]) -> None:
-    """Wait for something; else tell what is known."""
+    """Wait for a condition, and fail with the end of the log at the deadline."""
     deadline = time.monotonic() + seconds
     while not true():
         assert time.monotonic() < deadline, log()[-4000:]
@@ -216,5 +216,5 @@ def configuration(running: Postgres, found: Path, section: dict[str, Any]) -> di
 
 
 def summary(running: Postgres) -> str:
-    """Say in one line what was written, for whoever reads the run."""
+    """Describe the writes in one line, for the summary of the test run."""
     return json.dumps({"writes": len(running.writes), "longest gap": round(running.longest_gap, 2)})

@@ -61,7 +61,7 @@ class Prometheus:
 
 @contextmanager
 def scraping(folder):
-    """Run it on the files of `monitoring`. Only the intervals are added."""
+    """Run Prometheus on the files that `monitoring` wrote. Only shorter intervals are added."""
     config = yaml.safe_load((folder / "prometheus.yml").read_text())
     (folder / "fast.yml").write_text(
         yaml.safe_dump({**config, "global": {"scrape_interval": "2s", "evaluation_interval": "2s"}})

@@ -1,4 +1,4 @@
-"""What a rotation leaves behind: on every port, with the applications that wrote on, and for the old CA's clients."""
+"""Check the result of a rotation: the served certificates, the clients' writes, and the old CA's clients."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from . import clients, drive
 
 
 def served_serials(lab: Lab) -> dict[str, int]:
-    """Return the serial that each port shows to a new connection, as openssl's library sees it."""
+    """Return the serial of the certificate that each port serves to a new connection."""
     return {
         f"{node.name}:{port}": drive.served(node, port).serial_number
         for node in lab.nodes
@@ -22,7 +22,7 @@ def served_serials(lab: Lab) -> dict[str, int]:
 
 
 def assert_no_request_repeated(lab: Lab, found: Mapping[str, Seen]) -> None:
-    """Every request was answered the first time, over the connections of the first one."""
+    """Assert that every request succeeded at its first attempt, and that no kept connection was replaced."""
     for mode, seen in found.items():
         assert (seen.failed, seen.retried) == ([], []), mode
         assert len(seen.acked) > 30, mode
@@ -32,7 +32,7 @@ def assert_no_request_repeated(lab: Lab, found: Mapping[str, Seen]) -> None:
 
 
 def assert_no_write_lost(lab: Lab, found: Mapping[str, Seen], starts: Mapping[str, int]) -> None:
-    """No request failed for good, nothing is lost, and each member has restarted twice."""
+    """Assert that no request failed after its retries, no write is lost, and each member has restarted twice."""
     for mode, seen in found.items():
         assert seen.failed == [], mode
         assert len(seen.acked) > 100, mode
@@ -43,7 +43,7 @@ def assert_no_write_lost(lab: Lab, found: Mapping[str, Seen], starts: Mapping[st
 
 
 def assert_only_new_ca_trusted(lab: Lab, folder: Path, old: Path) -> None:
-    """Members take the new CA's client, and the old one's no more."""
+    """Assert that all members accept the new CA's client and refuse the old CA's."""
     for each in (folder, old):
         clients.trust(lab, each)
     assert all(clients.accepted(lab, folder).values())
@@ -51,7 +51,11 @@ def assert_only_new_ca_trusted(lab: Lab, folder: Path, old: Path) -> None:
 
 
 def new_ca(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
-    """Two restarts each; who holds the bundle never fails; the old CA's client is refused at the very end."""
+    """Replace the CA while clients write.
+
+    Each member must restart twice, a client with the bundle must never fail, and the old CA's client must be accepted
+    until the last phase.
+    """
     clients.equip(lab, folder)
     clients.equip(lab, old)
     starts = drive.started(lab)
@@ -70,7 +74,7 @@ def new_ca(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
 
 
 def move_leader(lab: Lab) -> None:
-    """Have another member lead, in the middle of it all."""
+    """Transfer the leadership to another member."""
     seen = drive.document(lab, "status")
     other = next(member["id"] for member in seen["members"] if member["node"] != seen["leader"])
     execute(lab.node(seen["leader"]), 'etcdctl.sh move-leader "$1"', other)

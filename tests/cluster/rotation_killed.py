@@ -1,4 +1,4 @@
-"""The laptop dies after any step of a rotation: the next run goes on, and nobody notices."""
+"""Kill a rotation after any step. The next run must continue it, and clients must not notice."""
 
 from __future__ import annotations
 
@@ -21,18 +21,18 @@ from .rotation_checks import (
 from .version_pairs import Pair
 
 POINTS = ((0, "before"), (0, "0.01"), (0, "after"), (1, "after"), (2, "after"))
-"""Of new leaves, a step for each node: the number of the one that is cut, and when."""
+"""The kill points of a rotation of the leaves, which has one step for each node: the step's number, and when."""
 STEPS = 2 * 3 * 4 + 3
-"""Of a new CA: for each node three steps and a restart in two states, and a switch in one."""
+"""The steps of a CA replacement: each node has three steps and a restart in two phases, and a switch in the third."""
 
 
 def killed(lab: Lab, number: int, when: str, *words: str) -> drive.Done:
-    """Run a task, and die at a step, counted over all hosts."""
+    """Run a task, and kill it at a step. The steps of all hosts are counted together."""
     return drive.run(lab, "any", str(number), when, *words, program=CUT)
 
 
 def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
-    """Before the first step, in it, and after each: no request fails, none is repeated, no process ends."""
+    """Kill a rotation of the leaves at each point. No request may fail or be repeated, and no member may restart."""
     clients.equip(lab, folder)
     pids = drive.pids(lab)
     points = pair.part(POINTS)
@@ -51,7 +51,7 @@ def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
 
 
 def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
-    """Every run gets some steps further, and the old CA's client is welcome until the last state."""
+    """Kill a CA replacement every few steps until it completes. The old CA's client is accepted until the last phase."""
     for each in (folder, old):
         clients.equip(lab, each)
     starts = drive.started(lab)
@@ -78,7 +78,7 @@ def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
 
 
 def state(lab: Lab) -> State:
-    """Return how far the store says a replacement has come."""
+    """Return the phase of the CA replacement that the store records."""
     held = Store.beside(reader.load(lab.inventory)).load()
     assert held is not None
     assert held.rotation is not None
@@ -86,6 +86,6 @@ def state(lab: Lab) -> State:
 
 
 def repeated(lab: Lab) -> int:
-    """Count the steps with which the next run begins although they are done: leadership is transferred again."""
+    """Return 1 if the last completed step was a leadership transfer, which the next run repeats; otherwise 0."""
     done = [entry["step"] for entry in last_run(lab) if entry["event"] == "done"]
     return int(bool(done) and done[-1].startswith("transfer leadership"))

@@ -1,4 +1,4 @@
-"""Options of a unit's sandbox, and what a service below them sees of a path and may write to."""
+"""Sandbox options of a unit, and whether its service can then see a path and write to it."""
 
 from __future__ import annotations
 

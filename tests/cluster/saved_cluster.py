@@ -1,7 +1,7 @@
-"""A cluster as its first deploy left it, for tests that begin with one: deployed once, then unpacked on fresh nodes.
+"""Deploy a cluster once, and unpack it on fresh nodes for each test that starts with a running cluster.
 
-That takes a third of what a deploy takes, and no test depends on another: each finds the nodes' files, etcd's data and
-the folder on the laptop as they were. What `deploy` itself does is for tests that call it.
+That takes a third of the time of a deploy. Tests stay independent, because each gets the original node files, etcd data
+and operator's folder. Tests of `deploy` itself must call it.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from . import drive, preinstalled
 
 KEEP = """systemctl stop etcd && cd / && tar --format=posix -cSpf /.lab/deployed.tar \
     --exclude=etc/hosts --exclude=etc/hostname --exclude=etc/resolv.conf etc usr/local var/lib/etcd var/lib/etcdctl-remote"""
-"""In a folder that a reset leaves alone, with all there is of a file's time."""
+"""Archives a node's files with their exact times, in a folder that a reset does not touch."""
 GIVE = "tar -C / -xpf /.lab/deployed.tar && systemctl daemon-reload"
 
 
 def restore(lab: Lab) -> None:
-    """Have a fresh lab with a preinstalled release serve, with the inventory it came with."""
+    """Give a fresh lab a running cluster. The lab needs a preinstalled release and its original inventory."""
     kept = lab.state.with_name(f"{lab.name}.deployed")
     if not kept.exists():
         _deploy_and_keep(lab)
@@ -37,7 +37,7 @@ def restore(lab: Lab) -> None:
 
 
 def _deploy_and_keep(lab: Lab) -> None:
-    """Deploy, and keep what that made; then prove on the nodes, made fresh, that it is all there was."""
+    """Deploy and save the result. Then reset the nodes, unpack it, and assert that nothing is missing."""
     drive.deploy(lab)
     before = _files(lab)
     each(lab.nodes, lambda node: execute(node, KEEP))
@@ -50,14 +50,15 @@ def _deploy_and_keep(lab: Lab) -> None:
 
 
 def _files(lab: Lab) -> dict[str, str]:
-    """Take down all files but the release's, which are links, and those that etcd writes."""
+    """List the files below /etc and /usr. That leaves out the release, whose files are links, and etcd's data."""
     return {path: line for path, line in drive.all_files(lab).items() if ":/etc" in path or ":/usr" in path}
 
 
 def _give(lab: Lab) -> None:
-    """Unpack and start; not all in the same instant, or each would wait seven seconds for another's answer.
+    """Unpack the saved files, and start the members one after the other.
 
-    What systemd's journal says of it is there when this ends: tests ask it what came after.
+    Started at the same instant, each would wait seven seconds for another's answer. The systemd journal is synced at the
+    end, because tests read what it gets after this point.
     """
     each(lab.nodes, lambda node: execute(node, GIVE))
     for node in lab.nodes:
@@ -67,7 +68,7 @@ def _give(lab: Lab) -> None:
 
 
 def _await_peer_port(node: LabNode) -> None:
-    """Wait until a member speaks to peers: it does so before there is a quorum."""
+    """Wait until a member's peer port answers, which it does before there is a quorum."""
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline:
         with suppress(OSError):

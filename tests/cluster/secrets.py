@@ -1,4 +1,4 @@
-"""Where a private key must never be seen, and how it is told there from everything else."""
+"""Search nodes and this computer for leaked private keys, and check file permissions."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 
 FOLDERS = ("/tmp", "/var/tmp", "/run", "/dev/shm", "/root", "/home", "/var/log")
-"""Searched on a node beside etcd's own directory, files of up to 1 MiB: 15 ms for the last three."""
+"""The folders that are searched on a node besides etcd's own, for files of up to 1 MiB. The last three take 15 ms."""
 CONFIG = "/etc/etcd"
 FORGOTTEN = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----")
-"""A key in a file or a text, whosever it is."""
+"""Matches any private key in PEM, also one that is not ours."""
 WINDOW = 16
-"""So many characters of base64 in a row tell a secret."""
+"""This many consecutive characters of a secret's base64 count as a leak."""
 STRIDE = 4
 _BASE64 = re.compile(rb"[A-Za-z0-9+/]{%d,}" % WINDOW)
 _PASSWORD = re.compile(rb"\bp[0-9a-f]{40}\b")
@@ -46,10 +46,10 @@ _WANTED = {
     re.compile(r"etcdctl\.env"): "f 640",
     _OWN_KEY: "f 640",
 }
-"""All there may be in etcd's directory, by its path there."""
+"""The paths that may exist in etcd's directory, relative to it."""
 
-# $1 etcd's directory, the others are where files are that were meant to be gone. Three lines of base64: what
-# there is below the first, a tar of all files, the system's journal; and a last one. Then etcd is stopped.
+# $1 is etcd's directory, and the other arguments are the folders to search for leftover files. Prints three lines of
+# base64: a listing of $1, a tar of all files, and the systemd journal. A last line marks the end.
 LOOK = r"""
 find "$1" -printf '%p|%y %m %u:%g\0' 2>/dev/null | base64 -w0; echo
 find "$@" -xdev \( -path /run/log -o -path /run/udev -o -path /var/log/journal \) -prune \
@@ -59,7 +59,7 @@ echo end
 """
 STOP = "systemctl stop --no-block etcd.service || :\n"
 BROKEN = (Failed, ValueError, tarfile.TarError)
-"""What becomes of a look when the node goes down meanwhile."""
+"""The errors that a scan raises if the node goes down meanwhile."""
 
 
 # -- what is secret ------------------------------------------------------------------------
@@ -68,13 +68,13 @@ _OPENERS: list[pyrage.x25519.Identity | str] = []
 
 
 def opened_by(opener: pyrage.x25519.Identity | str) -> None:
-    """Take the identity or the passphrase that opens a test's sealed keys, before there are any."""
+    """Register the identity or passphrase that decrypts a test's sealed keys. Call it before any are created."""
     _OPENERS.insert(0, opener)
 
 
 @functools.lru_cache(maxsize=256)
 def opened(sealed: bytes) -> bytes:
-    """Open a sealed key: one that nobody can open would be searched for in vain."""
+    """Decrypt a sealed key, or fail: the search for leaks could not recognise a key that it cannot read."""
     for opener in _OPENERS:
         with suppress(pyrage.DecryptError):
             if isinstance(opener, str):
@@ -85,7 +85,7 @@ def opened(sealed: bytes) -> bytes:
 
 @functools.lru_cache(maxsize=4096)
 def _secrets(pem: bytes) -> tuple[bytes, ...]:
-    """Return the numbers that make a key private, or their beginnings; none if this is no key we can read."""
+    """Return the secret numbers of a private key, or their first bytes; empty if the key cannot be read."""
     if passwords := _PASSWORD.findall(pem):
         return tuple(passwords)
     with suppress(ValueError, TypeError):
@@ -103,7 +103,7 @@ def _secrets(pem: bytes) -> tuple[bytes, ...]:
 
 
 def _windows(secret: bytes) -> Iterator[bytes]:
-    """Yield what its base64 shows of it, wherever in a longer text it begins."""
+    """Yield every run of `WINDOW` characters in a secret's base64, for each of the three alignments."""
     for before in range(3):
         text = base64.b64encode(bytes(before) + secret).rstrip(b"=")[4 * bool(before) : -1]
         yield from (text[at : at + WINDOW] for at in range(len(text) - WINDOW + 1))
@@ -111,16 +111,16 @@ def _windows(secret: bytes) -> Iterator[bytes]:
 
 @dataclass(frozen=True)
 class Keys:
-    """Private keys, to be found in a text or a file in whatever form: PEM, DER, base64 however wrapped."""
+    """Private keys to search for, in any form: PEM, DER, or base64 with any line breaks."""
 
     secrets: frozenset[bytes]
     windows: frozenset[bytes]
     signing: frozenset[bytes] = frozenset()
-    """Those among the secrets that are CAs': no node has one."""
+    """The secrets of the CAs' keys, which no node may have."""
 
     @classmethod
     def below(cls, *folders: Path) -> Keys:
-        """Take every key that lies in a `*.key` or, sealed, in a `*.key.age` below these folders."""
+        """Load every `*.key` and every sealed `*.key.age` below these folders."""
         paths = {path for folder in folders for path in folder.rglob("*.key") if path.is_file()}
         found = {path: _secrets(path.read_bytes()) for path in paths}
         sealed = {path for folder in folders for path in folder.rglob("*.key.age")}
@@ -138,11 +138,11 @@ class Keys:
         return Keys(self.secrets | other.secrets, both, self.signing | other.signing)
 
     def shown_in(self, text: bytes) -> bool:
-        """Tell whether one of them, or anybody's in PEM, is in a text."""
+        """Whether a text contains one of these keys, or any private key in PEM."""
         return FORGOTTEN.search(text) is not None or self.theirs_in(text)
 
     def theirs_in(self, text: bytes) -> bool:
-        """Tell whether one of them is in a text."""
+        """Whether a text contains one of these keys."""
         if any(secret in text for secret in self.secrets):
             return True
         runs = (found[0] for found in _BASE64.finditer(text))
@@ -154,7 +154,7 @@ class Keys:
 
 @dataclass(frozen=True)
 class NodeScan:
-    """What a node has where no key belongs, and of what kind all below etcd's directory is."""
+    """The files and journal of a node that are searched for keys, and the permissions below etcd's directory."""
 
     modes: dict[str, str]
     """Path → type, mode and owner."""
@@ -163,7 +163,7 @@ class NodeScan:
 
     @classmethod
     def read(cls, listing: str) -> NodeScan:
-        """Read what LOOK says; one of BROKEN if that is not all of it."""
+        """Parse the output of `LOOK`. Raises one of `BROKEN` if it is incomplete."""
         *lines, end = listing.splitlines() or [""]
         modes, packed, journal = (base64.b64decode(line, validate=True) for line in lines)
         if end != "end" or not packed.endswith(bytes(1024)):
@@ -178,12 +178,12 @@ class NodeScan:
 
 
 def look(node: LabNode, then: str = "") -> NodeScan:
-    """Look at a node, all at once."""
+    """Scan a node with a single command."""
     return NodeScan.read(execute(node, LOOK + then, CONFIG, *FOLDERS))
 
 
 def complaints(seen: NodeScan, keys: Keys) -> Iterator[str]:
-    """Say what is wrong on a node: a key where none belongs, a file with wrong rights."""
+    """Yield each leaked key and each wrong permission on a node."""
     root = next(iter(seen.modes), CONFIG)
     signing = Keys.of(keys.signing, keys.signing)
     for path, content in seen.files.items():
@@ -198,17 +198,17 @@ def complaints(seen: NodeScan, keys: Keys) -> Iterator[str]:
 
 
 def _leaks_key(path: Path, content: bytes, keys: Keys) -> bool:
-    """Tell whether a file has a key; one to log in with is no secret of ours."""
+    """Whether a file contains a private key. In `.ssh`, only our own keys count, because login keys belong there."""
     return keys.theirs_in(content) if path.parent.name == ".ssh" else keys.shown_in(content)
 
 
 def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
-    """Name what below etcd's directory does not belong there, or somebody could read or change who must not."""
+    """Yield each path below etcd's directory that is unexpected, or has the wrong mode or owner."""
     root = next(iter(modes), "")
     if f"{root}/pki" not in modes:
-        return  # somebody else's, or taken away: no key of ours was ever there
+        return  # another tool's directory, or emptied: it has no key of ours
     sets = {path: about for path, about in modes.items() if re.fullmatch(f"{re.escape(root)}/{_FILES}", path)}
-    # The former set of a member that ran as root stays root's.
+    # If a member ran as root before, its previous set of certificates still belongs to root.
     former = tuple(
         path for path, about in sets.items() if about.endswith(":root") and modes[root] in sets.values()
     )
@@ -224,13 +224,16 @@ def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
 
 
 def _only_roots(path: Path, about: str, modes: dict[str, str]) -> bool:
-    """A login always is. Beside a key for tokens, etcdctl's key may be: tests with auth on assert that it is."""
+    """Whether a file is meant for root alone: `login.key` always, and `etcdctl.key` optionally beside a `token.key`.
+
+    Tests with auth assert the mode of `etcdctl.key` themselves.
+    """
     auth = str(path.with_name("token.key")) in modes
     return path.name == "login.key" or (path.name == "etcdctl.key" and auth and about.startswith("f 600"))
 
 
 def wanted(path: Path, about: str, group: str) -> str:
-    """Say what a path should be; of what a run is writing just now only root sees anything."""
+    """Return the expected type, mode and owner of a path. Only root may enter a run's temporary folder."""
     if path.name.startswith(".etcdctl-remote."):
         return "d 700 root:root"
     if any(parent.name.startswith(".etcdctl-remote.") for parent in path.parents):
@@ -246,7 +249,7 @@ def wanted(path: Path, about: str, group: str) -> str:
 
 
 def scratch(inventory: Path) -> Path:
-    """Say where the temporary folders of all runs with an inventory are."""
+    """Return the parent of the temporary folders of all runs with this inventory."""
     return inventory.parent.with_name(f"{inventory.parent.name}.tmp")
 
 
@@ -257,7 +260,7 @@ def temporary(inventory: Path) -> Path:
 
 
 def files_with(keys: Keys, folder: Path) -> list[Path]:
-    """Name the files below a folder that have a key."""
+    """List the files below a folder that contain a private key."""
     files = (path for path in folder.rglob("*") if path.is_file())
     return [path for path in files if keys.shown_in(path.read_bytes())]
 
@@ -267,14 +270,14 @@ def stores(lab: Lab) -> Path:
 
 
 def laptop_complaints(lab: Lab, keys: Keys) -> Iterator[str]:
-    """Say what is wrong on the laptop: a key in a temporary folder, a store others can read."""
+    """Yield each fault on this computer: a key in a temporary folder, or a store that others can read."""
     for path in files_with(keys, scratch(lab.inventory)):
         yield f"{path} has a private key"
     yield from open_to_others(stores(lab))
 
 
 def open_to_others(folder: Path) -> list[str]:
-    """Name what somebody else than its owner could read, or write; what a CA's people put there is theirs."""
+    """List the paths that are not private to the folder's owner. Certificates that an external CA returned are exempt."""
     rights = {True: 0o700, False: 0o600}
     found = [path for path in (folder, *folder.rglob("*")) if path.exists() and not path.is_symlink()]
     ours = [path for path in found if (path.parent.name, path.suffix) != ("requests", ".crt")]
@@ -289,7 +292,7 @@ def open_to_others(folder: Path) -> list[str]:
 
 
 def scan_and_stop(given: Sequence[Lab]) -> None:
-    """Search labs that a test is done with, and stop etcd on them: a pool of idle clusters would cost a core."""
+    """Search labs for leaks after a test, and stop etcd on them, because the idle clusters would use up a core."""
     places = [(lab, node) for lab in given for node in lab.hosts]
     keys = {lab.name: Keys.below(stores(lab)) for lab in given}
     seen = each(places, lambda place: last_look(place[1]))
@@ -306,7 +309,7 @@ def scan_and_stop(given: Sequence[Lab]) -> None:
 
 
 def last_look(node: LabNode) -> NodeScan | None:
-    """Look, and stop etcd; a node that a test has switched off is quiet, and not asked."""
+    """Scan a node and stop its etcd. Return None if a test has switched the node off."""
     if node.handle().status != "running":
         return None
     try:

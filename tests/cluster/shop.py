@@ -46,7 +46,7 @@ def define(plane, kind):
 
 
 def await_collector(plane, plural):
-    """The garbage collector looks for new resources every 30 s."""
+    """Wait until the garbage collector watches a new resource. It looks for those every 30 s."""
     watched = f"example.com/v1, Resource={plural}"
     until(lambda: watched in plane.log("kube-controller-manager"), f"the garbage collector watches {plural}")
 
@@ -62,7 +62,7 @@ def _workload(name, replicas):
 
 @dataclass(frozen=True)
 class Shop:
-    """One namespace."""
+    """A namespace with the objects of an application."""
 
     plane: ControlPlane
     name: str
@@ -112,7 +112,7 @@ class Shop:
         until(lambda: self.get("persistentvolumeclaims", name)["status"]["phase"] == "Bound", "a bound claim")
 
     def add_job(self, name, *, finished=False):
-        """Without a kubelet, only a Job that needs no Pod can finish."""
+        """Add a Job. Without a kubelet, only a Job that needs no Pod can finish."""
         spec = {"template": _pods(name, restartPolicy="Never"), "completions": 0 if finished else 1}
         self.add("jobs", name, spec=spec)
         until(lambda: self.get("jobs", name)["status"].get("completionTime" if finished else "active"), name)

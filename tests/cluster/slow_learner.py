@@ -26,7 +26,10 @@ def deploy_with_short_log(lab: Lab) -> None:
 
 @contextmanager
 def without_snapshot(node: LabNode) -> Iterator[None]:
-    """The leader sends a snapshot over a connection of its own: cut it. No other one sends as much."""
+    """Block the leader's snapshot during the block, by resetting each peer connection that exceeds 100 kB.
+
+    The snapshot has a connection of its own, and no other connection sends as much.
+    """
     large = "-m connbytes --connbytes 100000: --connbytes-dir original --connbytes-mode bytes"
     rule = f"INPUT -p tcp --dport 2380 {large} -j REJECT --reject-with tcp-reset"
     execute(node, f"iptables -I {rule}")

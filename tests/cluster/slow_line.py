@@ -17,7 +17,7 @@ from . import drive
 
 PACKET = 1400
 BURST = 0.004
-"""Seconds of the line that are relayed in one piece. With single packets, the relay would slow a fast line down."""
+"""The relay forwards this many seconds of traffic at once. With single packets, it would slow a fast line down."""
 
 
 @dataclass
@@ -51,7 +51,7 @@ class Chain:
 
 @dataclass
 class Line:
-    """Seconds of a round trip, and both directions."""
+    """A slow line: its round-trip time in seconds, and its two directions."""
 
     round_trip: float
     up: Direction
@@ -92,7 +92,7 @@ class Line:
             up.join()
 
     def _one_way(self, source, sink, direction: Direction, node: LabNode, numbered, arrived) -> None:
-        """Each piece carries the number of its round trip."""
+        """Relay one direction of a connection. Each piece carries the number of its round trip."""
         under_way: queue.Queue[tuple[float, bytes, int]] = queue.Queue()
         delivering = _background(_deliver, under_way, sink, arrived)
         with suppress(OSError):
@@ -119,7 +119,7 @@ def _background(work, *arguments) -> threading.Thread:
 
 @contextmanager
 def slow_line(lab: Lab, round_trip: float = 0.15, down: float = 2e6, up: float = 1e9) -> Iterator[Line]:
-    """Have the inventory reach every node over one slow line, of so many bits a second."""
+    """Route the inventory's SSH connections through one slow line. `down` and `up` are in bits a second."""
     line = Line(round_trip, Direction(up), Direction(down))
     with ExitStack() as stack:
         for path in (lab.inventory, lab.known_hosts):

@@ -105,7 +105,7 @@ def cpu_limit(lab, node):
 
 
 def memory_limit(lab, node):
-    """Room for its heap, but not for its database."""
+    """Limit etcd's memory so that its heap fits, but its database does not."""
     heap = int(
         execute(node, "sed -n 's/^RssAnon://p' /proc/$(systemctl show -P MainPID etcd)/status").split()[0]
     )
@@ -142,7 +142,7 @@ def lister(lab, node):
 
 
 def large_lists(lab, node):
-    """Four at once, because etcd logs the client only of a request that takes 300 ms."""
+    """Keep listing all keys from four clients at once, because etcd logs the client only if a request takes 300 ms."""
     once = (
         f"/usr/local/bin/etcdctl.sh --endpoints https://{node.address}:2379 get --prefix {PREFIX} -w protobuf"
     )
@@ -175,7 +175,7 @@ def slow_link(lab, node):
 
 @contextmanager
 def far_away(lab, node):
-    """Its connections are new, so they have never been faster."""
+    """Add 150 ms of latency to a node. Its etcd restarts, so that none of its connections has ever been faster."""
     with latency.delayed(node, 150):
         leads = drive.document(lab, "status")["leader"] == node.name
         execute(node, "systemctl restart etcd")

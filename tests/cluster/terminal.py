@@ -19,12 +19,12 @@ from tests.waiting import PATIENCE
 from . import drive, secrets
 
 Answers = Sequence[tuple[str, str | Callable[[], str]]]
-"""What is asked for, as a pattern, and what is typed then, or gives it; in this order, each once."""
+"""Pairs of a prompt's pattern and the text to type, or a function that returns it. Each is used once, in order."""
 PASSPHRASE = "correct horse"
 
 
 def encrypted(lab: Lab) -> Path:
-    """Copy the lab's key, under a passphrase."""
+    """Return a copy of the lab's SSH key that is encrypted with a passphrase."""
     key = lab.state / "id_encrypted"
     key.write_bytes(lab.key.read_bytes())
     key.chmod(0o600)
@@ -58,7 +58,7 @@ def on(
     program: Sequence[str] = drive.PROGRAM,
     timeout: float = 4 * PATIENCE,
 ) -> drive.Done:
-    """Run one task on a terminal of its own; everything it shows comes as standard output."""
+    """Run one task on a pseudo-terminal. All that it shows is returned as standard output."""
     master, slave = pty.openpty()
     began = time.monotonic()
     temporary = secrets.temporary(inventory)
@@ -105,7 +105,7 @@ def _converse(master: int, answers: list[tuple[str, str | Callable[[], str]]], d
             continue
         try:
             piece = os.read(master, 65536)
-        except OSError:  # Linux's way to say that nobody has the other end open
+        except OSError:  # on Linux, this means that the other end is closed
             piece = b""
         if not piece:
             assert not answers, f"never asked for {answers[0][0]!r}\n{shown}"

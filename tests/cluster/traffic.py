@@ -34,17 +34,17 @@ done
 
 @dataclass
 class Traffic:
-    """What a client has seen; complete once the traffic has ended."""
+    """The client's results. They are complete once the traffic has ended."""
 
     acknowledged: int = 0
     wrong: tuple[str, ...] = ()
     longest_gap: float = 0.0
-    """Seconds between two acknowledged writes."""
+    """The longest time between two acknowledged writes, in seconds."""
 
 
 @contextmanager
 def traffic(lab: Lab, node: LabNode) -> Iterator[Traffic]:
-    """Write and read through all members while the block runs; then nothing may be missing."""
+    """Write and read through all members during the block, and then assert that no write is lost."""
     endpoints = [f"https://{member.address}:2379" for member in lab.nodes]
     args = [",".join(endpoints), ",".join(reversed(endpoints))]
     execute(node, "rm -rf /var/tmp/traffic")
@@ -64,7 +64,7 @@ def traffic(lab: Lab, node: LabNode) -> Iterator[Traffic]:
 
 
 def _nothing_lost(lab: Lab, seen: Traffic) -> None:
-    """Hold every acknowledged write against what each member has."""
+    """Assert that no read was wrong, and that each member has every acknowledged write."""
     assert seen.wrong == ()
     for node in lab.nodes:
         text = execute(node, "etcdctl.sh get --prefix traffic/").split()
@@ -75,7 +75,7 @@ def _nothing_lost(lab: Lab, seen: Traffic) -> None:
 
 
 def _until(node: LabNode, condition: str) -> None:
-    """Wait up to 20 s for something in the client's folder."""
+    """Wait up to 20 s until a shell condition holds in the client's folder."""
     execute(
         node,
         f"""n=0; while [ $n -lt 200 ]; do

@@ -1,4 +1,4 @@
-"""Each etcd on each Debian; of many points each pair tries its part."""
+"""Pairs of an etcd version and a Debian release, which divide a test's kill points among them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Point = TypeVar("Point")
 
 @dataclass(frozen=True)
 class Pair:
-    """A release of etcd and one of Debian, and which of many points are tried there: together they try all."""
+    """A version of etcd, a release of Debian, and their share of the points. All pairs together cover every point."""
 
     version: str
     os: str
@@ -33,4 +33,4 @@ PAIRS = tuple(
     for first, version in enumerate(BUILT_WITH_GO)
     for shift, os in enumerate(SUITES)
 )
-"""So every point is tried on two releases, and every release has two parts of three."""
+"""Every point is tried on two versions of etcd, and each version gets two thirds of the points."""
