@@ -1,4 +1,4 @@
-"""Let a lab's nodes download: a mirror of one release in their network, and this computer's curl or wget."""
+"""Let a lab's nodes download etcd: serve a release in their network, and lend them this computer's curl or wget."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Nodes of another architecture on this machine, by qemu."""
+"""Run nodes of another architecture on this machine, with qemu."""
 
 from __future__ import annotations
 

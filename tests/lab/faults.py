@@ -1,4 +1,4 @@
-"""What happens to hosts: cut off, killed, rebooted, filled up, frozen, and made fresh again."""
+"""Faults for lab nodes: partitions, kills, reboots, full disks and frozen units, and the reset that undoes them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BALLAST = "lab-ballast"
 
 
 def cut(one: LabNode, other: LabNode) -> None:
-    """Drop all packets between two nodes, both ways, both families; SSH from outside stays."""
+    """Drop all IPv4 and IPv6 packets between two nodes, in both directions. SSH from outside still works."""
     execute(one, script("cut"), *_addresses(other))
     execute(other, script("cut"), *_addresses(one))
 
@@ -37,7 +37,7 @@ def isolate(lab: Lab, node: LabNode) -> None:
 
 
 def close(node: LabNode, port: int) -> None:
-    """Drop all packets from and to a port, the node's own and any other's; `rejoin` undoes it."""
+    """Drop a node's packets from and to a port, whether local or remote. `rejoin` undoes it."""
     execute(node, script("close"), str(port))
 
 
@@ -48,7 +48,7 @@ def rejoin(lab: Lab) -> None:
 
 @contextlib.contextmanager
 def slowed(nodes: Sequence[LabNode], megabytes: float) -> Iterator[None]:
-    """Let nodes send no more than so many megabytes a second."""
+    """Limit the nodes' outgoing traffic to this many megabytes a second."""
     limit = 'tc qdisc replace dev eth0 root tbf rate "$1"kbit burst 256kb latency 1s'
     each(list(nodes), lambda node: execute(node, limit, f"{megabytes * 8000:.0f}"))
     try:
@@ -65,7 +65,7 @@ def _addresses(node: LabNode) -> list[str]:
 
 
 def power_off(node: LabNode) -> None:
-    """Pull the plug: every process gets SIGKILL, nothing is flushed by anyone."""
+    """Kill the container with SIGKILL, so that no process can flush anything."""
     node.handle().kill("SIGKILL")
     _until(node, lambda: node.handle().status == "exited", "did not die")
 
@@ -77,12 +77,12 @@ def power_on(node: LabNode) -> None:
 
 
 def shut_down(node: LabNode) -> None:
-    """Shut down in order: systemd stops its units."""
+    """Shut a node down cleanly: systemd stops its units."""
     node.handle().stop(timeout=30)
 
 
 def reboot(node: LabNode) -> None:
-    """Shut down in order and come up again, with the same address and disks."""
+    """Shut a node down cleanly and start it again, with the same address and disks."""
     node.handle().restart(timeout=30)
     await_boot(node)
 
@@ -112,7 +112,7 @@ def thaw(node: LabNode, unit: str = "ssh.service") -> None:
 
 @contextlib.contextmanager
 def frozen(node: LabNode, unit: str = "ssh.service") -> Iterator[None]:
-    """Hold a unit frozen for a while."""
+    """Freeze a unit during the block."""
     freeze(node, unit)
     try:
         yield
@@ -139,7 +139,7 @@ def busy(nodes: Sequence[LabNode]) -> Iterator[None]:
 
 
 def fill(node: LabNode, folder: str, leave_kb: int = 0) -> None:
-    """Fill the disk under a folder, all but `leave_kb`. Only where the lab has a small disk."""
+    """Fill the disk of a folder until `leave_kb` are free. Use it only on a lab's small disks."""
     execute(
         node,
         script("fill"),
@@ -158,10 +158,10 @@ def free(node: LabNode, folder: str) -> None:
 
 
 def reset(lab: Lab, nodes: Sequence[LabNode] | None = None) -> None:
-    """Bring the nodes back to what they were when the lab came up, in the same containers.
+    """Return the nodes to their state at the lab's creation, in the same containers.
 
-    Kills etcd and all that came in over SSH, removes every file that was not there, restores
-    the changed ones, opens the network. Nodes that are off are started.
+    This kills etcd and all processes started over SSH, removes new files, restores changed ones, and undoes network
+    faults. Nodes that are off are started.
     """
     each(list(nodes or lab.hosts), lambda node: _reset(node, lab.disks))
 

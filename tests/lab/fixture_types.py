@@ -19,16 +19,16 @@ Release = Callable[[str], Path]
 
 
 class LabOptions(TypedDict, total=False):
-    """What a lab may have beside its nodes."""
+    """The optional settings of a lab."""
 
     os: str
     jump: bool
     disks: Mapping[str, int]
-    """Megabytes by mount point: file systems of their own."""
+    """Separate file systems: their size in megabytes, by mount point."""
 
 
 class LabFactory(Protocol):
-    """Give a fresh lab of a shape; the containers are made once a run and reset between tests."""
+    """Returns a fresh lab. Its containers are created once for each test run, and reset between tests."""
 
     def __call__(
         self, nodes: int = 3, *, version: str = NEWEST, **special: Unpack[LabOptions]

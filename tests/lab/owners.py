@@ -1,4 +1,4 @@
-"""Labs of test runs carry their run's process, so that a later run removes what a killed one left."""
+"""Label a test's lab with its process, so that a later run can remove the labs of a killed one."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdctl_remote.lab.nodes import down
 
 
 def me() -> str:
-    """Name this process so that another can tell whether it still runs: pid and start time."""
+    """Return this process's ID and start time, from which another process can tell whether it still runs."""
     return f"{os.getpid()}:{_started(os.getpid())}"
 
 
@@ -39,7 +39,7 @@ def _owner(thing: Any) -> tuple[str, str, str]:
 
 
 def _started(pid: int) -> str:
-    """A process's start time in clock ticks since boot; empty if there is no such process."""
+    """Return a process's start time in clock ticks since boot; empty if there is no such process."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:

@@ -18,16 +18,16 @@ from tests.lab.fixture_types import MATRIX_ONLY, MIXED, UPGRADE
 
 
 def demo(say: Say) -> None:
-    """Everything for three Debian 12 nodes with the current release. `make test` needs no more."""
+    """Prepare for three Debian 12 nodes with the current release. `make test` needs no more."""
     engine.connect(say)
     image.ensure("debian12", say)
     releases.ensure(releases.FOR_TESTS[0], say=say)
 
 
 def check(say: Say) -> None:
-    """Everything that `make check` uses; a release that no source gives is said, and its tests skip.
+    """Prepare for `make check`. A release that is not available is reported, and its tests are skipped.
 
-    Images wait for a mirror, releases for the compiler: they are made side by side.
+    Images wait for a mirror and releases for the compiler, so both are built in parallel.
     """
     engine.connect(say)
     with ThreadPoolExecutor(1) as beside:
@@ -39,7 +39,7 @@ def check(say: Say) -> None:
 
 
 def matrix(say: Say) -> None:
-    """The same, the other releases, each Debian, a node of another architecture, and PostgreSQL as an application."""
+    """Prepare for `make matrix`: as `check`, plus the other releases and images, another architecture, and PostgreSQL."""
     check(say)
     for version in MATRIX_ONLY:
         _try(partial(releases.ensure, version, say=say), say)

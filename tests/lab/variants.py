@@ -1,4 +1,4 @@
-"""Kinds of hosts that operators really have; `faults.reset` makes a node plain again."""
+"""Turn a node into a kind of host that operators really have. `faults.reset` undoes it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def umask_077(node: LabNode) -> None:
 
 
 def no_sftp(node: LabNode) -> None:
-    """Take the sftp subsystem away."""
+    """Remove sshd's sftp subsystem."""
     execute(node, "sed -i '/^Subsystem/d' /etc/ssh/sshd_config && systemctl restart ssh")
 
 
@@ -33,7 +33,7 @@ def foreign_locale(node: LabNode, name: str = "de_DE.UTF-8") -> None:
 
 
 def proxies(node: LabNode) -> None:
-    """Set proxy variables for every login, as firms' images do; nothing listens there."""
+    """Set proxy variables for every login, as corporate images do. Nothing listens at that proxy."""
     execute(
         node,
         script("proxies"),
@@ -41,7 +41,7 @@ def proxies(node: LabNode) -> None:
 
 
 def architecture(node: LabNode, machine: str) -> None:
-    """Have a node say that it is of another architecture, `aarch64`: see `emulation.emulate`."""
+    """Have a node report another architecture, such as `aarch64`. See `emulation.emulate`."""
     execute(
         node,
         script("architecture"),

@@ -104,7 +104,7 @@ class VirtualMachine:
         self.execute("systemctl is-system-running --wait || :")
 
     def cut_power(self) -> None:
-        """Lose the guest's memory. No write to a disk is torn or reordered."""
+        """Kill qemu, which loses the guest's memory. No write to a disk is torn or reordered."""
         if self._qemu:
             self._qemu.kill()
             self._qemu.wait()
@@ -116,7 +116,7 @@ class VirtualMachine:
             (self._folder / disk).unlink()
 
     def execute(self, commands: str) -> str:
-        """Run shell commands as root, and return their output. Failed if they fail."""
+        """Run shell commands as root, and return their output. Raises Failed if they fail."""
         options = (
             f"Port={self._port}",
             f"IdentityFile={self.lab.key}",

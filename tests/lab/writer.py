@@ -1,11 +1,12 @@
-"""Applications that write all the time over TLS, and count every single request.
+"""Clients that keep writing over TLS, and record every request.
 
-`python tests/lab/writer.py FOLDER fresh|kept PAUSE WAIT URL…` writes until FOLDER/stop appears, then puts
-what it has seen into FOLDER/MODE.json. `fresh` makes a new TLS connection for every write, `kept` keeps one
-to each member. Each wait in a request has WAIT seconds. With FOLDER/retry there, one that fails is tried at the next
-member for up to fifteen times as long, with a pause once all were tried, as client libraries do; it is counted.
-Certificates are read from FOLDER/{ca.crt,client.pem} for the next connection after they change. When the first write
-is through, a line says so.
+`python tests/lab/writer.py FOLDER fresh|kept PAUSE WAIT URL…` writes until FOLDER/stop appears, and then saves its
+results in FOLDER/MODE.json. `fresh` opens a new TLS connection for every write, and `kept` keeps one to each member. It
+prints a line after the first write.
+
+WAIT is the timeout in seconds of each phase of a request. If FOLDER/retry exists, a failed write is recorded and retried
+on the next member for up to 15 times WAIT, with a pause after each round, as client libraries do. When
+FOLDER/{ca.crt,client.pem} change, the next connection uses the new files.
 """
 
 from __future__ import annotations
@@ -28,38 +29,38 @@ from urllib.parse import urlsplit
 from etcdctl_remote.lab.model import Lab
 
 TIMEOUT = 0.2
-"""Seconds for each wait in a request: to connect, to shake hands, for the answer."""
+"""The timeout in seconds of each phase of a request: connection, handshake and answer."""
 PATIENCE = 15
-"""So many of them until a write that is tried again counts as failed."""
+"""A write that is retried counts as failed after this many timeouts."""
 PAUSE = 0.02
-"""Seconds between two writes, unless told otherwise."""
+"""The default number of seconds between two writes."""
 MODES: tuple[Literal["fresh", "kept"], ...] = ("fresh", "kept")
 
 
 @dataclass
 class Seen:
-    """What one client has seen."""
+    """The results of one client."""
 
     acked: list[tuple[int, float]] = field(default_factory=list)
-    """Which write was acknowledged, and when."""
+    """The number and the time of each acknowledged write."""
     failed: list[tuple[int, str]] = field(default_factory=list)
     retried: list[tuple[int, str]] = field(default_factory=list)
     connections: int = 0
     began: int = field(default_factory=time.time_ns)
-    """Tells its writes from those of others before it to the same keys."""
+    """Part of each value, to tell this client's writes from an earlier client's writes to the same keys."""
 
     def value(self, number: int) -> str:
-        """Return what it wrote under a number."""
+        """Return the value of the write with this number."""
         return f"{number}@{self.began}"
 
     @property
     def longest_gap(self) -> float:
-        """Seconds between two acknowledged writes."""
+        """The longest time between two acknowledged writes, in seconds."""
         return max((b[1] - a[1] for a, b in pairwise(self.acked)), default=0.0)
 
 
 class Client:
-    """One application."""
+    """A client that keeps writing to the members in turn."""
 
     def __init__(
         self, folder: Path, mode: str, urls: list[str], pause: float = PAUSE, wait: float = TIMEOUT
@@ -73,7 +74,7 @@ class Client:
         self.seen = Seen()
         self.context = ssl.create_default_context()
         self.loaded: tuple[int, ...] = ()
-        """Which certificates `context` has: loading them takes as long as a connection."""
+        """Identifies the certificate files in `context`. They are cached, because loading takes as long as a connection."""
 
     def run(self) -> None:
         """Write until told to stop."""
@@ -148,14 +149,14 @@ def encoded(text: str) -> str:
 
 
 def equip(lab: Lab, folder: Path, node: str = "n1") -> None:
-    """Give the clients what the laptop holds now: the bundle, and a node's client certificate with its key."""
+    """Give the clients the store's current CA bundle, and a node's client certificate with its key."""
     trust(lab, folder)
     own = (_store(lab) / node / f"etcdctl.{end}" for end in ("crt", "key"))
     _replace(folder / "client.pem", b"".join(path.read_bytes() for path in own))
 
 
 def trust(lab: Lab, folder: Path) -> None:
-    """Give the clients the bundle that the laptop holds now, and no certificate."""
+    """Give the clients the store's current CA bundle, but no new certificate."""
     folder.mkdir(exist_ok=True)
     _replace(folder / "ca.crt", (_store(lab) / "ca.crt").read_bytes())
 
@@ -181,9 +182,9 @@ def writing(
     wait: float = TIMEOUT,
     scheme: str = "https",
 ) -> Iterator[dict[str, Seen]]:
-    """Have both clients write from before the block to its end; then what they saw is complete.
+    """Have both clients write during the block. Their results are complete after it.
 
-    `folder` has the certificates they use; see `equip`.
+    `folder` has their certificates; see `equip`.
     """
     for name in ("stop", "retry", *(f"{mode}.json" for mode in MODES)):
         (folder / name).unlink(missing_ok=True)

@@ -10,7 +10,7 @@ from etcdctl_remote.lab.hosts import execute
 from tests.cluster import declared_clients
 
 HOST = "n4"
-"""Of all clients. At times it is a node too."""
+"""The host of all clients. In some lives it is also a node."""
 REFUSALS = ("permission denied", "authentication failed", "authentication handshake failed", "tls: ")
 CLOSED = ("connection reset by peer", "broken pipe", "server preface", "connection closed")
 """All that a client sees if its certificate is on the revocation list."""
@@ -23,7 +23,7 @@ def client(life, **keys):
 
 
 def usual_clients(life):
-    """With auth, one has a certificate and one a password."""
+    """Return the two usual clients. With auth, one logs in with a certificate and the other with a password."""
     reader = client(life, kind="gateway", prefix="/service/", access="read")
     return {"app": client(life, prefix="/app/"), "reader": reader}
 

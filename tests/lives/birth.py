@@ -20,7 +20,7 @@ ORIGINS = (
     {"kubespray": ("3.5.37", "3.6.18"), "percona": ("3.5.37", "3.6.18")},
     dict.fromkeys(released.COMMITS, (compatibility.ETCD,)),
 )
-"""Three kinds, which are equally likely. Each origin has its versions of etcd."""
+"""Three groups of origins, which are equally likely. Each origin lists its versions of etcd."""
 ATTACHED = {"attached-kubespray": ("3.4.23", "3.5.37", "3.6.18"), "attached-percona": ("3.5.37", "3.6.18")}
 """The origins of every third seed."""
 ATTACHED_OPTIONS = ("encrypted", "alone")
@@ -32,7 +32,7 @@ _ADOPTED = {"kubespray": ("adopted", "root"), "percona": ("adopted", "http")}
 
 @dataclass(frozen=True)
 class Birth:
-    """Written as `kubespray,3.5.37,auth,schedule`."""
+    """How a life's cluster begins. Its text form is `kubespray,3.5.37,auth,schedule`."""
 
     origin: str
     version: str
@@ -64,7 +64,7 @@ class Birth:
 
     @property
     def hosts(self):
-        """A cluster of ours has a spare host."""
+        """The number of hosts that the lab needs. A managed cluster has a spare one."""
         if self.origin not in ATTACHED:
             return 4
         return 1 if "alone" in self.options else 3
@@ -90,7 +90,7 @@ def born(life, birth, program):
 
 @contextmanager
 def _attached(life, birth):
-    """The steps write with `etcdctl.sh`, so the owner has such a script too."""
+    """Install another tool's cluster, and attach to it. Its nodes get an `etcdctl.sh`, because the steps write with that."""
     installer = installers.INSTALLERS[birth.origin.removeprefix("attached-")]
     settings = installer.settings | {"quota-backend-bytes": 16 << 20}
     installer = replace(installer, version=birth.version, settings=settings)
@@ -108,7 +108,7 @@ def _attached(life, birth):
 
 @contextmanager
 def _managed(life, birth, program):
-    """Make a cluster of three. `program` does all that it knows how to do."""
+    """Make a managed cluster of three. `program`, which may be a released version, runs every task that it supports."""
     present = life.program
     life.program = program
     with (_adopted if birth.origin in _ADOPTED else _declared)(life, birth):

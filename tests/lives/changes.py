@@ -1,4 +1,4 @@
-"""The changes that can stay open. The hosts and the store show whether one still is: the program is not asked."""
+"""The changes that can stay unfinished. Whether one is open is read from the hosts and the store, not from the program."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from tests.cluster import invariants
 
 @dataclass(frozen=True)
 class Change:
-    """One kind of them."""
+    """A kind of change that can stay unfinished."""
 
     tasks: tuple
-    """A task's last lines must name one of these."""
+    """The tasks that finish it. While it is open, the last lines of every task must name one of them."""
     codes: tuple
-    """What `status` may say about it."""
+    """The advice codes that `status` may give while it is open."""
     is_open: Callable
 
 
@@ -47,7 +47,7 @@ def _restore_is_noted(life):
 
 
 def _member_is_half_way(life):
-    """A learner, or a noted change that has taken a voter away. Without a quorum nobody can know."""
+    """Whether there is a learner, or a recorded member change has removed a voter. False if no member serves."""
     serving = life.serving()
     if not serving:
         return False

@@ -28,14 +28,14 @@ READING = (
 )
 TURNS = 4
 TASKS = {"status", "plan", "backup.list", *(line.split()[0] for line in READING)}
-"""All that the checks run."""
+"""The tasks that the checks run."""
 _TIMERS = "systemctl list-timers --no-legend etcd-backup.timer"
 _TAKE_TURN = """systemctl start etcd-backup 2>&1 && systemctl is-active -q etcd-backup.timer || echo FAILED
 journalctl --sync; journalctl -q -t etcd-backup -n 20 -o cat | grep -v ^removed | tail -n 1"""
 
 
 def keys(life):
-    """Every member has what was acknowledged, less what a restore announced."""
+    """Every member has all acknowledged writes, except those that a restore has discarded."""
     nodes = life.usable()
     life.settle_keys()
     for node in nodes:
@@ -45,7 +45,7 @@ def keys(life):
 
 
 def clients(life):
-    """Each has all endpoints, and exactly its access. It gets new endpoints when a member change ends."""
+    """Each client has all endpoints and exactly its declared access. Its endpoints may be old during a member change."""
     if not life.usable():
         return
     unrestricted = not life.inventory.get("auth")
@@ -64,7 +64,7 @@ def clients(life):
 
 
 def revoked(life):
-    """Revoked certificates stay out, also if they trust today's CA."""
+    """Revoked certificates are still refused, even if their client trusts the current CA."""
     for files in life.model.revoked if life.usable() else ():
         config = life.inventory.get("paths", {}).get("config", "/etc/etcd")
         (files / "ca.crt").write_text(execute(life.member(0), 'cat "$1/pki/current/ca.crt"', config))
@@ -87,7 +87,7 @@ def plan(life):
 
 
 def status(life):
-    """During an open change, it is enough that `last_lines` finds the change in its advice."""
+    """`status` has no complaints. During an open change, `last_lines` checks its advice instead."""
     complaints = life.complaints()
     assert life.change or complaints == []
 
@@ -98,7 +98,7 @@ def last_lines(life):
 
 
 def reading_tasks(life):
-    """Together they take longer than a step. So they take turns, and all of them run after the last step."""
+    """The read-only tasks succeed. Together they take longer than a step, so they take turns until the last step."""
     lines = READING[life.steps_left % TURNS :: TURNS] if life.steps_left else READING
     if life.program != drive.PROGRAM:  # no released version has this task
         lines = [line for line in lines if line != "compare"]
@@ -110,7 +110,7 @@ def reading_tasks(life):
 
 
 def _exit_codes(life, line):
-    """`may` says no to a restart of the only member. During an open change, any task may find a fault."""
+    """Return the allowed exit codes. `may` refuses a restart of the only member, and an open change can fail any task."""
     if life.change:
         return (0, 1, REFUSED)
     return (REFUSED,) if line.startswith("may ") and len(life.members) == 1 else (0,)
@@ -143,7 +143,7 @@ def backups(life):
 
 
 def due(life):
-    """Return the checks for now. A cluster with an open change need not match its inventory."""
+    """Return the checks that apply now. A cluster with an open change need not match its inventory."""
     if life.change:
         credentials = () if life.attached else (clients, revoked)
         return (status, reading_tasks, keys, *credentials, last_lines)

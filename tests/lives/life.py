@@ -39,13 +39,13 @@ class Model:
     """What the cluster must hold. The inventory is the rest of the model: members, clients and auth."""
 
     facts: frozenset = frozenset()
-    """See `steps.step`."""
+    """The facts that decide which steps can run. See `steps.step`."""
     keys: dict = field(default_factory=dict)
     before_restore: dict = field(default_factory=dict)
     swapped_in: dict | None = None
     """The keys that a killed restore or undo may have put in place. They count once a member has served them."""
     in_use: dict | None = None
-    """Those keys from then on. The rerun of their restore must keep the newer writes."""
+    """`swapped_in` once a member has served it. A rerun of that restore must keep the newer writes."""
     backups: dict = field(default_factory=dict)
     """The keys in each backup, by its name."""
     revoked: list = field(default_factory=list)
@@ -60,7 +60,7 @@ class Life:
 
     here: Lab
     place: Path
-    """For all that outlives a laptop: backups, the shared store, the age key, the transcript."""
+    """The folder for all that survives a lost laptop: backups, the shared store, the age key, the transcript."""
     etcdctl: Path
     program: tuple = drive.PROGRAM
     folders: dict = field(default_factory=dict)
@@ -68,11 +68,11 @@ class Life:
     recipient: str = ""
     steps_left: int = 0
     change: Change | None = None
-    """What was paused or killed, until the step `finish`. Following advice may end it earlier."""
+    """The change that was paused or killed, until the step `finish`. Following advice may end it earlier."""
     complete: Callable | None = None
-    """Reaches the goal of that change, if ending it has not."""
+    """Completes that change, if following the advice has not."""
     status: dict | None = None
-    """The answer of `status`, while no other task has run since. A check need not ask again."""
+    """The cached output of `status`. Any other task clears it."""
     unreported: list = field(default_factory=list)
     """The runs whose last lines were wrong about an open change."""
 
@@ -98,7 +98,7 @@ class Life:
         return nodes[number % len(nodes)]
 
     def usable(self):
-        """Return the members to read from and write to. Only an open change excuses one."""
+        """Return the members to read from and write to. Only during an open change may some be down."""
         return self.serving() if self.change else self.members
 
     def serving(self):
@@ -111,7 +111,10 @@ class Life:
         return dict(zip(words[::2], words[1::2], strict=True))
 
     def settle_keys(self):
-        """After a killed restore, either data is right. The data that is served first must stay."""
+        """Update the model after a killed restore.
+
+        The old and the new data are both right, but the first served must stay.
+        """
         model = self.model
         if model.swapped_in is None or not (serving := self.serving()):
             return
@@ -153,7 +156,7 @@ class Life:
         self.model.keys.pop(deleted, None)
 
     def attempt(self, line, program=None):
-        """Run a task to any end. Say yes, type the cluster's name if asked, and catch up if the store is outdated."""
+        """Run a task, and accept any exit code. Answer its questions, and update the store first if it is outdated."""
         self.status = None
         words = shlex.split(line)
         flags = {flag.name for flag in namespace[words[0]].get_arguments()}
@@ -195,7 +198,7 @@ class Life:
         return done
 
     def advised(self, message, followed=()):
-        """Return the next task that a message tells to run, unless it only looks."""
+        """Return the next task that a message advises; empty if there is none, or it is read-only."""
         lines = [line.replace(f" -i {self.here.inventory}`", "`") for line in message]
         command = follow_advice.next_command(lines, self.here, followed)
         if command is None or command.looks:
@@ -253,7 +256,10 @@ class Life:
         return True
 
     def _update_model(self, words, done):
-        """Keys change only between tasks, so a new backup has the present ones. A restore names its backup."""
+        """Record the keys of new backups in the model, and apply a restore to it.
+
+        Keys change only between tasks, so a new backup has the current ones.
+        """
         model = self.model
         if done.code == 0:
             self.settle_keys()

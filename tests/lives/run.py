@@ -19,7 +19,7 @@ from .steps import STEPS, second_address
 
 
 def live(request, script):
-    """Fail with each fault, and the command that replays the steps up to it."""
+    """Run a script. Fail with each fault, and the command that replays the steps up to it."""
     found = faults(request, script)
     transcript = request.getfixturevalue("tmp_path") / "transcript"
     assert not found, "\n".join([*found.values(), f"all commands and their output: {transcript}"])

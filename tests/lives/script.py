@@ -12,14 +12,14 @@ from .steps import MISHAPS, STEPS
 SERIES = 10
 """Seeds that differ only in their last digit avoid each other's pairs of steps."""
 NEAR = 3
-"""Two steps have met if one came at most so many steps after the other."""
+"""Two steps count as a pair if one comes at most this many steps after the other."""
 OPEN_FOR = (0, 1, 1, 2, 2, 3, 3)
 """How many steps may come between a paused or killed change and its `finish`."""
 
 
 @dataclass(frozen=True)
 class Event:
-    """Written as `lost-disk:b:2`, or without the folder `a` and the number 0."""
+    """One step of a script. Its text form is `lost-disk:b:2`; the default folder `a` and number 0 can be left out."""
 
     step: str
     folder: str = "a"
@@ -37,7 +37,7 @@ class Event:
 
 @dataclass(frozen=True)
 class Script:
-    """Written as the birth and the events, with spaces between them."""
+    """A birth and its events. Its text form has them in order, separated by spaces."""
 
     birth: Birth
     events: tuple
@@ -71,7 +71,10 @@ def chosen(seed, length):
 
 
 def _choose(seed, length, met):
-    """Take the step that makes the most new pairs, and of those the rarest so far. Add to `met`."""
+    """Build a script, and add its pairs to `met`.
+
+    Each step is the one with the most new pairs, and then the rarest so far.
+    """
     random = Random(seed)  # noqa: S311 - no secret
     birth = Birth.chosen(random, attached=is_attached(seed), replaces=seed % 2 == 1)
     names = []
@@ -82,7 +85,7 @@ def _choose(seed, length, met):
         return {(earlier, name) for earlier in [birth.origin, *names][-NEAR:]}
 
     def rank(name):
-        # Each step draws its own lot, so a new step leaves most short scripts as they are.
+        # Each step has its own random rank, so adding a kind of step leaves most short scripts as they are.
         lot = sha256(f"{seed} {len(names)} {name}".encode()).digest()
         return len(pairs(name) - met), -names.count(name), name not in seen, lot
 
@@ -99,7 +102,7 @@ def _choose(seed, length, met):
 
 
 def _candidates(random, facts, *, is_last):
-    """Name the steps that fit. One time in three, name only those that open a change, or the mishaps during one."""
+    """List the steps that can run now. One time in three, list only those that open a change, or the mishaps during one."""
     fitting = [name for name, step in STEPS.items() if step.fits(facts) and name != "finish"]
     if is_last:
         return [name for name in fitting if not STEPS[name].opens]

@@ -47,7 +47,7 @@ _FILL = f'for _ in $(seq 60); do said=$({_LARGE}) || break; done; echo "$said"'
 
 @dataclass(frozen=True)
 class Step:
-    """See `step`."""
+    """Something that can happen to a cluster. `step` registers it and explains the fields."""
 
     run: Callable
     tasks: list
@@ -126,14 +126,20 @@ def compact(life, number):
 
 @step("diagnose")
 def diagnose(life, number):
-    """It is no check, because it measures for seconds. On a busy machine it rightly finds a cause, and exits 1."""
+    """Run `diagnose` as a step, because it is too slow for a check.
+
+    On a busy machine it rightly finds a cause and exits 1.
+    """
     done = life.attempt("diagnose -o json")
     assert "error" not in done.json(), done
 
 
 @step("restore backup.save", needs="undo !upgrading !restoring", gives="!undo backup")
 def undo(life, number):
-    """Later steps may have taken the old data away. After a downgrade it advises an upgrade, which is taken back here."""
+    """Undo the last restore, unless later steps have removed the old data.
+
+    After a downgrade, the undo advises an upgrade. This step then downgrades again.
+    """
     line = f"restore --undo {life.confirm}"
     minor = _minor(life)
     done = life.attempt(line)
@@ -151,7 +157,7 @@ def _minor(life):
 
 @step("rotate-certs")
 def replace_ca(life, number):
-    """The task may pause for a `deploy`, or for clients that it does not know. The declared ones never notice."""
+    """Replace the CA. The task may pause for a `deploy` or for unknown clients, but declared clients must keep working."""
     for more in ("", life.confirm):
         done = life.attempt(f"rotate-certs --ca {more}")
         if done.code == 0:
@@ -312,7 +318,7 @@ def lost_majority(life, number):
 
 @step("recover", needs="four !resizing !restoring", gives="!undo")
 def lost_half(life, number):
-    """Two survive. During an upgrade, their versions differ."""
+    """Wipe all members but two. During an upgrade, the survivors have different versions."""
     checks.keys(life)
     nodes = life.usable()
     first = number % len(nodes)
@@ -323,7 +329,7 @@ def lost_half(life, number):
 
 @step("recover", needs="!3.4 !resizing !restoring", gives="!undo")
 def damaged_databases(life, number):
-    """A power cut spoils the newest state of every member's database. etcd 3.4 may have no older one."""
+    """Damage the newest state of every member's database, as a power cut can. etcd 3.4 may have no older one."""
     checks.keys(life)
     each(life.members, lambda node: execute(node, "systemctl stop etcd"))
     each(
@@ -350,7 +356,10 @@ def full_database(life, number):
 
 @step("certs.restore certs.backup", gives="!backup")
 def lost_laptop(life, number):
-    """Only the inventory and the age key are left. The colleague is not asked, and catches up later."""
+    """Delete the store and the journal, so that the inventory and the age key are left.
+
+    The other folder catches up later.
+    """
     shutil.rmtree(life.here.state / "certs")
     beside(life.here.inventory).unlink()
     if "shared" not in life.model.facts:
@@ -388,7 +397,7 @@ def finish(life, number):
 
 
 def _open(life, change, line, is_due=None):
-    """Announce a change. `finish` types its line again if it is still open, or `is_due`."""
+    """Record a change as open. `finish` runs `line` again if the change is still open, or if `is_due` returns true."""
 
     def complete():
         if change.is_open(life) or (is_due and is_due()):
@@ -399,7 +408,7 @@ def _open(life, change, line, is_due=None):
 
 
 def _open_upgrade(version, life, number):
-    """Pause it after one member or after two. From the number 5 on, kill it at the next restart instead."""
+    """Pause an upgrade after one member or after two. From the number 5 on, kill it at the next restart instead."""
     line = f"upgrade --to {version}"
     _open(life, changes.UPGRADE, line, lambda: life.inventory["version"] != version)
     for _ in range(number % 2):
@@ -434,7 +443,7 @@ def killed_restore(life, number):
 
 @step("restore", needs="attached !open", gives="!undo open restoring")
 def killed_undo(life, number):
-    """The restore is part of the step, so that its old data is still there."""
+    """Restore, and kill the undo. The restore is part of the step, so that its old data is still there."""
     life.run(f"restore --from latest {life.confirm}")
     _kill_restore(life, number, f"restore --undo {life.confirm}", life.model.before_restore)
 

@@ -1,4 +1,4 @@
-"""Shell programs that disturb, vary and reset lab nodes, past SSH."""
+"""Shell scripts that disturb, vary and reset lab nodes. They run without SSH."""
 
 from __future__ import annotations
 
