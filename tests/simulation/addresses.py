@@ -24,15 +24,15 @@ from tests.simulation.snapshots import SnapshotWorld
 
 @dataclass
 class AddressWorld(SnapshotWorld):
-    """Machines whose `peer` is where they really are."""
+    """A world in which each machine's `peer` is its real address."""
 
     def members(self) -> list[Machine]:
-        """Nobody finds one that was started for another address."""
+        """Leave out the members that were started for another address, because no peer reaches them."""
         return [m for m in super().members() if f"initial-advertise-peer-urls={m.peer}" in " ".join(m.flags)]
 
 
 def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
-    """A cluster all of whose hosts came up with other addresses, and an inventory that has them."""
+    """Return a cluster whose hosts all have new addresses, with an inventory that names those."""
     deployment = new_deployment(folder, size)
     world = deployment.world = AddressWorld(**vars(deployment.world))
     monkeypatch.setattr(settle, "SETTLE", 0.0)
@@ -49,7 +49,7 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
 
 
 def change_addresses(deployment: Deployment) -> None:
-    """Have all hosts come up elsewhere."""
+    """Restart all hosts with new addresses, and update the inventory."""
     nodes = tuple(
         replace(node, address=node.bind.replace("10.0.0.", "10.1.0.")) for node in deployment.cluster.nodes
     )
@@ -62,11 +62,11 @@ def change_addresses(deployment: Deployment) -> None:
 
 
 def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
-    """What the advice says: `readdress`."""
+    """Run `readdress`, as the advice says."""
     agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm="demo")
     return follow_inventory(proven_session(deployment), agreed, folder, "")
 
 
 def proven_session(deployment: Deployment) -> Session:
-    """A session whose hosts have shown by what lies on them whose they are."""
+    """Return a session in which the hosts' files have proved that they belong to this cluster."""
     return replace(deployment.session(), access=StoreAccess(proven=True))

@@ -1,6 +1,6 @@
 """A cluster without TLS that runs from another tool's units, and what `adopt` does to it.
 
-The world stands in for the look at the old installation, for the checks of it, and for the first backup.
+The world replaces the inspection of the old installation, its checks, and the first backup.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class AdoptionHost(SiteHost):
 
 @dataclass
 class AdoptionWorld(SiteWorld):
-    """A machine without our unit runs its member from the old one."""
+    """A world in which a machine without our unit runs its member from the other tool's unit."""
 
     def host(self, name):
         return AdoptionHost(name, self)
@@ -63,7 +63,7 @@ class AdoptionWorld(SiteWorld):
         self.settle()
 
     def settle(self):
-        """Only our unit creates the marker."""
+        """Settle, but leave no marker on machines with the old unit: only our unit creates it."""
         unmarked = [each for each in self.machines.values() if not each.unit and MARKER not in each.paths]
         super().settle()
         for machine in unmarked:

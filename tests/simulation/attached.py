@@ -36,7 +36,7 @@ RUNNER = Unit("theirs.service")
 
 @dataclass
 class AttachedWorld(SnapshotWorld):
-    """The machines keep the files of a deploy, but no observation shows them."""
+    """A world whose machines keep the files of a deploy, but hide them from observations."""
 
     stopped_api_servers: set[str] = field(default_factory=set)
     tools: dict[str, str] = field(default_factory=dict)
@@ -45,7 +45,7 @@ class AttachedWorld(SnapshotWorld):
     """The hosts on which etcd would reject its next settings."""
 
     def start(self, name):
-        """Without data, etcd starts an empty member with the IDs of its first start."""
+        """Start a member. Without data, etcd starts empty with the IDs of its first start."""
         machine = self.machines[name]
         if machine.log is None:
             machine.token = ""
@@ -108,13 +108,13 @@ class AttachedWorld(SnapshotWorld):
 
 @dataclass(frozen=True)
 class AttachedHost:
-    """It answers the commands that read the record of a restore, and the member's surroundings."""
+    """A host that answers the commands that read the record of a restore and the member's surroundings."""
 
     name: str
     world: AttachedWorld
 
     def stream(self, command, stdin, out, err):
-        """It has no database file to send."""
+        """Fail, because there is no database file to send."""
         return 1
 
     def run(self, command):

@@ -35,7 +35,7 @@ class AttachedSiteHost(SiteHost):
 
 @dataclass
 class AttachedSiteWorld(SiteWorld):
-    """Combine it with `AttachedWorld` or `RejoinWorld`."""
+    """A base class to combine with `AttachedWorld` or `RejoinWorld`."""
 
     def host(self, name):
         return AttachedSiteHost(name, self)

@@ -25,7 +25,7 @@ AGED = "has known vulnerabilities"
 
 
 def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
-    """The desired state of n1 … nN; the certificates are the same for the same folder."""
+    """Return the desired state of n1 … nN. The same folder gives the same certificates."""
     nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
     text = INVENTORY.format(nodes=nodes, settings=settings)
     cluster = reader.parse(text, tmp_path / "inventory.yaml")
@@ -38,14 +38,13 @@ def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> Desire
 
 
 def blank_world(want: DesiredState) -> ClusterWorld:
-    """Fresh hosts."""
     return ClusterWorld(
         {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}
     )
 
 
 def deployed_world(want: DesiredState) -> ClusterWorld:
-    """Hosts after a deploy, with a write that was acknowledged."""
+    """Return a world after a deploy, with one acknowledged write."""
     world = blank_world(want)
     run(plan(want, world.observe()), world)
     world.write("first")
@@ -53,7 +52,7 @@ def deployed_world(want: DesiredState) -> ClusterWorld:
 
 
 def first_stage_done(want: DesiredState) -> tuple[ClusterWorld, Plan]:
-    """Fresh hosts after the first stage of a deploy, and what is left of its plan."""
+    """Return a world after the first stage of a deploy, and the rest of the plan."""
     world = blank_world(want)
     todo = plan(want, world.observe())
     run(replace(todo, stages=todo.stages[:1]), world)
@@ -61,7 +60,7 @@ def first_stage_done(want: DesiredState) -> tuple[ClusterWorld, Plan]:
 
 
 def foreign_world(tmp_path: Path) -> ClusterWorld:
-    """Three hosts of another cluster, at the same addresses."""
+    """Return a world in which another cluster runs at the same three addresses."""
     (tmp_path / "other").mkdir()
     theirs = desired_cluster(tmp_path / "other")
     theirs = replace(theirs, cluster=replace(theirs.cluster, name="theirs"))

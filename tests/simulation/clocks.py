@@ -12,7 +12,7 @@ from tests.simulation.deployment import Deployment
 
 
 def set_node_clocks(deployment: Deployment, monkeypatch: pytest.MonkeyPatch, *ahead: float) -> None:
-    """Let the nodes say by how many seconds their clocks are ahead of the one here."""
+    """Make each node's clock this many seconds ahead of this computer's."""
     observe = deployment.world.observe
 
     def observed(*asked: Any) -> ClusterState:

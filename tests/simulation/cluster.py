@@ -44,7 +44,7 @@ from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine, can_link
 
 
 class Crash(BaseException):
-    """The tool was killed here."""
+    """Simulates a kill of the program."""
 
 
 @dataclass
@@ -56,31 +56,31 @@ class ClusterWorld:
     led: bool = False
     leader: str | None = None
     budget: int | None = None
-    """How many more steps until the tool is killed; None: never."""
+    """How many more steps run before the program is killed; None for no kill."""
     torn: int = 0
-    """How many paths a removal still gets through when the tool is killed in it."""
+    """How many paths a `Remove` step still deletes if the program is killed during it."""
     done: list[tuple[str, str]] = field(default_factory=list)
     history: set[str] = field(default_factory=set)
-    """Members that have ever had data: none of them may begin anew."""
+    """The members that have ever had data. None of them may start as a new member again."""
     lowest_alive: int | None = None
     """The fewest serving members seen since the cluster first had a leader."""
     clock: datetime | None = None
-    """What time it is for certificates; None: all are valid."""
+    """The time at which certificates are validated; None if all count as valid."""
     links: set[frozenset[str]] = field(default_factory=set)
-    """Between which members a connection stands: it outlives what it was made with, but no process."""
+    """The pairs of members that are connected. A connection survives a change of certificates, but not a restart."""
     strangers: list[str] = field(default_factory=list)
-    """Who ever showed a certificate that a running member would not take in a new handshake."""
+    """Each time that a member served a certificate that a running peer would refuse in a new handshake."""
 
     clings: bool = False
-    """Whether etcd hands leadership over to nobody who asks for it."""
+    """Whether etcd ignores requests to transfer the leadership."""
 
     def forget(self, budget: int | None = None) -> None:
-        """Start counting the living anew; `budget` is when to kill the tool."""
+        """Reset `lowest_alive`, and set the number of steps after which the program is killed."""
         self.lowest_alive = None
         self.budget = budget
 
     def write_files(self, name: str, files: Sequence[FileSpec]) -> None:
-        """Have files appear on a host without anything else happening."""
+        """Write files on a host, outside of any step."""
         self._write(self.machines[name], files)
 
     # -- what etcd does ------------------------------------------------------------------------
@@ -89,30 +89,30 @@ class ClusterWorld:
         return [machine for machine in self.machines.values() if machine.running and machine.log is not None]
 
     def listed(self) -> set[str]:
-        """Name the entries of the member list."""
+        """Return the names in the member list."""
         return set(self.machines)
 
     def has_quorum(self) -> bool:
         return bool(self._electable())
 
     def _electable(self) -> list[str]:
-        """Name the members that have links to a majority."""
+        """List the members that are connected to a majority."""
         self._link()
         return [m.name for m in self.members() if len(self._met(m.name)) >= quorum(len(self.machines))]
 
     def _met(self, name: str) -> list[Machine]:
-        """List a member and those to whom it has a link."""
+        """List a member and the peers that it is connected to."""
         return [m for m in self.members() if m.name == name or frozenset((name, m.name)) in self.links]
 
     def _link(self) -> None:
-        """Make the links that can be made; those that stand need no new handshake."""
+        """Connect every pair of members that can connect. Existing connections need no new handshake."""
         for one, other in itertools.combinations(self.members(), 2):
             pair = frozenset((one.name, other.name))
             if pair not in self.links and can_link(one, other, self.clock):
                 self.links.add(pair)
 
     def cut_links(self) -> None:
-        """Break every connection: what is made anew shows whether it still can be."""
+        """Break every connection, so that the members must shake hands again with their current certificates."""
         self.links.clear()
         self.settle()
 
@@ -132,7 +132,7 @@ class ClusterWorld:
             )
 
     def write(self, key: str) -> None:
-        """A client writes; acknowledged only by a quorum."""
+        """Write a key as a client, and fail if there is no quorum."""
         assert self.has_quorum(), "a client could not write"
         self.acknowledged.append(key)
         self.settle()
@@ -167,7 +167,6 @@ class ClusterWorld:
         self.settle()
 
     def stop_all(self) -> None:
-        """Stop every member."""
         for name in self.machines:
             self.stop(name)
 
@@ -183,7 +182,7 @@ class ClusterWorld:
         ]
 
     def _note(self, step: Step) -> None:
-        """Keep in mind what is done next, unless the tool is killed here."""
+        """Record the next step, or raise Crash if the budget is used up."""
         if self.budget is not None:
             if self.budget == 0:
                 if isinstance(step, Remove):
@@ -274,7 +273,7 @@ class ClusterWorld:
     def observe(
         self, asked: Mapping[str, Collection[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        """See everything, or of the paths only those asked for, as the real observation does."""
+        """Return the cluster's state. With `asked`, it has only those paths, as a real observation does."""
         self.settle()
         hosts = {name: self._host(machine, name in dials) for name, machine in self.machines.items()}
         if asked is not None:
@@ -284,7 +283,7 @@ class ClusterWorld:
         return ClusterState(hosts, {}, clock())
 
     def dial(self, address: str, port: int, certificate: str) -> Served:
-        """Make a new connection to a port, showing this certificate."""
+        """Open a new connection to a port, with this client certificate."""
         machine = next((m for m in self.machines.values() if m.peer.startswith(f"https://{address}:")), None)
         if machine is None:
             return Served(error="no route to host")
@@ -333,7 +332,7 @@ class ClusterWorld:
         return Endpoint(cluster, ids[machine.name], "3.6.14", leader, 2, index, index, 1, 1, False, 1)
 
     def _members(self, ids: Mapping[str, int]) -> tuple[Member, ...]:
-        """List all; one that never started has told nobody its client URL."""
+        """Return the member list. A member that has never started has published no client URL."""
         return tuple(
             Member(
                 ids[m.name],
@@ -347,7 +346,7 @@ class ClusterWorld:
 
 @dataclass
 class SimulatedClock:
-    """A clock that goes on while somebody waits, and at no other time: nothing is late on a slow machine."""
+    """A clock that advances only in `sleep`, so that no deadline passes on a slow machine."""
 
     now: float = 0.0
 
@@ -355,7 +354,7 @@ class SimulatedClock:
         return self.now
 
     def sleep(self, seconds: float) -> None:
-        """Wait, for a tenth of a second at least."""
+        """Advance the clock, by at least a tenth of a second."""
         self.now += max(seconds, 0.1)
 
 

@@ -10,7 +10,7 @@ from etcdctl_remote.plan.step import Plan
 
 
 class NoTerminal:
-    """There is no terminal."""
+    """Raises an error at every question, because there is no terminal."""
 
     present = False
 

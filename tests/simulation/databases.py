@@ -1,7 +1,7 @@
 """A world in which databases have sizes: files that only a defragmentation shrinks, a quota, and its alarm.
 
-What etcd does is modelled where planners depend on it: a member answers nobody while it is defragmented; the quota is
-compared with the file; a write of any kind raises the alarm again where a file is above it; alarms go all at once.
+It models what planners depend on: a member does not answer while it is defragmented, the quota applies to the file's
+size, any write raises the alarm again while a file exceeds the quota, and all alarms are disarmed together.
 """
 
 from __future__ import annotations
@@ -40,16 +40,16 @@ MIB = 1 << 20
 
 @dataclass
 class Database:
-    """One member's, in MiB."""
+    """The sizes of one member's database, in MiB."""
 
     file: int
     keys: int
-    """What the newest values of all keys take."""
+    """The size of the newest values of all keys."""
     history: int = 0
     left: int = 0
-    """In copies that a defragmentation left."""
+    """The size of the temporary copies that a defragmentation has left."""
     room: int = 10_000
-    """Free on the disk beside it."""
+    """The free space on its disk."""
     holds: str = "the same"
 
     @property
@@ -59,18 +59,16 @@ class Database:
 
 @dataclass
 class DatabaseWorld(ClusterWorld):
-    """Members with databases."""
-
     databases: dict[str, Database] = field(default_factory=dict)
     quota: int = 2048
     alarms: list[tuple[int, str]] = field(default_factory=list)
     version: str = "3.6.14"
     speed: float = 100.0
-    """MiB a second that are copied."""
+    """The speed of a defragmentation, in MiB a second."""
     compacted: int = 0
     led: bool = False
     leading: list[str] = field(default_factory=list)
-    """Who led while it was defragmented."""
+    """The members that were the leader while they were defragmented."""
 
     def _do(self, step: Step) -> None:
         match step:
@@ -121,19 +119,19 @@ class DatabaseWorld(ClusterWorld):
 
 
 REVISION = 1000
-"""Where the cluster is."""
+"""The cluster's current revision."""
 
 
 @dataclass(frozen=True)
 class DatabaseHost:
-    """A host that tells of its database."""
+    """A host that answers commands about its database."""
 
     name: str
     world: DatabaseWorld
     owner: str = ""
-    """To which revision a kube-apiserver says that it has compacted."""
+    """The revision to which a kube-apiserver says that it has compacted."""
     registry: bool = False
-    """Whether there are keys of one."""
+    """Whether the cluster has keys of a kube-apiserver."""
 
     def run(self, command: Command, *, check: bool = True) -> Result:
         database = self.world.databases[self.name]
@@ -165,7 +163,7 @@ class DatabaseHost:
 
 @dataclass(frozen=True, kw_only=True)
 class DatabaseSession(SimulatedSession):
-    """A session that tells how long steps took, as the executor does."""
+    """A session that reports how long each step took, as the executor does."""
 
     world: DatabaseWorld
 

@@ -60,7 +60,7 @@ def parse_inventory(folder: Path, size: int = 3, pki: str = "", settings: str = 
 
 @dataclass(frozen=True)
 class HashingHost(NamedHost):
-    """A host whose etcd says what it holds."""
+    """A host that answers with the hash of its member's data."""
 
     diverged: Mapping[str, str]
     rootless: Collection[str] = ()
@@ -68,7 +68,7 @@ class HashingHost(NamedHost):
     """The host and the stamp of each folder that was moved aside."""
 
     def stream(self, command, stdin, out, err) -> int:
-        """It has no database file to send."""
+        """Fail, because there is no database file to send."""
         return 1
 
     def run(self, command: Command) -> Result:
@@ -115,7 +115,7 @@ class SimulatedSession(Session):
 
 @dataclass
 class Deployment:
-    """The laptop and its hosts."""
+    """A simulated cluster, with the operator's inventory and certificate store."""
 
     cluster: ClusterSpec
     world: ClusterWorld
@@ -123,9 +123,9 @@ class Deployment:
     messages: list[str] = field(default_factory=list)
     lost: dict[str, Problem] = field(default_factory=dict)
     diverged: dict[str, str] = field(default_factory=dict)
-    """What members hold that the others do not."""
+    """The members whose data differs from the others', each with a text that stands for its data."""
     rootless: set[str] = field(default_factory=set)
-    """Nodes whose certificate is no root user's; etcd's auth is on if there are any."""
+    """The nodes whose certificate is not that of a root user. If there are any, etcd's auth is on."""
 
     @property
     def store(self) -> Store:
@@ -158,7 +158,7 @@ class Deployment:
         return replace_ca(self.session(), replace(agreed, asker=asker or agreed.asker), CaRequest(**task))
 
     def deploy(self) -> Plan:
-        """What a deploy does once its preflight is content."""
+        """Plan and execute a deploy, without the preflight checks."""
         session = self.session()
         generation = session.certs.prepare()
         todo = planner.plan(DesiredState(self.cluster, generation, {}), self.world.observe())
@@ -171,7 +171,7 @@ class Deployment:
         self.lost[name] = Unreachable(f"{name}: no route to host")
 
     def shows(self) -> dict[str, str]:
-        """What each running member shows on both ports."""
+        """Return the server and peer certificates of each running member."""
         return {
             name: machine.file("server.crt") + machine.file("peer.crt")
             for name, machine in self.world.machines.items()
@@ -182,7 +182,7 @@ class Deployment:
         return {name: machine.starts for name, machine in self.world.machines.items()}
 
     def assert_converged(self) -> None:
-        """All serve over connections that are made anew, with all that was acknowledged; nothing is left to do."""
+        """Assert that all members serve over new connections and have every write, and that nothing is left to do."""
         self.world.cut_links()
         now = self.world.observe()
         assert all(host.health.serves_reads for host in now.hosts.values())
@@ -194,7 +194,7 @@ class Deployment:
                     assert machine.file(file) == content.decode(), f"{name}: {file}"
 
     def assert_never_disrupted(self) -> None:
-        """No new connection would ever have failed, and there was a quorum all the time."""
+        """Assert that no new connection would ever have failed, and that the quorum was never lost."""
         assert self.world.strangers == []
         assert self.world.lowest_alive is not None
         assert self.world.lowest_alive >= len(self.world.machines) // 2 + 1
@@ -203,7 +203,7 @@ class Deployment:
 def new_deployment(
     folder: Path, size: int = 3, *, pki: str = "", settings: str = "", born: datetime | None = None
 ) -> Deployment:
-    """A cluster that was deployed when it was `born`, and has a write."""
+    """Return a cluster that was deployed at the time `born`, and has one write."""
     now = datetime.now(UTC)
     cluster = parse_inventory(folder, size, pki, settings)
     store = Store.beside(cluster)
@@ -225,7 +225,7 @@ def days_ago(days: int) -> datetime:
 
 
 def simulated_handshake(world: ClusterWorld) -> Any:
-    """Stand in for `wire.shown`: new connections in the world instead of over SSH."""
+    """Return a replacement for `request_port` that connects in the world instead of over SSH."""
 
     def shown(host: Any, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
         return world.dial(address, port, own.certificate_pem.decode()), ""
@@ -234,7 +234,7 @@ def simulated_handshake(world: ClusterWorld) -> Any:
 
 
 def remove_pki_file(world: ClusterWorld, node: str, file: str) -> None:
-    """Somebody removed a file of the certificates in use."""
+    """Delete a file from a node's current set of certificates."""
     machine = world.machines[node]
     del machine.paths[f"{PKI}/{machine.paths[f'{PKI}/current'].target}/{file}"]
 
@@ -250,13 +250,13 @@ def step_hosts(todo: Plan) -> list[str]:
 
 
 def ca_state(deployment: Deployment) -> State | None:
-    """How far the replacement of its CAs is; None where none is under way."""
+    """Return the phase of the CA replacement; None if none is under way."""
     rotation = deployment.held.rotation
     return rotation.state if rotation else None
 
 
 def restarts_since(deployment: Deployment, before: dict[str, int]) -> dict[str, int]:
-    """How often each member has restarted since."""
+    """Return how often each member has restarted since `before`."""
     return {name: count - before[name] for name, count in deployment.starts().items()}
 
 

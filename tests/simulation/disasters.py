@@ -1,7 +1,7 @@
 """A cluster of three after a disaster, and an operator who obeys `status`.
 
 Its hosts send files in etcd's formats, so the real code finds, examines and ranks the copies of the data. The last member
-to stop had `WRITES`, and every other copy has their beginning.
+to stop had all of `WRITES`, and every other copy has a prefix of them.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class Fate(Enum):
 
     @property
     def gives(self):
-        """How many writes its files can give."""
+        """How many writes can be recovered from its files."""
         return {"": self.writes, "database": self.writes, "log": self.writes - 1}.get(self.lost, 0)
 
 
@@ -162,7 +162,7 @@ class OurWorld(WithFiles, SnapshotWorld):
 @dataclass
 class TheirWorld(WithFiles, AttachedWorld):
     def marker(self, name, token):
-        """A session takes the cluster's ID from n1, which may be gone."""
+        """Use another node in place of a missing one. A session takes the cluster's ID from n1, which may be gone."""
         return super().marker(name if name in self.machines else min(self.machines), token)
 
 
@@ -205,7 +205,7 @@ class HostWithFiles:
 @dataclass
 class Rescuer(Operator):
     backups: dict[str, FetchedBackup] = field(default_factory=dict)
-    """By what `restore --from` takes."""
+    """The backups, by the name that `restore --from` takes."""
 
     def session(self):
         usual = super().session()
@@ -251,7 +251,7 @@ class Rescuer(Operator):
         return name
 
     def recover(self, node=""):
-        """Each run has a new folder for its downloads."""
+        """Run `recover`, with a new folder for its downloads."""
         return Operator.recover(replace(self, folder=Path(mkdtemp(dir=self.folder))), node)
 
     def status(self):
@@ -325,7 +325,7 @@ def _seeing_only(hosts, session):
 
 
 def new_rescuer(installation, folder, monkeypatch):
-    """Only etcd itself is replaced, and what `status` asks the network."""
+    """Build the cluster and its operator. Only etcd itself and the network requests of `status` are simulated."""
     deployment = new_operator(installation, folder, monkeypatch).deployment
     world = {"ours": OurWorld, "attached": TheirWorld}[installation](**vars(deployment.world))
     deployment.world = world

@@ -144,7 +144,7 @@ class Change:
     terminal: Terminal
     command: str
     outcomes: list[dict] = field(default_factory=list)
-    """The first is that before the change, and the last that after an undisturbed run."""
+    """The first is the outcome before the change, and the last is that of an uninterrupted run."""
     usual_advice: set[str] = field(default_factory=set)
     """What `status` says in these two states."""
     written_to: tuple[str, ...] | None = None
@@ -176,7 +176,7 @@ class Change:
         return False
 
     def _note_outcome(self) -> list[str]:
-        """Take the present state as a good one, and return its advice."""
+        """Record the current state as an allowed outcome, and return its advice."""
         self.outcomes.append(self.outcome())
         advice = self.advice()
         self.usual_advice |= {line for line in advice if not tells_of_unfinished(line)}

@@ -40,12 +40,12 @@ class SimulatedStep:
 
 @dataclass(frozen=True)
 class NamedHost:
-    """A host of which only the name matters."""
+    """A host that has only a name."""
 
     name: str
 
     def refuse_recorded(self) -> None:
-        """Its sudo records nothing."""
+        """Never refuse, because this host's sudo records nothing."""
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ class SimulatedFleet:
 
 
 def simulated_plan(plan: Plan, world: ClusterWorld) -> Plan:
-    """The same plan with every step happening in the world."""
+    """Return the plan with each step applied to the world instead of a host."""
     stages = tuple(
         replace(stage, steps=tuple(SimulatedStep(step, world) for step in stage.steps), deadline=0.0)
         for stage in plan.stages

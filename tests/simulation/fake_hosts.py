@@ -24,14 +24,13 @@ Take = Callable[[bytes], None]
 
 
 def stream_result(result: Result, out: Take, err: Take) -> int:
-    """What a host streams, in one piece."""
+    """Pass a result's output to the streams in one piece, and return its exit code."""
     out(result.stdout)
     err(result.stderr)
     return result.exit
 
 
 def command_result(stdout: str = "", stderr: str = "", exit: int = 0) -> Result:
-    """How a command ended."""
     return Result(exit, stdout.encode(), stderr.encode())
 
 
@@ -43,7 +42,7 @@ def list_aside(command: Command, node: str, kept: Collection[tuple[str, str]]) -
 
 @dataclass
 class CannedHost:
-    """A host that answers by what is asked: the first word of `about` that it knows."""
+    """A host with canned answers. A command gets the first answer whose key is a prefix of its `about`."""
 
     name: str
     answers: Mapping[str, Answer] = field(default_factory=dict)
@@ -106,7 +105,7 @@ class LocalHost:
 
 
 def cluster_spec(size: int = 3, paths: Layout | None = None) -> ClusterSpec:
-    """An inventory of n1 … nN."""
+    """Return an inventory with the nodes n1 … nN."""
     nodes = tuple(NodeSpec(f"n{i}", f"h{i}", address=f"10.0.0.{i}") for i in range(1, size + 1))
     return ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"), paths=paths or Layout())
 
@@ -116,7 +115,7 @@ def fake_session(
     unreachable: Mapping[str, Problem] | None = None,
     spec: ClusterSpec | None = None,
 ) -> Session:
-    """A session with these hosts connected."""
+    """Return a session that is connected to these hosts."""
     fleet = Fleet({host.name: host for host in hosts})  # type: ignore[misc]
     return Session(
         spec or cluster_spec(), fleet, None, UserInterface(), unreachable or {}, make_observer=OfflineObserver
@@ -124,14 +123,14 @@ def fake_session(
 
 
 class OfflineObserver(Observer):
-    """Hosts without a network between them."""
+    """An observer for hosts that have no network between them."""
 
     def member_setup(self, node, observed=None):
-        """Give the test of the connections no member."""
+        """Return None, so that the test of the connections skips this member."""
 
 
 class SimulatedObserver(OfflineObserver):
-    """Simulated hosts have no more to show than their observed state."""
+    """An observer that reads no certificates and examines nothing beyond the observed state."""
 
     def certificates(self):
         return {}
@@ -142,7 +141,7 @@ class SimulatedObserver(OfflineObserver):
 
 @dataclass(frozen=True, kw_only=True)
 class ReplaySession(Session):
-    """A session that sees one state after the other."""
+    """A session whose observations return the given states in order."""
 
     states: Iterator[ClusterState]
 

@@ -23,7 +23,7 @@ from tests.unit.memory_folders import in_memory
 
 @pytest.fixture(autouse=True)
 def no_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A fake that says no says so for ever: take its word after the fewest attempts."""
+    """Skip the waits for the cluster to settle, because a fake's answer does not change with time."""
     monkeypatch.setattr(execute, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
@@ -31,14 +31,14 @@ def no_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def tmp_path(tmp_path: Path) -> Iterator[Path]:
-    """Wait for no disk."""
+    """Keep the test's files in memory, which is faster than a disk."""
     with in_memory(tmp_path) as folder:
         yield folder
 
 
 @pytest.fixture
 def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
-    """Make deployments whose hosts are dialled in the world, without any waiting."""
+    """Return a factory of deployments whose TLS handshakes happen in the world."""
     numbers = itertools.count()
 
     def build(size: int = 3, **wishes: Any) -> Deployment:
@@ -53,7 +53,7 @@ def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
 
 @pytest.fixture
 def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
-    """Make deployments of a release; nobody waits, nothing is fetched."""
+    """Return a factory of deployments with a given version of etcd, without waits or downloads."""
     for module in (up, down):
         monkeypatch.setattr(module, "acquire_all_archives", releases.fake_archives)
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)

@@ -26,6 +26,6 @@ def session_with_files(root, **changes):
 
 
 def fetch(root, name, **changes):
-    """Fetch `n1:NAME`. `changes` are those of the inventory."""
+    """Fetch the backup `n1:NAME`. `changes` are applied to the inventory."""
     copy = HostCopy("n1", name, Path(tempfile.mkdtemp(dir=root)))
     return at_hand(session_with_files(root, **changes), copy)

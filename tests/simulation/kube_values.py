@@ -16,7 +16,7 @@ RESOURCES = {
     "Tenant": "example.com/tenants",
     "CustomResourceDefinition": "apiextensions.k8s.io/customresourcedefinitions",
 }
-"""Those that are not the kind's plural."""
+"""The resource names that are not simply the plural of their kind."""
 _CLUSTER_WIDE = ("Namespace", "PersistentVolume", "Tenant", "CustomResourceDefinition", "ClusterRoleBinding")
 _NUMBERS = {
     "": {"metadata": 1, "spec": 2, "status": 3, "padding": 99},
@@ -38,19 +38,19 @@ _NUMBERS = {
 
 @dataclass(frozen=True)
 class Stored:
-    """One object."""
+    """One Kubernetes object as etcd stores it."""
 
     kind: str
     name: str
     namespace: str = "shop"
     life: str = "old"
-    """An object that is created again has another."""
+    """Distinguishes an object from one that is created again under the same name."""
     owners: tuple[Stored, ...] = ()
     deleting: bool = False
     finalizers: tuple[str, ...] = ()
     body: dict[str, Any] = field(default_factory=dict, hash=False)
     encrypted: str = ""
-    """The name of the key."""
+    """The name of the key that encrypts it; empty if it is not encrypted."""
     as_json: bool = False
     root: str = "/registry"
 

@@ -1,4 +1,4 @@
-"""One host of the world: its files, its etcd, and whom it shows what and trusts on the wire."""
+"""One simulated host: its files, its etcd process, and the certificates that it serves and trusts."""
 
 from __future__ import annotations
 
@@ -35,20 +35,20 @@ class Machine:
     releases: set[str] = field(default_factory=set)
     log: list[str] | None = None
     token: str = ""
-    """Of the cluster that its data is of, where that came from a snapshot; else the unit's."""
+    """The cluster token of data that was restored from a snapshot. If it is empty, the unit's token applies."""
     running: bool = False
     failed: bool = False
-    """Whether its process fell rather than being stopped."""
+    """Whether its process crashed instead of being stopped."""
     digest: str | None = None
     flags: tuple[str, ...] = ()
     """The command line that etcd was started with."""
     stuck: bool = False
-    """Whether a first start left a database that etcd ends from, and systemd starts it again and again."""
+    """Whether a first start left a database on which etcd exits, so that systemd keeps restarting it."""
     looping: bool = False
     loading: bool = False
-    """Whether its process runs and reads its data yet: to systemd it is active, and it serves nobody."""
+    """Whether its process is still loading its data. systemd then shows it as active, but it does not serve."""
     halting: str = ""
-    """Who is about to take this host down; it goes as soon as another member is away."""
+    """Who is about to shut this host down. The shutdown happens as soon as another member is down."""
     foreign: bool = False
     ready: bool = False
     starts: int = 0
@@ -79,7 +79,7 @@ class Machine:
         return Marker(found.cluster, int(found.cluster_id, 16), int(found.member_id, 16), found.name)
 
     def data(self) -> Data:
-        """As a look into the data directory tells it."""
+        """The state of the data directory."""
         if self.foreign:
             return Data.OTHER
         if self.log is not None:
@@ -87,7 +87,7 @@ class Machine:
         return Data.NO_LOG if self.stuck else Data.ABSENT
 
     def unit_state(self) -> UnitState:
-        """As systemd tells it."""
+        """The unit's state as systemd reports it."""
         return UnitState(
             active=self.active(),
             sub="running" if self.running else "auto-restart" if self.looping else "dead",
@@ -107,7 +107,7 @@ class Machine:
         return "activating" if self.looping else "failed" if self.failed else "inactive"
 
     def installed(self) -> UnitConfig:
-        """As the unit's command line tells it."""
+        """The settings on the unit's command line."""
         return UnitConfig(
             self.flag("data-dir"),
             self.flag("wal-dir").removesuffix("/wal"),
@@ -121,29 +121,29 @@ class Machine:
     # -- the wire ------------------------------------------------------------------------------
 
     def file(self, name: str) -> str:
-        """What lies under `pki/current` now; empty if nothing does."""
+        """Return the content of a file below `pki/current`; empty if it is missing."""
         link = self.paths.get(f"{PKI}/current")
         found = self.paths.get(f"{PKI}/{link.target}/{name}") if link else None
         return (found.text or "") if found else ""
 
     def seen(self) -> dict[str, PathState]:
-        """All paths, those by way of `pki/current` too."""
+        """Return all paths, including those reached through the link `pki/current`."""
         link = self.paths.get(f"{PKI}/current")
         place = f"{PKI}/{link.target}/" if link else "none"
         named = {p.replace(place, f"{PKI}/current/"): s for p, s in self.paths.items() if p.startswith(place)}
         return self.paths | named
 
     def load(self) -> None:
-        """Read the bundles, as a process does at its start and never again."""
+        """Load the CA bundles. A real process does that only at its start."""
         found = {"client": self.file("ca.crt"), "peer": self.file("peer-ca.crt")}
         self.trusts = found if all(found.values()) else None
 
     def takes(self, port: str, certificate: str, clock: datetime | None) -> bool:
-        """Whether the process takes this certificate in a new handshake."""
+        """Whether the process accepts this certificate in a new handshake."""
         return self.trusts is None or is_trusted(certificate, self.trusts[port], clock)
 
     def answers(self, clock: datetime | None) -> bool:
-        """Whether etcdctl on this host and its etcd take each other's certificates."""
+        """Whether this host's etcdctl and its etcd accept each other's certificates."""
         if self.trusts is None:
             return True
         shown = is_trusted(self.file("server.crt"), self.file("ca.crt"), clock)
@@ -152,7 +152,7 @@ class Machine:
 
 @cache
 def is_trusted(certificate: str, bundle: str, clock: datetime | None) -> bool:
-    """Whether a CA of this bundle vouches for a certificate; at no time in particular without `clock`."""
+    """Whether a certificate chains to a CA of this bundle. Without `clock`, validity periods are ignored."""
     if not certificate:
         return False
     leaf = x509.load_pem_x509_certificate(certificate.encode())
@@ -168,7 +168,7 @@ def valid(certificate: x509.Certificate, clock: datetime | None) -> bool:
 
 
 def can_link(one: Machine, other: Machine, clock: datetime | None) -> bool:
-    """Whether two members can make a new link: each takes the other's peer certificate, and is of one cluster with it."""
+    """Whether two members can connect: they are in the same cluster, and accept each other's peer certificate."""
     if one.token != other.token:
         return False
     if one.trusts is None or other.trusts is None:

@@ -39,7 +39,7 @@ def change_member(kind, member):
 
 
 def publish(request_id):
-    """The request with which a member tells its name, once there is a leader."""
+    """Return the request with which a member publishes its name once there is a leader."""
     return REQUEST, message({100: message({1: request_id}), 1301: b"name"})
 
 
@@ -52,9 +52,9 @@ class MemberData:
     founders: tuple[int, ...] = (1, 2, 3)
     cluster: int = 0xC1
     birth: int = 1
-    """Tells apart the first leaders of clusters with equal IDs; 0 if there has been none."""
+    """Distinguishes the first leaders of clusters with equal IDs; 0 if there has been no leader."""
     later: tuple[tuple[int, bytes], ...] = ()
-    """The entries after those of the keys."""
+    """The log entries that follow the writes of the keys."""
     uncommitted: int = 0
     lost: str = ""
     """The file that is lost: the `database` is zeros, or the `log` is missing."""

@@ -1,8 +1,8 @@
 """A world whose member list changes: learners, promotions, removals, members that never started.
 
-What etcd does is modelled where planners depend on it: a member that joins needs the exact list in its
-unit; one that is listed at another address than it has is cut off; a learner neither votes nor answers
-linearizable reads; a removed member ends, and never comes back; nobody is added while too few voters serve.
+It models what planners depend on. A joining member needs the exact member list in its unit. A member that is listed at a
+wrong address is unreachable. A learner neither votes nor answers linearizable reads. A removed member exits and never
+returns. No member can be added while too few voters serve.
 """
 
 from __future__ import annotations
@@ -42,22 +42,22 @@ class MembershipWorld(ClusterWorld):
 
     roster: dict[int, MemberEntry] = field(default_factory=dict)
     who: dict[str, int] = field(default_factory=dict)
-    """Which member a machine's data is of."""
+    """The ID of the member whose data each machine has."""
     lived: set[int] = field(default_factory=set)
-    """Members that ever had data: none begins a second time."""
+    """The IDs of the members that have ever had data. None of them may start empty again."""
     cluster: int = 0
     most_learners: int = 0
     removed_leading: list[str] = field(default_factory=list)
     slow: bool = False
-    """Whether a process takes its time to read the data that it has."""
+    """Whether a process needs time to load its data."""
     forgets: bool = False
     """Whether a removal of the leader is lost in the election that it causes."""
     outages: list[str] = field(default_factory=list)
-    """After which steps nobody could lead any more."""
+    """The steps after which no leader could be elected."""
     numbers: Iterator[int] = field(default_factory=lambda: iter(range(0xABC0, 0xFFFF)))
-    """No `itertools.count`: Python 3.14 cannot copy one."""
+    """This is no `itertools.count`, because Python 3.14 cannot copy one."""
 
-    # -- who there is --------------------------------------------------------------------------
+    # -- the member list -----------------------------------------------------------------------
 
     def list_founders(self) -> None:
         """Begin the member list with the machines that a first deploy has started."""
@@ -82,7 +82,7 @@ class MembershipWorld(ClusterWorld):
         return [entry for entry in self.roster.values() if not entry.learner]
 
     def well(self) -> int:
-        """How many voters serve."""
+        """Return the number of voters that serve."""
         return sum(self.votes(m.name) for m in self._met(self.leader)) if self.leader else 0
 
     def listing(self) -> tuple[Member, ...]:
@@ -103,7 +103,7 @@ class MembershipWorld(ClusterWorld):
     def members(self) -> list[Machine]:
         if not self.roster:
             return super().members()
-        # Who is looked for where it is not is cut off; one that is alone needs nobody.
+        # A member that is listed at a wrong address is unreachable. That does not matter in a cluster of one.
         awake = [m for m in super().members() if not m.loading]
         alone = len(self.roster) == 1
         return [m for m in awake if (mine := self.entry(m.name)) and (alone or mine.peer == m.peer)]
@@ -129,7 +129,7 @@ class MembershipWorld(ClusterWorld):
             self.outages.append(": ".join(self.done[-1]) if self.done else "before the first step")
 
     def stop(self, name: str) -> None:
-        """Whoever takes another host down does not ask whether this one is back."""
+        """Stop a member. Hosts with a pending shutdown go down too, because nobody checks that this one is back."""
         self.machines[name].loading = False
         for machine in self.machines.values():
             if machine.halting:
@@ -153,7 +153,7 @@ class MembershipWorld(ClusterWorld):
         super().start(name)
 
     def _begin(self, machine: Machine) -> None:
-        """Join with no data: by the exact list, and as the member that its identity says."""
+        """Join without data. Assert that the unit has the exact member list, and the identity file the right ID."""
         assert machine.flag("initial-cluster-state") == "existing", (
             f"{machine.name} would begin a new cluster"
         )
@@ -198,7 +198,7 @@ class MembershipWorld(ClusterWorld):
         self._write(machine, (FileSpec(step.identity, marker.encode()),))
 
     def enlist(self, url: str, *, learner: bool) -> MemberEntry:
-        """Add somebody to the list, as etcd does."""
+        """Add a member to the list, under etcd's conditions."""
         voters = len(self.voters())
         assert self.well() >= (quorum(voters + 1) if voters > 1 else 1), "etcdserver: unhealthy cluster"
         assert not any(entry.learner for entry in self.roster.values()), "too many learner members"
@@ -208,7 +208,7 @@ class MembershipWorld(ClusterWorld):
         return mine
 
     def _promote(self, entry: MemberEntry) -> None:
-        """By what its leader knows of its log; whether it still runs etcd does not ask."""
+        """Promote a learner if its log is up to date. Like etcd, this does not check that it still runs."""
         machine = next((m for m in self.machines.values() if self.who.get(m.name) == entry.id), None)
         assert machine is not None, "can only promote a learner member which is in sync with leader"
         assert machine.log == self.acknowledged, (
@@ -263,7 +263,7 @@ class MembershipWorld(ClusterWorld):
 
 
 def membership_world(want: DesiredState, extra: Sequence[DesiredState] = ()) -> MembershipWorld:
-    """A deployed cluster with a write that was acknowledged; and the bare hosts of wider wishes."""
+    """Return a deployed cluster with one acknowledged write, and blank hosts for the additional nodes in `extra`."""
     world = MembershipWorld(
         {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}
     )
@@ -278,14 +278,14 @@ def membership_world(want: DesiredState, extra: Sequence[DesiredState] = ()) -> 
 
 
 def growing_cluster(tmp_path: Path, start: int, end: int) -> tuple[DesiredState, MembershipWorld]:
-    """A cluster of `start` members, and the desired state for `end` of them."""
+    """Return the desired state for `end` members, and a world that has `start` of them."""
     few = desired_cluster(tmp_path, start)
     many = desired_cluster(tmp_path, end)
     return many, membership_world(few, [many])
 
 
 def lose_data(world: MembershipWorld, name: str, *, all_of_it: bool = False) -> None:
-    """Its disk is gone, or the whole host was reinstalled."""
+    """Delete a member's data, or with `all_of_it` reinstall its whole host."""
     world.stop(name)
     world.machines[name].log = None
     if all_of_it:

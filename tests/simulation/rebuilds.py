@@ -100,7 +100,7 @@ class Operator:
             yield copy
 
     def kill_before(self, title, task):
-        """Kill the task before the stage whose title begins so."""
+        """Kill the task before the first stage whose title starts with `title`."""
         stages = task(self.copy()).stages
         place = next(place for place, stage in enumerate(stages) if stage.title.startswith(title))
         self.kill(task, sum(len(stage.steps) for stage in stages[:place]))
@@ -112,7 +112,7 @@ class Operator:
         self.world.budget = None
 
     def assert_serves(self, *keys):
-        """Every member serves these keys, and no run is unfinished."""
+        """Assert that every member serves these keys, and that no run is unfinished."""
         assert self.world.holds() == [list(keys)] * len(self.world.machines)
         assert self.world.observe().serving.keys() == self.world.machines.keys()
         assert self.note() is None or self.note().done
@@ -146,7 +146,7 @@ def new_operator(installation, folder, monkeypatch, size=3):
 
 
 def read_simulated_data(monkeypatch, world_of, waits=()):
-    """Simulated data is no file, so whatever reads etcd's files is replaced."""
+    """Replace all code that reads etcd's files, because simulated data is not in files."""
     for module in LOG_READERS:
         monkeypatch.setattr(module, "read_logs", lambda session, state, **_: world_of(session).logs(state))
     for reader in ("in_file", "on_host"):
@@ -161,7 +161,7 @@ def read_simulated_data(monkeypatch, world_of, waits=()):
 
 
 def _advance_clocks(monkeypatch, waits):
-    """No two runs begin in the same second."""
+    """Patch the operations' clocks, so that no two runs begin in the same second."""
     seconds = count()
 
     class Clock(datetime):

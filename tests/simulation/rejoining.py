@@ -27,7 +27,7 @@ class RejoinWorld(MembershipWorld):
     alone: set[str] = field(default_factory=set)
     """The hosts whose data is that of a cluster of one."""
     received: dict[str, int] = field(default_factory=dict)
-    """The member whose data waits beside a host's own."""
+    """By host, the ID of the member whose received data waits beside the host's own."""
     tools: dict[str, str] = field(default_factory=dict)
 
     def marker(self, name, token=""):
@@ -70,7 +70,7 @@ class RejoinWorld(MembershipWorld):
         return replace(seen, endpoint=endpoint, members=(own,), own_members=(own,))
 
     def _remove_member(self, id):
-        """A cluster of one does not hear of it."""
+        """Remove a member. One that runs as a cluster of one does not notice, and keeps running."""
         running = [name for name in self.alone if self.machines[name].running]
         super()._remove_member(id)
         for name in running:

@@ -1,4 +1,4 @@
-"""A world in which releases differ: what each line reads, which it follows, and what the members agree on."""
+"""A world with several releases of etcd: which data each minor version reads, and how the cluster version changes."""
 
 from __future__ import annotations
 
@@ -49,30 +49,30 @@ ASKING = (
 
 @dataclass
 class ReleaseWorld(ClusterWorld):
-    """Members of several releases."""
+    """A world whose members can run different releases."""
 
     runs: dict[str, Version] = field(default_factory=dict)
-    """What each member was started with last."""
+    """The release that each member was last started with."""
     agreed: str = ""
-    """The line of the cluster version."""
+    """The cluster version, such as `3.6`."""
     looks_to_agree: int = 0
-    """How often the members are looked at before they agree on a higher line: etcd takes some seconds."""
+    """How many observations pass before the cluster version rises. A real etcd needs some seconds."""
     downgrade: str = ""
     unread: set[str] = field(default_factory=set)
     """Members with entries of 3.5 or older in the log since their last snapshot: 3.7.0 to 3.7.3 cannot read them."""
     v2: set[str] = field(default_factory=set)
     """Members with data of the v2 API."""
     learners: set[str] = field(default_factory=set)
-    """Members whose databases still have others as learners that 3.5 has promoted: 3.6 does not start on them."""
+    """Members whose databases still list learners that 3.5 has promoted. etcd 3.6 does not start on those."""
     broken: set[tuple[str, str]] = field(default_factory=set)
-    """Node and release that end at once on its data."""
+    """Pairs of a node and a release that exits at once on that node's data."""
     poison: str = "--none"
-    """A flag that every release takes, and with which etcd ends on real data."""
+    """A flag that every release accepts, but that makes etcd exit on real data."""
     mute: bool = False
-    """Whether no member writes a snapshot when it should."""
+    """Whether members fail to write a snapshot when it is due."""
     snapshots: list[str] = field(default_factory=list)
     ends: list[str] = field(default_factory=list)
-    """Why processes ended right after their start."""
+    """The reasons why processes exited right after their start."""
 
     def start(self, name: str) -> None:
         machine = self.machines[name]
@@ -201,13 +201,13 @@ class ReleaseWorld(ClusterWorld):
 
 
 def _flags(machine: Machine) -> list[str]:
-    """Name the flags of a machine's unit."""
+    """List the flags in a machine's unit."""
     text = machine.paths[Layout.UNIT].text or ""
     return re.findall(r"^  --([a-z0-9-]+)=", text, re.MULTILINE)
 
 
 def release_deployment(folder: Path, version: str, size: int = 3, settings: str = "") -> Deployment:
-    """A cluster that was deployed with a release, its inventory on disk, and has a write."""
+    """Return a cluster that was deployed with this release, and has an inventory file and one write."""
     nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
     text = INVENTORY.format(nodes=nodes, pki="", settings=settings).replace("3.6.14", version)
     path = folder / "inventory.yaml"
@@ -228,7 +228,7 @@ def release_deployment(folder: Path, version: str, size: int = 3, settings: str 
 
 
 def reload_inventory(deployment: Deployment) -> Deployment:
-    """What the next run of the program has: the inventory as it is now."""
+    """Read the inventory again, as the next run of the program would."""
     deployment.cluster = reader.load(deployment.cluster.source)
     return deployment
 
@@ -236,5 +236,5 @@ def reload_inventory(deployment: Deployment) -> Deployment:
 def fake_archives(
     session: Any, releases: Any, now: ClusterState, dry_run: bool, why: Any = None
 ) -> dict[tuple[str, Version], Archive]:
-    """Stand in for what fetches archives."""
+    """Return made-up archives instead of downloading them."""
     return {("amd64", version): Archive(Path("etcd.tar.gz"), "0" * 64, 1) for version in releases}

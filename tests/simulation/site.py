@@ -38,7 +38,7 @@ FIND_NOTHING = (
 
 @dataclass
 class ClientHost:
-    """The sets of files of one client, by name."""
+    """A client's host, with its sets of delivered files by name."""
 
     sets: dict[str, dict[str, FileSpec]] = field(default_factory=dict)
     links: dict[str, str] = field(default_factory=dict)
@@ -55,11 +55,11 @@ class ClientHost:
 
 @dataclass
 class SiteWorld(ClusterWorld):
-    """Combine it with the worlds that a change needs."""
+    """A base class to combine with the worlds that a change needs."""
 
     clients: dict[str, ClientHost] = field(default_factory=dict)
     manifests: dict[str, str] = field(default_factory=dict)
-    """That of each node's last scheduled backup."""
+    """The manifest of each node's last scheduled backup."""
 
     def host(self, name: str) -> SiteHost:
         return SiteHost(name, self)
@@ -127,7 +127,7 @@ class SiteHost(NamedHost):
         raise AssertionError(f"{self.name} knows no script to {command.about}")
 
     def stream(self, command, stdin, out, err) -> int:
-        """It has no file of etcd to send."""
+        """Fail, because there is no file of etcd to send."""
         return 1
 
     def _text(self, path: str) -> str:

@@ -1,4 +1,4 @@
-"""A world in which data comes from snapshots, and what was there before is kept."""
+"""A world in which data is restored from snapshots, and the previous data is moved aside."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from tests.simulation.cluster import ClusterWorld
 from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine
 
 Held = tuple[str, list[str] | None]
-"""The token of a cluster, and what a member's log has; None without data."""
+"""A cluster token, and a member's log or None if it has no data."""
 
 LINK = PathState("link", target="identity")
 
 
 def restored_revision(words: Sequence[str], revision: int) -> int:
-    """Return where etcd begins with what it restores from a snapshot of that revision."""
+    """Return the revision at which etcd starts after this command has restored a snapshot of `revision`."""
     flag = next((word for word in words if "-revision=" in word), "")
     if not flag:
         return revision
@@ -38,20 +38,20 @@ def restored_revision(words: Sequence[str], revision: int) -> int:
 
 @dataclass
 class SnapshotWorld(ClusterWorld):
-    """Hosts and snapshots. What a cluster has acknowledged is what its furthest member knows."""
+    """A world with snapshots. The member with the longest log decides what counts as acknowledged."""
 
     snapshots: dict[Path, list[str]] = field(default_factory=dict)
     restored: dict[str, Held] = field(default_factory=dict)
-    """What is prepared, by host."""
+    """The restored data that waits to be swapped in, by host."""
     kept: dict[tuple[str, str], Held] = field(default_factory=dict)
-    """What was moved aside, by host and stamp."""
+    """The data that was moved aside, by host and time stamp."""
     raised: dict[str | Path, int] = field(default_factory=dict)
-    """How far the revisions of a cluster, by its token, or of a snapshot are above the length of its log."""
+    """By cluster token or snapshot file: how far its revision is above the length of its log."""
     terms: dict[str, int] = field(default_factory=dict)
-    """That of each cluster, by its token, that came from a snapshot and has had a leader."""
+    """By cluster token: the Raft term of each restored cluster that has had a leader."""
 
     def logs(self, now: ClusterState) -> dict[str, Survivor]:
-        """Read where logs end, and whose they are."""
+        """Return where each member's log ends, and which member it belongs to."""
         found = {}
         for name, host in now.hosts.items():
             if host.data is Data.MEMBER and host.installed:
@@ -70,7 +70,7 @@ class SnapshotWorld(ClusterWorld):
         return found
 
     def holds(self) -> list[list[str] | None]:
-        """Say what every host has in its place."""
+        """Return the log in each host's data directory."""
         return [machine.log for machine in self.machines.values()]
 
     def settle(self) -> None:
@@ -120,7 +120,7 @@ class SnapshotWorld(ClusterWorld):
                 super()._do(step)
 
     def _swap(self, machine: Machine, key: tuple[str, str], found: Held) -> None:
-        """Keep what is there under a key, and put something else in its place."""
+        """Move a machine's data aside under `key`, and put `found` in its place."""
         assert not machine.running, "data was taken from under a running member"
         self.kept[key] = machine.token, machine.log
         machine.token, machine.log = found
@@ -131,13 +131,13 @@ class SnapshotWorld(ClusterWorld):
             machine.paths[f"{DATA}/{ASIDE}.{key[1]}/{BESIDE}"] = machine.paths[IDENTITY]
 
     def lying(self, name: str, place: str) -> Held:
-        """Say what data lies at a place: where etcd has it, or where it was moved aside."""
+        """Return the data at a path, which is the data directory or a folder that was moved aside."""
         machine = self.machines[name]
         stamp = place.partition(f"/{ASIDE}.")[2]
         return self.kept[name, stamp] if stamp else (machine.token, machine.log)
 
     def _forget(self, machine: Machine, stamp: str) -> PathState | None:
-        """Have nothing any more where something was kept; give what said whose it was."""
+        """Delete a folder that was moved aside, and return the identity file that it had."""
         place = f"{DATA}/{ASIDE}.{stamp}/"
         gone = {path: machine.paths.pop(path) for path in list(machine.paths) if path.startswith(place)}
         return gone.get(place + BESIDE)

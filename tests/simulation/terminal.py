@@ -151,7 +151,7 @@ def _call(line: str) -> None:
 
 
 class SimulatedTime:
-    """Nothing in the world changes while a task waits, so every wait is over after one more look."""
+    """A clock on which every wait ends after one more observation, because the world does not change meanwhile."""
 
     now = 0.0
 
