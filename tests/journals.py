@@ -1,4 +1,4 @@
-"""The runs of a journal, as tests look at them."""
+"""Read the runs of a journal."""
 
 from __future__ import annotations
 

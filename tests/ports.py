@@ -12,15 +12,15 @@ from pathlib import Path
 
 FIRST = 13000
 MANY = 7000
-"""Below the ports that a trial start (`install/trial_etcd.sh`) or an outgoing connection could take first."""
+"""These ports lie below those that a trial start (`install/trial_etcd.sh`) or an outgoing connection could take."""
 
 _taken = (Path(tempfile.gettempdir()) / f"etcdctl-remote-ports-{os.getuid()}").open("wb")
-"""Has the byte of each port locked by the process that was given it, until that ends."""
+"""A lock file with one byte for each port. The process that got a port holds that byte's lock until it ends."""
 _numbers = count(random.randrange(MANY))  # noqa: S311 (no secret)
 
 
 def free_port() -> int:
-    """Name a TCP port of loopback where nobody listens, and that no other run or worker is given."""
+    """Return a free TCP port on loopback that no other test run or worker gets."""
     while True:
         port = FIRST + next(_numbers) % MANY
         try:

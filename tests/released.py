@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 COMMITS = {"0.1.0": "09ad2a7", "0.2.0": "e6c6d6b", "0.3.0": "35d937c", "0.4.0": "0059769", "0.5.0": "2e40f9e"}
-"""By version, the oldest first."""
+"""The commit of each released version, oldest first."""
 ROOT = Path(__file__).parents[1]
 
 
@@ -24,7 +24,7 @@ class Installed:
     version: str
     source: Path
     python: tuple[str, ...]
-    """It sees nothing of this checkout."""
+    """The command for its Python, which imports nothing from this checkout."""
 
 
 def sources(version: str, folder: Path) -> Path:
@@ -38,7 +38,7 @@ def sources(version: str, folder: Path) -> Path:
 
 
 def since(version: str) -> list[str]:
-    """Name a released version, and all later ones."""
+    """List this released version and all later ones."""
     versions = list(COMMITS)
     return versions[versions.index(version) :]
 

@@ -5,6 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 SUMMARY_LINE = "summary"
-"""The name under which a test's report carries a line for whoever reads the run."""
+"""The name of the report property that carries a line for the summary."""
 RecordProperty = Callable[[str, object], None]
 """The fixture `record_property`."""

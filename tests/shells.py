@@ -1,11 +1,11 @@
 """Run the scripts for hosts under both shells that hosts have as `sh`: dash (Debian, Ubuntu) and bash (the others).
 
-A test with the mark `runs` is run once for each. It starts scripts by `sh(…)`, as the host `Local` does. The mark may
-name scripts: the test then fails unless the shell was really given each. `tests/unit/scripts/test_folder.py` holds
-that every script is named so.
+A test with the mark `runs` runs once for each shell. It starts scripts with `sh(…)`, as `LocalHost` does. If the mark
+names scripts, the test fails unless the shell has run each of them. `tests/unit/scripts/test_folder.py` checks that every
+script is named by such a mark.
 
-Under dash, a script that includes `lib/durable.sh` runs under strace, and the test fails if `tests/sync_order.py` finds
-a change that is synced too late.
+Under dash, a script that includes `lib/durable.sh` runs under strace, and the test fails if `tests/sync_order.py` finds a
+change that is synced too late.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ printf '%s\\0' "${{2-}}" >>{folder}/given
 exec {program} "$@"
 """
 _chosen: list[Path] = []
-"""The folder with the `sh` of the test under way."""
+"""The folder with the current test's `sh`."""
 
 
 def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) -> list[str]:
-    """Spell the command that runs a script, and every `sh` that it starts, by the test's shell.
+    """Return the command that runs a script, and every `sh` that it starts, under the test's shell.
 
-    `swapped` replaces texts in the script: a host's fixed paths by a test's own.
+    `swapped` replaces texts in the script, such as a host's fixed paths with the test's own.
     """
     text = script
     for old, new in (swapped or {}).items():
@@ -55,7 +55,7 @@ def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) 
 
 @contextmanager
 def chosen(shell: str, names: list[str]) -> Iterator[None]:
-    """Have `sh` be this shell, and see at the end that it was given the scripts of these names."""
+    """Use this shell as `sh` during the block, and then assert that it has run the named scripts."""
     with tempfile.TemporaryDirectory(prefix="shell.") as made:
         folder = Path(made)
         _install(shell, folder)
@@ -71,11 +71,11 @@ def chosen(shell: str, names: list[str]) -> Iterator[None]:
 
 
 def _install(shell: str, folder: Path) -> None:
-    """Put an `sh` and a `bash` there that note their script, whichever user starts them."""
+    """Install wrappers for `sh` and `bash` that record their script, whichever user starts them."""
     program = shutil.which(shell)
     assert program, f"there is no {shell}: scripts/setup installs it"
     (folder / "real").mkdir()
-    (folder / "real/sh").symlink_to(program)  # bash behaves as POSIX says under this name
+    (folder / "real/sh").symlink_to(program)  # under this name, bash runs in POSIX mode
     for name, real in (("sh", folder / "real/sh"), ("bash", shutil.which("bash"))):
         (folder / name).write_text(_NOTING.format(folder=folder, program=real), encoding="utf-8")
     (folder / "given").touch()

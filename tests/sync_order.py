@@ -26,7 +26,7 @@ TEMPORARY = re.compile(r"\.new(/|\.\d|$)|\.etcdctl-remote|/snapshot\.\w{6}|/etcd
 NEVER_SYNCED = re.compile(r"^/(proc|run|dev(?!/shm))/|\.tar\.gz|\.part-|/(sh-thd|tmp)\.")
 """What is not on a disk, the archives of `files/upload.sh`, and the shell's own temporary files."""
 TRIALS = ("attach/trial", "install/trial", "install/rehearse")
-"""They work below /run, which their tests replace by a folder on a disk."""
+"""These scripts work below /run, which their tests replace with a folder on a disk."""
 UNITS = "/etc/systemd/system"
 
 _CALLS = "/^(open|creat|mkdir|rmdir|unlink|rename|link|symlink|[fl]?ch(own|mod|dir)|f(data)?sync|sync(fs)?|execve)(at2?)?$"
@@ -36,7 +36,7 @@ _WORKING_DIRECTORY = re.compile(r"AT_FDCWD<([\\\w]+)>")
 
 
 def applies_to(script: str) -> bool:
-    """Whether a script changes files on a disk. `tests/unit/scripts/test_durable.py` holds that no other does."""
+    """Whether a script changes files on a disk. `tests/unit/scripts/test_durable.py` checks that no other script does."""
     return "sync_paths()" in script and script not in map(scripts.load, TRIALS)
 
 
@@ -83,7 +83,7 @@ def _whole_lines(text: str) -> Iterator[str]:
 class _Change:
     path: str
     synced_by: str
-    """The path itself for a change of its content, and its directory for one of its name."""
+    """The path whose sync saves the change: the file for its content, or its directory for its name."""
     pid: str
     may_be_link: bool = False
     """A link cannot be opened, so a sync of its directory has to do."""
@@ -95,7 +95,7 @@ class _Disk:
         self.faults: list[str] = []
         self._working_directories: dict[str, str] = {}
         self._real_paths: dict[str, str] = {}
-        """Where each path that was opened has led, perhaps through links."""
+        """The real path of each opened path, with links resolved."""
 
     def apply(self, call: re.Match[str]) -> None:
         pid = call["pid"]
@@ -136,7 +136,7 @@ class _Disk:
         return paths
 
     def _open(self, call: re.Match[str], path: str) -> None:
-        """Files that are only appended to do not count: the stand-ins of tests note their calls so."""
+        """Record a file that is opened for writing. Appends are ignored, because the tests' fake programs log that way."""
         real_path = _decode(call["opened"])
         self._real_paths[path] = real_path
         writes = call["name"] == "creat" or re.search("O_(WRONLY|RDWR).*O_(CREAT|TRUNC)", call["arguments"])

@@ -1,4 +1,4 @@
-"""Waiting for the very event that a test means, however slow the machine is."""
+"""Wait for an event instead of a fixed time, so that tests also pass on a slow machine."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 PATIENCE = 120.0
-"""Seconds after which an event does not come any more. It measures nothing: a test that is well never sees it."""
+"""Seconds until a wait fails. This is no limit on speed: a passing test never reaches it."""
 
 
 def until(
@@ -15,7 +15,7 @@ def until(
     missing: Callable[[], object] | str = "it did not come true",
     pause: float = 0.01,
 ) -> None:
-    """Wait until something is true; `missing` is what to say, or gives it, where it never is."""
+    """Wait until a condition is true. `missing` is the failure message, or a function that returns it."""
     end = time.monotonic() + PATIENCE
     while not true():
         assert time.monotonic() < end, missing() if callable(missing) else missing
@@ -23,5 +23,5 @@ def until(
 
 
 def blocked(pid: int) -> bool:
-    """Whether a process's main thread waits in the kernel for something, and no more work is ahead of it."""
+    """Whether a process's main thread is sleeping in the kernel."""
     return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "S"

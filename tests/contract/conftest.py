@@ -32,7 +32,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.fixture(autouse=True)
 def ssh_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """OpenSSH's client reads this file instead of the tester's own; it is empty unless a test fills it."""
+    """Have OpenSSH's client read this file instead of the tester's own. It is empty unless a test fills it."""
     config = tmp_path / "ssh_config"
     config.touch()
     folder = tmp_path / "bin"
@@ -46,14 +46,14 @@ def ssh_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Over its gateway a member has time to answer: one that is only slow does not count as one that hangs."""
+    """Raise the gateway's timeouts, so that a slow member does not count as hanging."""
     monkeypatch.setattr(gateway, "DIAL_SECONDS", PATIENCE)
     monkeypatch.setattr(Gateway, "_patience", PATIENCE)
 
 
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Start]:
-    """Start servers: `start("name", "Option value")`."""
+    """Yield a function that starts servers: `start("name", "Option value")`."""
     with ExitStack() as stack:
 
         def begin(name: str = "sshd", *options: str) -> Sshd:
@@ -65,13 +65,12 @@ def start(tmp_path: Path) -> Iterator[Start]:
 
 @pytest.fixture
 def server(start: Start) -> Sshd:
-    """One server."""
     return start()
 
 
 @pytest.fixture
 def connect() -> Iterator[Connect]:
-    """Connect to all nodes of a server's cluster; closed after the test."""
+    """Yield a function that connects to all nodes of a server's cluster. The connections are closed after the test."""
     fleets: list[Fleet] = []
 
     def begin(server: Sshd, *names: str, **wish: object) -> Fleet:
@@ -90,7 +89,7 @@ def connect() -> Iterator[Connect]:
 
 @pytest.fixture
 def host(server: Sshd, connect: Connect) -> SshHost:
-    """One connected host."""
+    """Return a host that is connected to `server`, without sudo."""
     found = connect(server).hosts["n1"]
     assert isinstance(found, SshHost)
     found.sudo = False

@@ -13,14 +13,14 @@ from tests.contract.sshd import Sshd
 from tests.waiting import PATIENCE
 
 QUICK = Timeouts(connect=5.0, ask_after=0.5, lost_after=2.0)
-"""For peers that are silent for good: one that lives may be silent as long on a busy machine."""
+"""Use these only for a peer that never answers again. On a busy machine, a live one can be silent for as long."""
 PATIENT = Timeouts(connect=PATIENCE, lost_after=PATIENCE)
 Start = Callable[..., Sshd]
 Connect = Callable[..., Fleet]
 
 
 def freeze(server: Sshd, host: SshHost) -> None:
-    """Have a peer say nothing any more, and soon lose patience with it; until now it could be as slow as it is."""
+    """Stop the server's sessions with SIGSTOP, and only then shorten the host's timeouts."""
     server.signal_sessions(signal.SIGSTOP)
     host.link.patience = QUICK
 

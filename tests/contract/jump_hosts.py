@@ -6,7 +6,7 @@ from tests.contract.sshd import USER, Sshd, public
 
 
 def share_keys(*servers: Sshd) -> None:
-    """Let one key in everywhere, and let the client know all the servers."""
+    """Authorise every server's user key on all servers, and make all their host keys known to the client."""
     keys = "".join(public(server.key) + "\n" for server in servers)
     known = "".join(server.known_hosts.read_text() for server in servers)
     for server in servers:

@@ -16,7 +16,7 @@ from tests.contract.connections import PATIENT
 
 @dataclass
 class HostInFolder:
-    """A host whose commands find `@/` in its own folder."""
+    """A host that replaces `@/` in its commands with its own folder."""
 
     host: Host
     folder: str
@@ -36,7 +36,7 @@ class HostInFolder:
 
 
 def connect_fleet(described: Mapping[str, str], patience: Timeouts = PATIENT) -> Fleet:
-    """Connect to the three; `described` has the ways to them, as JSON."""
+    """Connect to the servers. `described` has each one's SSH settings as JSON."""
     ways = {name: json.loads(way) for name, way in described.items()}
     nodes = tuple(
         NodeSpec(

@@ -13,7 +13,6 @@ from tests.simulation.fake_hosts import cluster_spec
 
 
 def issue_node_files(place: Path, at: datetime) -> Mapping[str, bytes | Secret]:
-    """Issue a node's certificates at a time."""
     place.mkdir()
     spec = replace(cluster_spec(1), source=place / "inventory.yaml")
     return Store.beside(spec).prepare(spec, at).node_files("n1")

@@ -1,4 +1,4 @@
-"""Real object stores on loopback: moto, which speaks as Amazon and Google do, and Azure's own emulator."""
+"""Object stores on loopback: moto, which emulates Amazon's and Google's API, and Azure's own emulator."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ RETENTION = (
 )
 AZURITE = "3.35.0"
 CACHE = cache()
-"""Of whoever runs the tests: some of these have a home of their own."""
+"""The real user's cache. It is looked up at import, because some tests change the home directory."""
 
 
 @contextmanager
 def moto() -> Iterator[int]:
-    """Run moto's server with the buckets `backups` and `locked`; gives its port."""
+    """Run moto's server with the buckets `backups` and `locked`, and yield its port."""
     port = free_port()
     words = (sys.executable, "-m", "tests.contract.s3_server", str(port))
     bucket = Request(f"http://127.0.0.1:{port}/backups", method="PUT")
@@ -50,7 +50,7 @@ def moto() -> Iterator[int]:
 
 
 def _lock(url: str) -> None:
-    """Make a bucket that locks what it is given."""
+    """Create a bucket with object lock and a default retention."""
     lock = {"x-amz-bucket-object-lock-enabled": "true"}
     xml = {"Content-Type": "application/xml"}
     made = Request(url, method="PUT", headers=lock)  # noqa: S310 (our own)
@@ -61,7 +61,7 @@ def _lock(url: str) -> None:
 
 @contextmanager
 def azurite() -> Iterator[int]:
-    """Run Azure's emulator with the container `backups`; gives its port. npm fetches it once."""
+    """Run Azure's emulator with the container `backups`, and yield its port. npm downloads it once."""
     port = free_port()
     program = _fetched() / "node_modules/azurite/dist/src/blob/main.js"
     flags = ("--inMemoryPersistence", "--skipApiVersionCheck", "--disableTelemetry")
@@ -71,7 +71,7 @@ def azurite() -> Iterator[int]:
 
 
 def _fetched() -> Path:
-    """The folder with the emulator; all of it is there, or none."""
+    """Install the emulator unless it is cached, and return its folder. The folder appears only when it is complete."""
     place = CACHE / f"azurite-{AZURITE}"
     if not place.exists():
         part = place.with_name(f"{place.name}.part")
@@ -84,7 +84,7 @@ def _fetched() -> Path:
 
 
 def _container(port: int) -> Request:
-    """Ask for a container, signed as Azure wants it: every header has its line, most of them are empty."""
+    """Build the request that creates the container. Azure's signature has a line for each header, and most are empty."""
     headers = {"x-ms-date": f"{datetime.now(UTC):%a, %d %b %Y %H:%M:%S} GMT", "x-ms-version": "2021-08-06"}
     named = "\n".join(f"{name}:{value}" for name, value in headers.items())
     signed = "PUT" + "\n" * 12 + f"{named}\n/test/test/backups\nrestype:container"
@@ -98,7 +98,7 @@ def _container(port: int) -> Request:
 def _serving(
     words: Sequence[str], made: Callable[[], Request], more: Mapping[str, str] = {}
 ) -> Iterator[None]:
-    """Run a server, and wait until it has taken a request."""
+    """Run a server, and wait until it has accepted a request."""
     environment = os.environ | more
     process = subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=environment)
 

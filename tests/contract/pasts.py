@@ -40,7 +40,7 @@ def copy(source, target):
 
 @dataclass
 class Past:
-    """One member's life. `data` is what a kill has left; `earlier` is a copy from halfway."""
+    """One member's history. `data` is the data directory after a kill, and `earlier` is a copy from halfway."""
 
     programs: Path
     folder: Path
@@ -141,13 +141,13 @@ class Past:
         }
 
     def fill_log_file(self):
-        """A branch that is not taken is in the log, but not in the database."""
+        """Fill the log with transactions whose unused branch is large. That branch never reaches the database."""
         unused = {"request_put": {"key": text(b"/unused"), "value": text(b"x" * 1_000_000)}}
         for _ in range(65):
             self.ask("kv/txn", failure=[unused])
 
     def restore(self):
-        """As by hand, with the same token: the member keeps its ID."""
+        """Restore the database as an operator would by hand. With the same token, the member keeps its ID."""
         before = self.data.rename(self.folder / "before-restore")
         tool = next(path for path in (self.programs / "etcdutl", self.programs / "etcdctl") if path.exists())
         member = ("--name=n1", "--initial-cluster=n1=http://127.0.0.1:1", "--initial-cluster-token=t")
@@ -162,7 +162,10 @@ class Past:
 
 
 def live(programs, folder, kind):
-    """Every past has transactions, range deletions, leases and a compaction. The last writes are only in the log."""
+    """Run a member through a history of this kind.
+
+    Each has transactions, range deletions, leases and a compaction. The last writes are only in the log.
+    """
     past = Past(programs, folder, Random(kind))  # noqa: S311
     with past.running():
         past.write(40)
@@ -189,7 +192,7 @@ def live(programs, folder, kind):
 
 
 def salvaged(past, data, folder, *, partial=False, backups=()):
-    """Return the result, or None for a refusal."""
+    """Salvage a data directory. Return the result, or None if nothing can be salvaged."""
     findings = examine(find_member_files(data), int)
     for backup in backups:
         add_backup(findings, backup, int)

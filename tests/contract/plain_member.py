@@ -19,7 +19,7 @@ SEGMENT = "member/wal/0000000000000000-0000000000000000.wal"
 
 @contextmanager
 def running_etcd(programs: Path, data: Path, *more: str) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
-    """Start a cluster of one, as `new`; whatever is left of it is killed."""
+    """Start a new cluster of one, and kill its member after the block."""
     client, peer = (f"127.0.0.1:{free_port()}" for _ in range(2))
     flags = (
         "--name=n1",
@@ -48,7 +48,7 @@ def running_etcd(programs: Path, data: Path, *more: str) -> Iterator[tuple[subpr
 
 
 def wait_for_leader(process: subprocess.Popen[bytes], client: str) -> bool:
-    """Wait until a member has a leader; False if it ends, or takes too long."""
+    """Wait until a member has a leader. Return False if it exits, or takes too long."""
     end = time.monotonic() + SECONDS
     while time.monotonic() < end and process.poll() is None:
         connection = http.client.HTTPConnection(client, timeout=5)

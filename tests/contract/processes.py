@@ -7,7 +7,7 @@ from pathlib import Path
 
 
 def still_running(text: str) -> bool:
-    """Whether any process of this machine has this in its arguments."""
+    """Whether any process on this machine has this text in its arguments."""
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             if text.encode() in path.read_bytes():
@@ -18,10 +18,10 @@ def still_running(text: str) -> bool:
 
 
 def long_sleep(number: int) -> str:
-    """Ten minutes of sleep, which nobody else on this machine asks for."""
+    """Return a command that sleeps for ten minutes, with an argument that is unique on this machine."""
     return f"sleep 600.{number:02}{os.getpid()}s"
 
 
 def is_sleeping(command: str) -> bool:
-    """Whether it sleeps, anywhere on this machine."""
+    """Whether this command is running on this machine."""
     return still_running(command.replace(" ", "\0"))

@@ -1,4 +1,4 @@
-"""A TCP proxy that cuts connections, spoils what goes over them, and dies, after so many bytes."""
+"""A TCP proxy that resets connections, corrupts a byte or shuts down after a given number of bytes."""
 
 from __future__ import annotations
 
@@ -9,20 +9,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 RESET = struct.pack("ii", 1, 0)
-"""SO_LINGER that makes of a close a reset."""
+"""The SO_LINGER value that turns a close into a reset."""
 
 
 @dataclass
 class Relay:
-    """Carries connections to a port of `host`. Bytes are counted that go there, or with `back` those that come."""
+    """Forwards connections to a port of `host`. It counts the bytes sent there, or with `back` those received."""
 
     target: int
     cuts: list[int] = field(default_factory=list)
-    """At each of these counts all connections are reset."""
+    """The byte counts at which all connections are reset."""
     dies: int | None = None
-    """At this count they are, too, and no new one is taken."""
+    """The byte count at which all connections are reset, and new ones are refused."""
     spoils: int | None = None
-    """The byte that arrives as another one."""
+    """The position of the byte that is corrupted."""
     back: bool = False
     host: str = "127.0.0.1"
     count: int = 0
@@ -35,7 +35,7 @@ class Relay:
         threading.Thread(target=self._accept, daemon=True).start()
 
     def die(self) -> None:
-        """Reset every connection, and take no more."""
+        """Reset every connection, and refuse new ones."""
         with suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()

@@ -1,4 +1,4 @@
-"""moto's server, and the one rule of Amazon's that it lacks: what a locked bucket takes has its sum with it, each part too.
+"""moto's server, with one rule of Amazon's that it lacks: each upload or part for a locked bucket needs a checksum.
 
 `python -m tests.contract.s3_server PORT`
 """
@@ -17,14 +17,14 @@ from moto.moto_server.werkzeug_app import DomainDispatcherApplication, MotoReque
 from werkzeug.serving import run_simple
 
 LOCKED = "locked"
-"""The bucket that locks whatever comes into it for a day."""
+"""The bucket that locks every new object for a day."""
 MISSING = (
     "Content-MD5 OR x-amz-checksum- HTTP header is required for Put {} requests with Object Lock parameters"
 )
 
 
 class RequireChecksums:
-    """Refuses an upload as Amazon does: without a sum, or with that of something else."""
+    """Refuses an upload with a missing or wrong checksum, as Amazon does."""
 
     def __init__(self, server: Callable[..., Iterable[bytes]]) -> None:
         self.server = server
@@ -46,7 +46,7 @@ class RequireChecksums:
 
 
 def refused(start: Callable[..., Any], code: str, message: str) -> list[bytes]:
-    """Answer as S3 does."""
+    """Send an error response in S3's format."""
     body = f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
     start("400 Bad Request", [("Content-Type", "application/xml"), ("Content-Length", str(len(body)))])
     return [body]

@@ -1,4 +1,4 @@
-"""A real sshd on loopback for one test: own port, keys and configuration, nothing shared."""
+"""A real sshd on loopback for one test, with its own port, keys and configuration."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def make_key(path: Path, passphrase: str = "", kind: str = "ed25519") -> Path:
 
 
 def public(path: Path) -> str:
-    """The public half without its comment."""
+    """Return a public key without its comment."""
     kind, blob = path.with_name(path.name + ".pub").read_text().split()[:2]
     return f"{kind} {blob}"
 
@@ -56,7 +56,7 @@ def fingerprint(path: Path) -> str:
 
 @dataclass
 class Sshd:
-    """One server and the client's side of it."""
+    """One sshd, with the key and the known_hosts file of its client."""
 
     folder: Path
     key: Path
@@ -72,7 +72,7 @@ class Sshd:
         return f"[127.0.0.1]:{self.port}"
 
     def start(self) -> None:
-        """Start and wait until it greets. It then has no session, so tests may count them."""
+        """Start sshd, and wait until it sends its banner. It then has no session, so tests can count them."""
         config = self.folder / "sshd_config"
         first = "\n".join(self.options)
         text = CONFIG.format(port=self.port, host_key=self.host_key, folder=self.folder)
@@ -89,7 +89,7 @@ class Sshd:
             return False
 
     def trust(self) -> None:
-        """Let the client know the server's real key."""
+        """Add the server's host key to the client's known_hosts."""
         with self.known_hosts.open("a") as file:
             file.write(f"{self.name} {public(self.host_key)}\n")
 
@@ -104,7 +104,7 @@ class Sshd:
         return sessions + [pid for pid in children(*sessions) if command_line(pid).startswith(b"sshd")]
 
     def signal_sessions(self, number: int) -> None:
-        """Signal those processes. One may end meanwhile."""
+        """Send a signal to every process that serves a connection. One may exit meanwhile."""
         for pid in self._serving():
             signal_all(pid, number)
 
@@ -118,7 +118,7 @@ class Sshd:
             signal_all(pid, signal.SIGKILL)
 
     def ssh(self, **wish: object) -> SshSpec:
-        """How a node behind this server is reached; `wish` replaces what a test is about."""
+        """Return the SSH settings for this server. `wish` overrides fields."""
         base: dict[str, object] = {
             "user": USER,
             "port": self.port,
@@ -134,7 +134,6 @@ class Sshd:
 
 
 def pids() -> list[int]:
-    """All processes of this machine."""
     return [int(path.name) for path in Path("/proc").iterdir() if path.name.isdigit()]
 
 
@@ -151,7 +150,7 @@ def children(*parents: int) -> list[int]:
 
 
 def command_line(pid: int) -> bytes:
-    """Empty once the process is gone."""
+    """Return a process's command line; empty once it is gone."""
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes()
     except OSError:
@@ -168,7 +167,7 @@ def signal_all(pid: int, number: int) -> None:
 
 @contextmanager
 def running(folder: Path, *options: str) -> Iterator[Sshd]:
-    """A started server whose key the client knows."""
+    """Run a server during the block. The client knows its host key."""
     folder.mkdir(parents=True)
     if os.getuid() == 0:
         Path("/run/sshd").mkdir(exist_ok=True)

@@ -26,7 +26,7 @@ from tests.waiting import PATIENCE, until
 
 NODES = (NodeSpec("n1", "127.0.0.1", address="127.0.0.1", settings={"election-timeout": "500"}),)
 ETCDCTL_TIMEOUTS = {"ETCDCTL_DIAL_TIMEOUT": "20s", "ETCDCTL_COMMAND_TIMEOUT": "60s"}
-"""etcdctl gives up after two and five seconds: a busy machine may need longer."""
+"""etcdctl's defaults are two and five seconds, which is too short on a busy machine."""
 
 
 def tls_flags(pki: Path, data: Path, ports: list[int]) -> list[str]:
@@ -52,7 +52,7 @@ def tls_flags(pki: Path, data: Path, ports: list[int]) -> list[str]:
 
 
 class LoopbackHost:
-    """This machine as a host: what is dialled from it is dialled from here."""
+    """A host that opens its connections from this machine."""
 
     name = "n1"
 
@@ -62,7 +62,7 @@ class LoopbackHost:
 
 @dataclass
 class TlsMember:
-    """A member with one node's certificates, and whoever is asked to watch it."""
+    """A running member with one node's certificates."""
 
     programs: Path
     place: Path
@@ -90,14 +90,14 @@ class TlsMember:
         return done.stdout if done.returncode == 0 else ""
 
     def left(self) -> list[str]:
-        """All keys there are, and all leases."""
+        """List all keys and leases."""
         leases = json.loads(self.etcdctl("lease", "list", "-w", "json")).get("leases") or []
         return [*self.etcdctl("get", "", "--prefix", "--keys-only").split(), *map(str, leases)]
 
 
 @contextmanager
 def running_member(programs: Path, place: Path, version: str, *flags: str) -> Iterator[TlsMember]:
-    """Start a member whose certificates the laptop holds."""
+    """Start a member with certificates from a real store."""
     ports = [free_port() for _ in range(3)]
     cluster = ClusterSpec(
         "demo", Version.parse(version), NODES, place / "inventory.yaml", ports=PortsSpec(ports[0], ports[1])

@@ -1,4 +1,4 @@
-"""What all unit tests share: no second of work for each passphrase."""
+"""Make encryption with a passphrase cheap for all unit tests. It would take a second each time."""
 
 from __future__ import annotations
 
@@ -10,5 +10,5 @@ from .pki import age
 
 @pytest.fixture(autouse=True)
 def cheap_passphrases(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Seal in milliseconds; what opens the file reads in it how much work that is."""
+    """Encrypt with a low scrypt cost. The file states its cost, so the real code can still decrypt it."""
     monkeypatch.setattr(pyrage.passphrase, "encrypt", age.encrypt)

@@ -1,4 +1,4 @@
-"""Directories that wait for no disk: a store of certificates syncs every file it writes."""
+"""Directories in memory. They speed up tests, because a certificate store syncs every file that it writes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MEMORY = Path("/dev/shm")
 
 @contextmanager
 def in_memory(otherwise: Path) -> Iterator[Path]:
-    """Give an empty directory in memory; `otherwise` where there is no such thing."""
+    """Yield an empty directory in memory, or `otherwise` if this machine has no such file system."""
     if os.access(MEMORY, os.W_OK | os.X_OK):
         with tempfile.TemporaryDirectory(dir=MEMORY) as made:
             yield Path(made)

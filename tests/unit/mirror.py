@@ -1,4 +1,4 @@
-"""A mirror of releases on the loopback that cuts answers short, sends elsewhere, or wants a login."""
+"""A release mirror on loopback that can truncate answers, redirect, or demand a login."""
 
 from __future__ import annotations
 
@@ -12,29 +12,29 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 @dataclass
 class Mirror:
-    """What the server gives, and what it was asked for."""
+    """The server's files and faults, and the requests that it received."""
 
     files: dict[str, bytes] = field(default_factory=dict)
     asked: list[str] = field(default_factory=list)
     cut_at: list[int] = field(default_factory=list)
-    """Break the next answers after so many bytes."""
+    """The next answers are cut off after these numbers of bytes."""
     resumes: bool = True
     starts: list[int] = field(default_factory=list)
-    """The first byte of each answer."""
+    """The offset at which each answer started."""
     measures: bool = True
-    """Whether an answer tells its length."""
+    """Whether answers state their length."""
     busy: list[int] = field(default_factory=list)
-    """The codes of the next answers; 0 hangs up."""
+    """The status codes of the next answers; 0 closes the connection."""
     retry_after: str = ""
     status: int = 0
     redirect: dict[str, str] = field(default_factory=dict)
     url: str = ""
     login: str = ""
-    """`user:password` that it asks for; as a proxy if `proxy`."""
+    """The `user:password` that it demands. With `proxy`, it does so as a proxy."""
     proxy: bool = False
     denial: int = 401
     logins: list[str | None] = field(default_factory=list)
-    """Who each request said that it is from."""
+    """The credentials that each request came with."""
 
     def _let_in(self, request: BaseHTTPRequestHandler) -> bool:
         header = "Proxy-Authorization" if self.proxy else "Authorization"

@@ -13,20 +13,20 @@ from tests.waiting import PATIENCE
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
-"""What the console script of an installation does."""
+"""The equivalent of the installed console script."""
 LOADED = (
     sys.executable,
     "-c",
     f"import pyrage; from tests.unit.pki import age; pyrage.passphrase.encrypt = age.encrypt; {PROGRAM[-1]}",
 )
-"""The same, a fork of one that is loaded (`fork_server`), which seals in milliseconds."""
+"""The program as a fork from `fork_server`, with cheap encryption for passphrases."""
 CHECKOUT = (sys.executable, "-m", "invoke", "--search-root", str(ROOT))
 
 Done = subprocess.CompletedProcess[str]
 
 
 def environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
-    """This process's, with nothing in it that chooses an inventory."""
+    """Return this process's environment without the program's own variables, which could select an inventory."""
     kept = {
         name: value
         for name, value in os.environ.items()
@@ -62,6 +62,5 @@ def start_script(code: str, *words: str) -> subprocess.Popen[str]:
 
 
 def finish(process: subprocess.Popen[str]) -> Done:
-    """Wait for it."""
     out, err = process.communicate(timeout=PATIENCE)
     return subprocess.CompletedProcess(process.args, process.returncode, out, err)

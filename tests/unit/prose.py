@@ -17,10 +17,10 @@ from tests.unit.syntax import find_all, name_of, tree_of
 
 FIELDS = {"title", "message", "what", "hint", "notes", "advice", "news", "issued", "unreachable", "details"}
 COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
-"""The fields that hold several texts: to take some of them, or to ask for a key, cuts and searches no text."""
+"""The fields that hold several texts. Slicing them or looking up a key does not depend on any wording."""
 NAMES = {"title", "hint", "note", "advice", "reason", "why"}
 PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
-"""What `str()` turns into a text of ours."""
+"""The names of objects whose `str()` is one of our texts."""
 KEYS = {"title", "step", "message"}
 FUNCTIONS = {
     "message_without_host",
@@ -126,7 +126,7 @@ class Scope:
 
 
 def _words(node: ast.AST) -> bool:
-    """Whether it spells words out, or has them spelled out by a constant or a function."""
+    """Whether an expression is a literal text, a constant or a call."""
     match node:
         case ast.Constant(str(text)):
             return bool(text)
@@ -144,7 +144,7 @@ def _definitions(tree: ast.Module | ast.ClassDef) -> Iterator[tuple[str, ast.AST
 
 
 def _bindings(code: ast.AST) -> Iterator[tuple[str, ast.AST]]:
-    """List each local name with what it is given. A text is never the key of a mapping, and so the last of a pair."""
+    """Yield each local name with the expression assigned to it. Of a pair only the last counts, as a key is never a text."""
     for node in find_all(code, ast.Assign, ast.NamedExpr, ast.For, ast.comprehension):
         match node:
             case ast.Assign([ast.Name(name)], value) | ast.NamedExpr(ast.Name(name), value):
@@ -163,7 +163,7 @@ def _caught(code: ast.AST, errors: set[str]) -> Iterator[str]:
 
 
 def _errors(trees: Iterable[ast.Module]) -> set[str]:
-    """Name `Problem` and all classes below it."""
+    """Return the names of `Problem` and all its subclasses."""
     classes = [node for tree in trees for node in find_all(tree, ast.ClassDef)]
     found = {"Problem"}
     while more := {each.name for each in classes if found & set(map(name_of, each.bases))} - found:
@@ -177,7 +177,7 @@ def _constants(tree: ast.Module) -> set[str]:
 
 
 def _sentences(tree: ast.Module) -> set[str]:
-    """Name the constants of words that the module puts into a text, returns, yields or assigns."""
+    """Return the names of the prose constants that the module formats into a text, returns, yields or assigns."""
     saying = find_all(tree, ast.FormattedValue, ast.Return, ast.Yield, ast.Assign)
     said = {name_of(node.value) for node in saying if node.value}
     plain = (
@@ -187,5 +187,5 @@ def _sentences(tree: ast.Module) -> set[str]:
 
 
 def _prose(text: object) -> bool:
-    """Whether it is several words, and no shell or format."""
+    """Whether a value is a text of several words, and neither shell code nor a format."""
     return isinstance(text, str) and " " in text.strip() and not set(text) & set("\n$=\\")

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 T = TypeVar("T")
 
 ENDS = ("\n", "\r", "\r\n", "\x0b", "\x0c", "\x1c", "\x1d", "\x1e", "\x85", "\u2028", "\u2029", "\0")
-"""All that some reader takes for the end of a line."""
+"""Every sequence that some parser treats as a line break."""
 MEANT = """
 \x1b[2J \x1b]0;x\x07 \x7f \x9b \u202e \u200b \ufeff \udc80 \ud800
 " ' \\ % %n %% $ $$ ${HOME} $(id) `id` ; | & && > < # ! * ? [ ] { } ( ) ~
@@ -33,9 +33,9 @@ PIECES = (
 TEXT = st.lists(st.sampled_from(PIECES) | st.text(max_size=6), max_size=8).map("".join) | st.builds(
     str.__mul__, st.sampled_from(PIECES), st.sampled_from([1000, 20_000])
 )
-"""Any text, mostly of such pieces; some of it very long."""
+"""Any text, mostly made of those pieces, and sometimes very long."""
 LINE = TEXT.map(lambda text: text.replace("\n", "\r"))
-"""The same without the one end of a line that all our scripts keep."""
+"""`TEXT` without a newline, which is the line break that all our scripts use."""
 NUMBERS = st.sampled_from(
     [0, 1, -1, 1 << 63, 1 << 64, 10**30, 10**400, 0.5, 1e308, float("inf"), float("nan")]
 )
@@ -50,17 +50,17 @@ TREES = st.recursive(
     ),
     max_leaves=8,
 )
-"""Any JSON, mostly of keys that we read."""
+"""Any JSON, mostly with keys that we read."""
 DEEP = ("[" * 100_000, '{"a":' * 100_000, "1" * 5000, "-", '"', "[" + "1," * 50_000 + "1]")
-"""JSON that is nested, or written, beyond what Python reads."""
+"""JSON that is too deeply nested, too long or malformed for Python's parser."""
 
 few_examples = settings(max_examples=40, derandomize=True, deadline=None)
-"""Enough for each piece to come, the same ones each time; no time limit, for a busy machine."""
+"""Enough examples for each piece to occur, and the same ones in each run. There is no deadline, as machines are busy."""
 
 
 @st.composite
 def damaged_json(draw: st.DrawFn, good: str) -> str:
-    """A good answer in JSON of which one part, somewhere, is anything."""
+    """Draw a valid JSON answer in which one part is replaced with arbitrary JSON."""
     tree = [json.loads(good)]
     place = tree
     key = 0
@@ -73,7 +73,7 @@ def damaged_json(draw: st.DrawFn, good: str) -> str:
 
 @st.composite
 def garbled_output(draw: st.DrawFn, good: str) -> str:
-    """A script's answer in which some lines are anything, whole or from some character on."""
+    """Draw a script's output in which some lines, or their ends, are replaced with arbitrary text."""
     lines = good.split("\n")
     for _ in range(draw(st.integers(1, 4))):
         at = draw(st.integers(0, len(lines) - 1))
@@ -82,7 +82,7 @@ def garbled_output(draw: st.DrawFn, good: str) -> str:
 
 
 def texts_in(value: object, but: Mapping[type, set[str]] = {}) -> Iterator[str]:
-    """Every text in what a parser returned; of some types these fields are left out."""
+    """Yield every string in a parser's result, except the fields that `but` names for a type."""
     if isinstance(value, str):
         yield value
     elif is_dataclass(value) and not isinstance(value, type):
@@ -106,12 +106,12 @@ def is_one_line(text: str) -> bool:
 
 
 def parse_or_none(parser: Callable[[str], Any], text: str) -> Any:
-    """Return what a parser makes of a text; None where it says that it cannot read it: it may say that in no other way."""
+    """Return a parser's result, or None if it raises ValueError. Any other exception fails the test."""
     return result_or_refusal(lambda: parser(text), ValueError)[0]
 
 
 def result_or_refusal(call: Callable[[], T], kind: type[Exception]) -> tuple[T | None, str]:
-    """Return what a call gives, or None and what it said; any other exception than this one fails the test."""
+    """Return a call's result, or None and the message if it raises `kind`. Any other exception fails the test."""
     try:
         return call(), ""
     except kind as error:

@@ -1,4 +1,4 @@
-"""Backups as tests need them: a manifest, and the file it is about."""
+"""Made-up backups and their manifests."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NOW = datetime(2026, 12, 20, 10, 15, tzinfo=UTC)
 
 
 def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: str = "demo") -> Manifest:
-    """Describe a backup of a few bytes; `drilled` None: nobody tried."""
+    """Return the manifest of a tiny backup. `drilled` is None if no test restore was tried."""
     name = name_of(cluster, taken_at)
     total = hashlib.sha256(name.encode()).hexdigest()
     found = Manifest(
@@ -38,7 +38,7 @@ def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: 
 
 
 def with_signing_key(store: Path) -> Signer:
-    """Lay a key that signs into a store of certificates, which may have nothing else."""
+    """Create the backups' signing key in a certificate store, which may be empty otherwise."""
     store.mkdir(parents=True, exist_ok=True)
     (store / backup_key.FILE).touch(0o600)
     (store / backup_key.FILE).write_bytes(backup_key.new())
@@ -53,5 +53,5 @@ def store(folder: Folder, found: Manifest) -> None:
 
 
 def holding(keys, revision, *, hours_ago, **more):
-    """Describe a drilled backup with so many keys."""
+    """Return the manifest of a tested backup with this many keys."""
     return replace(manifest(NOW - timedelta(hours=hours_ago)), content=Content(revision, 0, keys, 1), **more)

@@ -1,4 +1,4 @@
-"""Streams for the tests: a file, and something that says it is a terminal."""
+"""Output streams for tests, with and without a terminal."""
 
 from __future__ import annotations
 

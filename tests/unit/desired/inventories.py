@@ -17,7 +17,7 @@ nodes: {{n1: 10.0.0.11, n2: 10.0.0.12, n3: 10.0.0.13}}
 
 
 def parse_inventory(text: str = PLAIN, version: str = "3.6.14", extra: str = "") -> ClusterSpec:
-    """Parse an inventory, the three plain nodes if nothing else is said."""
+    """Parse an inventory. The default has three plain nodes."""
     return reader.parse(
         text.replace("{version}", version).replace("{{", "{").replace("}}", "}") + extra, HERE
     )

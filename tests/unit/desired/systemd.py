@@ -9,7 +9,7 @@ Line = tuple[str, str, str]
 
 
 def lines(unit: str) -> list[Line]:
-    """List what a unit says; a line that is none of a unit's fails."""
+    """Parse a unit into its settings, and fail on a malformed line."""
     found: list[Line] = []
     section = ""
     for line in _joined(unit):
@@ -23,7 +23,7 @@ def lines(unit: str) -> list[Line]:
 
 
 def _joined(unit: str) -> Iterator[str]:
-    """Put lines together that end in a backslash; comments between them fall out."""
+    """Join lines that end in a backslash, and drop comments between them."""
     whole = ""
     for line in unit.replace("\r\n", "\n").replace("\r", "\n").replace("\0", "\n").split("\n"):
         if line.lstrip().startswith(("#", ";")) or (not line.strip() and not whole):
@@ -37,7 +37,7 @@ def _joined(unit: str) -> Iterator[str]:
 
 
 def arguments(command: str) -> list[str]:
-    """Split a command into its arguments; a specifier or a variable that systemd would fill in fails."""
+    """Split a command into its arguments. Fail on a specifier or variable that systemd would expand."""
     found: list[str] = []
     rest = iter(command)
     for char in rest:

@@ -1,4 +1,4 @@
-"""Databases and logs as etcd lays them out, a few pages and records of them."""
+"""Minimal databases and write-ahead logs in etcd's formats."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import struct
 
 PAGE = 4096
 _BYTES = {4: 4, 1: 31}
-"""How long etcd's records of a sum and of metadata are; a snapshot or a vote takes 14 bytes."""
+"""The sizes of etcd's checksum and metadata records, by type. A snapshot or a vote takes 14 bytes."""
 
 
 def database(size: int = 4 * PAGE) -> bytes:
@@ -24,7 +24,7 @@ def _meta(transaction: int, root: int) -> bytes:
 
 
 def log(*kinds: int, size: int = 4096) -> bytes:
-    """The first segment of a log with records of these kinds: 4 is a sum, 1 metadata, 5 a snapshot, 2 an entry."""
+    """Return a log's first segment with records of these types: 4 is a checksum, 1 metadata, 5 a snapshot, 2 an entry."""
     records = b""
     for kind in kinds:
         record = bytes((8, kind, 16, 0)).ljust(_BYTES.get(kind, 14), b"\1")

@@ -1,4 +1,4 @@
-"""What the journals of real failed starts said: name, lines, what we say of them, and what helps."""
+"""Journals of real failed starts. Each case has a name, the lines, our explanation, and the advice."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def zap(level: str, message: str, error: str = "", **fields: str) -> str:
     )
 
 
-# What etcd 3.4 to 3.7 wrote when it was made to fail, shortened by nothing but time and caller.
+# What etcd 3.4 to 3.7 logged when it was made to fail. Only the time and the caller are removed.
 ETCD: list[tuple[str, Sequence[str], str, str]] = [
     (
         "data differs",
@@ -353,7 +353,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
     ),
 ]
 
-# What systemd 252 wrote of the unit.
+# What systemd 252 logged about the unit.
 SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
     (
         "no binary",

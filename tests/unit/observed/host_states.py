@@ -35,7 +35,7 @@ LIST = tuple(member(name) for name in NAMES)
 
 
 def serving_host(name: str, members: tuple[Member, ...] | None = LIST, **changes: object) -> HostState:
-    """Return a host whose member serves; `changes` go to its endpoint."""
+    """Return a host whose member serves. `changes` replace fields of its endpoint."""
     endpoint = Endpoint(0xC1, IDS[name], "3.6.14", IDS["n1"], 3, 100, 100, 20480, 16384, False, 5)
     return HostState(
         name,
@@ -52,12 +52,12 @@ def healthy_hosts() -> dict[str, HostState]:
 
 
 def status_of(hosts: dict[str, HostState], *, want: ClusterSpec | None = None, **lost: str) -> Status:
-    """Report on these hosts; `lost` are the unreachable ones and why."""
+    """Return the status of these hosts. `lost` gives the reason for each unreachable one."""
     return status(want or cluster_spec(), ClusterState(hosts, lost), {"n1": 300})
 
 
 def stopped_host(name: str, **changes: object) -> HostState:
-    """Return a stopped member of ours with its data; `changes` go to the host."""
+    """Return a stopped member of ours with its data. `changes` replace fields of the host."""
     marker = Marker("demo", 0xC1, IDS[name], name)
     stopped = HostState(name, installed=UNIT_CONFIG, marker=marker, data=Data.MEMBER)
     return replace(stopped, **changes)  # type: ignore[arg-type]

@@ -14,7 +14,7 @@ N3 = "10.226.82.13"
 
 
 def state_with_links(links, *members, age=60.0):
-    """Three members, or others; each has all links but those of `links`."""
+    """Return the state of three voters, or of `members`, in which the links in `links` are missing."""
     now = observed(members or [Voter()] * 3)
     hosts = {
         name: replace(

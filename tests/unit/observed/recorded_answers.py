@@ -12,5 +12,5 @@ ANSWERS = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.tx
 
 
 def recorded_host(name: str) -> HostState:
-    """Return what a stored answer means."""
+    """Parse a recorded answer."""
     return parse("n1", ANSWERS[name])

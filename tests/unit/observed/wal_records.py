@@ -1,4 +1,4 @@
-"""Pieces of etcd's log, written as its format says, and not by what reads them."""
+"""Write etcd's write-ahead log from its format, independently of the code that reads it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ MEMBER = 0xA1B2C3D4E5F60718
 
 
 def crc32c(data: bytes, before: int = 0) -> int:
-    """Go on with a sum of Castagnoli's polynomial, bit by bit."""
+    """Continue a CRC-32C checksum, bit by bit."""
     sum_ = before ^ 0xFFFFFFFF
     for byte in data:
         sum_ ^= byte
@@ -44,10 +44,10 @@ def records(text: bytes) -> Iterator[tuple[int, bytes, int]]:
         kind = text[at + 9]
         begins = at + 11
         end = at + 8 + size
-        while text[begins] & 0x80:  # the sum
+        while text[begins] & 0x80:  # the checksum
             begins += 1
         begins += 2
-        while begins < end and text[begins] & 0x80:  # how much data there is
+        while begins < end and text[begins] & 0x80:  # the length of the data
             begins += 1
         at = end + (text[at + 7] & 7)
         yield kind, text[begins + 1 : end], at
@@ -55,7 +55,7 @@ def records(text: bytes) -> Iterator[tuple[int, bytes, int]]:
 
 @dataclass
 class Log:
-    """One file of a log; `crc` is that of the file before."""
+    """One file of a log. `crc` is the checksum of the previous file."""
 
     crc: int = 0
     metadata: bytes = message(MEMBER, 1 << 63)
@@ -77,7 +77,7 @@ class Log:
         return self.add(ENTRY, message(0, term, index, data))
 
     def promoted(self, term: int, index: int) -> Log:
-        """Have the member itself get a vote."""
+        """Append the entry that promotes this member to a voter."""
         context = b'{"id":%d,"isPromote":true}' % MEMBER
         change = number(3 << 3) + number(MEMBER) + number(4 << 3 | 2) + number(len(context)) + context
         return self.add(ENTRY, message(1, term, index, change))
@@ -90,5 +90,5 @@ class Log:
 
     @property
     def file(self) -> bytes:
-        """With what etcd reserves behind it."""
+        """Return the content, followed by zeros as in etcd's preallocated files."""
         return self.text + bytes(4096)

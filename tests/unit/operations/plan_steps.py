@@ -12,12 +12,11 @@ from etcdctl_remote.plan.steps.node import RestartEtcd
 
 
 def restart_order(todo: Plan) -> list[str]:
-    """Hosts in the order in which they are restarted."""
     return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)]
 
 
 def moves_and_restarts(todo: Plan) -> list[tuple[str, str]]:
-    """Who is told to move, and who restarts, in their order."""
+    """List each step that moves or restarts a member, with its node, in the plan's order."""
     steps = [step for stage in todo.stages for step in stage.steps]
     return [
         (type(step).__name__, step.target if isinstance(step, MoveMember) else step.host)

@@ -1,6 +1,6 @@
-"""Files sealed by a passphrase as age writes them, at a cost of milliseconds: the file itself says how much it is.
+"""Encrypt with a passphrase in age's format, with a scrypt cost that takes only milliseconds.
 
-The format: https://age-encryption.org/v1. What opens them in the tests is the real thing.
+The file states its cost, so the tests decrypt it with the real library. The format: https://age-encryption.org/v1.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
 REAL = pyrage.passphrase.encrypt
 COST = 4
-"""Of the work that is real, this many doublings."""
+"""The base-2 logarithm of scrypt's work factor."""
 CHUNK = 1 << 16
 
 
 def encrypt(content: bytes, passphrase: str) -> bytes:
-    """Seal, with the interface of `pyrage.passphrase.encrypt`."""
+    """Encrypt, as a replacement for `pyrage.passphrase.encrypt`."""
     key = os.urandom(16)
     salt = os.urandom(16)
     nonce = os.urandom(16)

@@ -1,4 +1,4 @@
-"""A cluster of three, and its store of certificates; the same with CAs that are elsewhere."""
+"""Fixtures: a cluster of three with its certificate store, and variants with external CAs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .stores import NODES, NOW
 
 @pytest.fixture
 def tmp_path(tmp_path: Path) -> Iterator[Path]:
-    """Wait for no disk: these tests save stores by the hundred."""
+    """Keep the files in memory, because these tests save hundreds of stores."""
     with in_memory(tmp_path) as folder:
         yield folder
 
@@ -50,7 +50,7 @@ def peer_ca(tmp_path: Path) -> openssl.Made:
 
 @pytest.fixture
 def folder(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made) -> ClusterSpec:
-    """Requests through a folder; two CAs."""
+    """Return a cluster with two external CAs, which get their requests through a folder."""
     root = ca.certificate.with_name("root.crt")
     place = cluster.source.parent / "certs/demo/requests"
     return replace(cluster, pki=PkiSpec(external=ExternalSpec(root, peer_ca.certificate, place)))
@@ -58,5 +58,5 @@ def folder(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made) -> Clu
 
 @pytest.fixture
 def commanded(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path) -> ClusterSpec:
-    """Requests by commands; two CAs."""
+    """Return a cluster with two external CAs, which sign through commands."""
     return signed_by(cluster, ca, peer_ca, openssl.command(ca, tmp_path), openssl.command(peer_ca, tmp_path))

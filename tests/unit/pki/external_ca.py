@@ -1,4 +1,4 @@
-"""Clusters whose CAs are elsewhere: openssl signs for them, as a command or through a folder."""
+"""Clusters with external CAs. openssl signs for them, as a command or through a folder."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def planned_generation(cluster: ClusterSpec, due: Due | None = None) -> Generati
 
 
 def deploy(cluster: ClusterSpec, due: Due | None = None) -> Generation:
-    """What a task does with certificates: plan, have signed, save, tidy."""
+    """Do what a task does with certificates: prepare them, have them signed, save them, and tidy up."""
     store = Store.beside(cluster)
     now = datetime.now(UTC)
     made = store.sign_pending(store.prepare(cluster, now, due or Due()), cluster, now)
@@ -48,7 +48,7 @@ def refusal(cluster: ClusterSpec, kind: type[Problem], due: Due | None = None) -
 
 
 def assert_mutual_trust(found: Generation, cluster: ClusterSpec, tmp_path: Path) -> None:
-    """Both ends accept each other on both ports, only roots are trusted, and nothing is left to do."""
+    """Assert that both ends accept each other on both ports, only roots are trusted, and nothing is left to do."""
     server = found.credential("n1", Kind.SERVER)
     client = found.client("n2")
     assert server.certificate_pem.count(b"BEGIN CERT") == 2
@@ -64,7 +64,7 @@ def assert_mutual_trust(found: Generation, cluster: ClusterSpec, tmp_path: Path)
 
 
 def sign_requests(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, pattern: str = "*") -> None:
-    """Sign what waits, as a person at the CA would."""
+    """Sign the pending requests in the folder, as the CA's operator would."""
     external = cluster.pki.external
     assert external
     assert external.folder

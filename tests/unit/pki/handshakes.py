@@ -11,9 +11,9 @@ from etcdctl_remote.pki.authority import Credential
 def handshake(
     folder: Path, server: Credential, trust: bytes, name: str, client: Credential | None, roots: bytes
 ) -> tuple[str, str]:
-    """The listener demands a certificate of `trust`, the dialler dials `name` and trusts `roots`.
+    """Shake hands. The server demands a certificate from `trust`, and the client expects `name` and trusts `roots`.
 
-    Returns whom each end saw: the common name in the listener's certificate, and in the dialler's.
+    Returns the common names of the server's certificate and of the client's.
     """
     listener = _context(ssl.PROTOCOL_TLS_SERVER, folder / "server", server, trust)
     listener.verify_mode = ssl.CERT_REQUIRED
@@ -50,7 +50,7 @@ def _pump(listener: ssl.SSLContext, dialler: ssl.SSLContext, name: str) -> tuple
 
 
 def _common_name(end: ssl.SSLObject) -> str:
-    """Return the common name in the certificate that one end was shown by the other."""
+    """Return the common name in the certificate of this end's peer."""
     shown = end.getpeercert()
     assert shown
     names = [value for part in shown["subject"] for key, value in part if key == "commonName"]  # type: ignore[str-unpack]

@@ -14,7 +14,7 @@ NO_SYSTEM_ROOTS = {"SSL_CERT_FILE": os.devnull}
 
 
 def openssl(*words: object, stdin: bytes = b"") -> bytes:
-    """Run openssl; what it wrote to its standard output."""
+    """Run openssl, and return its standard output."""
     argv = ["openssl", *map(str, words)]
     done = subprocess.run(
         argv, input=stdin, env=os.environ | NO_SYSTEM_ROOTS, capture_output=True, check=False
@@ -34,7 +34,7 @@ class Made:
 
 @functools.cache
 def _rsa(name: str, bits: str) -> bytes:
-    """Make one for a name and keep it: it takes as long as a hundred others."""
+    """Generate an RSA key. It is cached by name, because it takes as long as a hundred keys of other types."""
     return openssl("genrsa", "-traditional", bits)
 
 
@@ -70,7 +70,7 @@ def root(
 def below(
     above: Made, folder: Path, name: str, *, kind: str = "ec", extensions: str = CA, days: int = 1825
 ) -> Made:
-    """Make an intermediate, and the file of its chain: itself first."""
+    """Make an intermediate CA, and a chain file that starts with its certificate."""
     own = key(folder / f"{name}.key", kind)
     csr = openssl("req", "-new", "-key", own, "-subj", f"/O=Example/CN={name}")
     certificate = folder / f"{name}.crt"
@@ -91,7 +91,7 @@ def sign(ca: Made, csr: bytes, folder: Path, extensions: str = "", *, days: int 
 
 
 def command(ca: Made, folder: Path, *, behind: bool = True) -> list[str]:
-    """Write a signer: a script around `openssl x509 -req`, the chain behind the leaf."""
+    """Write a signing script around `openssl x509 -req`. With `behind`, it prints the chain after the leaf."""
     script = folder / f"sign-with-{ca.certificate.stem}"
     carried = f"cat {ca.chain}" if behind else ":"
     script.write_text(
@@ -122,7 +122,7 @@ authorityKeyIdentifier = keyid
 
 
 def revoke(ca: Made, certificate: Path, folder: Path) -> Path:
-    """Revoke where the CA's key is: the list, PEM."""
+    """Revoke a certificate with the CA's key, and return the path of the CRL in PEM."""
     config = folder / "crl.cnf"
     made = folder / "their.crl"
     config.write_text(_LIST.format(folder=folder, ca=ca))

@@ -9,7 +9,7 @@ from etcdctl_remote.values.secret import Secret
 
 @dataclass
 class PassphraseTypist:
-    """Types the same at every question, and counts them."""
+    """Gives the same passphrase at every prompt, and records the prompts."""
 
     types: str = "correct horse"
     asked: list[str] = field(default_factory=list)

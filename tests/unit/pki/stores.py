@@ -26,7 +26,7 @@ def contents(root: Path) -> dict[str, bytes]:
 
 @contextmanager
 def before_each_change(hook: Callable[[str], object]) -> Iterator[None]:
-    """Call `hook` ahead of each system call that changes the disk, with a line that says which."""
+    """Call `hook` before each system call that changes the disk, with a description of the call."""
 
     def watch(name: str, line: Callable[..., str]) -> None:
         call = getattr(os, name)
@@ -51,9 +51,9 @@ def before_each_change(hook: Callable[[str], object]) -> Iterator[None]:
 
 
 def killed_at(change: int, work: Callable[[], object], kind: str = "") -> int:
-    """Work in a process that kills itself ahead of a change to the disk, counted from 0; its wait status.
+    """Run `work` in a child that kills itself before disk change number `change`, from 0. Return its wait status.
 
-    With `kind` only such changes count.
+    With `kind`, only changes of that kind are counted.
     """
     count = itertools.count()
 

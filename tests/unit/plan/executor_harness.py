@@ -63,7 +63,7 @@ class FakeClock:
 
 @dataclass
 class ExecutorHarness:
-    """An executor, what it observes, and what it told."""
+    """An executor with scripted observations, and the events that it reported."""
 
     time: FakeClock = field(default_factory=FakeClock)
     events: list[Event] = field(default_factory=list)
@@ -74,7 +74,7 @@ class ExecutorHarness:
     """Seconds an observation takes."""
     state: Callable[[int], ClusterState] = lambda number: observed([Voter()] * 3)
     members: Callable[[ClusterState], ClusterState | None] = lambda seen: None
-    """What asking only the members gives."""
+    """Returns the result of an observation that asks only the members."""
 
     def refresh(self, seen):
         now = self.members(seen)
@@ -119,7 +119,7 @@ class ExecutorHarness:
         executor.execute(Plan("plan", stages), seen)
 
     def of(self, host: str) -> list[str]:
-        """What was told of one host's steps, in order."""
+        """List the events of one host's steps, in order."""
         kinds = {StepStarted: "start", StepDone: "done", StepFailed: "failed"}
         return [
             f"{kinds[type(event)]} {event.step}"

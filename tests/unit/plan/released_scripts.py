@@ -1,4 +1,4 @@
-"""Scripts of the first release, word for word: what they left on hosts has to go on working.
+"""Verbatim scripts of the first release. What they left on hosts must keep working.
 
 They did everything as root, also in a member's directory.
 """

@@ -22,7 +22,7 @@ OUTPUT = Path(__file__).with_name("debian12.txt")
 
 
 def cluster(nodes: int = 3, prefix: str = "10.226.82.1") -> ClusterSpec:
-    """Give a cluster of `nodes` members at 10.226.82.11 and on."""
+    """Return a cluster of `nodes` members, with addresses from 10.226.82.11."""
     members = tuple(
         NodeSpec(f"n{n}", f"{prefix}{n}", f"{prefix}{n}", ssh=SshSpec(user="ops"))
         for n in range(1, nodes + 1)
@@ -33,7 +33,7 @@ def cluster(nodes: int = 3, prefix: str = "10.226.82.1") -> ClusterSpec:
 
 @cache
 def certificates() -> Generation:
-    """Issue certificates for it, in memory, as if held; the token is the one in `debian12.txt`."""
+    """Issue the cluster's certificates in memory, as if they were stored. The token is the one in `debian12.txt`."""
     made = Store(Path("/nowhere")).prepare(cluster(), NOW)
     return replace(made, token="0123456789abcdef" * 2, new_authorities=False)
 
@@ -44,7 +44,7 @@ def deployed_facts(node: str = "n1") -> Facts:
 
 
 def fresh_facts(node: str = "n1") -> Facts:
-    """Give a node as the first deploy finds it: nothing of ours, nothing in the way."""
+    """Return the facts of a node before the first deploy, with nothing installed and nothing in the way."""
     return replace(
         deployed_facts(node),
         clock=NOW.timestamp(),

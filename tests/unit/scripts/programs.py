@@ -14,7 +14,7 @@ SYSTEM = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 class Programs:
-    """A folder that comes first in PATH; each program in it notes its calls."""
+    """A folder of fake programs that comes first in PATH. Each program logs its calls."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder / "bin"
@@ -23,7 +23,7 @@ class Programs:
         self.path = f"{self.folder}:{SYSTEM}"
 
     def add(self, name: str, does: str = "") -> str:
-        """Make a program; its path."""
+        """Create a fake program, and return its path."""
         path = self.folder / name
         path.write_text(f'#!/bin/sh\necho "{name} $*" >>{self.folder}/calls\n{does}\n')
         path.chmod(0o755)
@@ -36,14 +36,14 @@ class Programs:
     def run(
         self, name: str, *args: object, swapped: Mapping[str, object] | None = None, given: bytes = b""
     ) -> tuple[int, str, str]:
-        """Run a script to its end: exit code, standard output and standard error."""
+        """Run a script, and return its exit code, standard output and standard error."""
         words = sh(scripts.load(name), *args, swapped=swapped)
         env = {"PATH": self.path, "LC_ALL": "C"}
         done = subprocess.run(words, input=given, env=env, capture_output=True, timeout=PATIENCE, check=False)
         return done.returncode, done.stdout.decode(), done.stderr.decode()
 
     def start(self, name: str, *args: object) -> subprocess.Popen[str]:
-        """Start a script that stays until its input is closed."""
+        """Start a script that runs until its input is closed."""
         pipe = subprocess.PIPE
         env = {"PATH": self.path, "LC_ALL": "C"}
         return subprocess.Popen(sh(scripts.load(name), *args), stdin=pipe, stdout=pipe, env=env, text=True)

@@ -14,7 +14,7 @@ from tests.simulation.cluster import ClusterWorld
 
 
 def with_release(host: HostState, version: str | None, program: str | None = None) -> HostState:
-    """The same host, whose etcd says it is of this release (None: it says nothing)."""
+    """Return the host with an etcd that reports this version. With None, its etcd does not answer."""
     assert host.endpoint
     endpoint = replace(host.endpoint, version=version) if version else None
     members = host.members if version else None
@@ -23,7 +23,7 @@ def with_release(host: HostState, version: str | None, program: str | None = Non
 
 
 def deploy_refusal(want: DesiredState, world: ClusterWorld) -> Refused:
-    """The refusal; nothing may have been done."""
+    """Assert that planning a deploy is refused and changes nothing, and return the refusal."""
     before = list(world.done)
     with pytest.raises(Refused) as caught:
         plan(want, world.observe())

@@ -1,4 +1,4 @@
-"""A cluster of three with all its certificates in place: tests spoil what they are about."""
+"""A cluster of three with all its certificates in order. Each test breaks the part that it is about."""
 
 from __future__ import annotations
 
@@ -35,18 +35,18 @@ Where = tuple[str, str, str]
 
 @cache
 def generation() -> Generation:
-    """The certificates as a first deploy makes them."""
+    """Return the certificates of a first deploy."""
     return renew_leaves(first_generation(CLUSTER, BORN), CLUSTER, BORN)
 
 
 def healthy_certificates(held: Generation | None = None, now: datetime = BORN) -> Survey:
-    """Everything as deployed, seen at `now`."""
+    """Return the survey of a freshly deployed cluster, as seen at `now`."""
     held = held or generation()
     return Survey(CLUSTER, held, {node.name: node_certificates(held, node.name) for node in NODES}, {}, now)
 
 
 def node_certificates(held: Generation, node: str) -> NodeCertificates:
-    """A node that holds and serves what the laptop holds for it."""
+    """Return a node that has and serves the store's certificates for it."""
     files = {name: pki_file(content) for name, content in held.node_files(node).items()}
     wire = Wire(
         serving_port(held.credential(node, Kind.SERVER)), serving_port(held.credential(node, Kind.PEER))
@@ -62,17 +62,17 @@ def pki_file(content: bytes | Secret) -> File:
 
 
 def serving_port(credential: Credential) -> Served:
-    """A port that serves this certificate, and takes ours."""
+    """Return a port that serves this certificate and accepts ours."""
     return Served(credential.certificate_pem, True)
 
 
 def with_node(sight: Survey, node: str, **changes: Any) -> Survey:
-    """The same with something else about one node."""
+    """Return the survey with changed fields for one node."""
     return replace(sight, nodes={**sight.nodes, node: replace(sight.nodes[node], **changes)})
 
 
 def with_files(sight: Survey, node: str, files: Mapping[str, File | None]) -> Survey:
-    """The same with other files on one node; None removes one."""
+    """Return the survey with other files on one node; None removes a file."""
     merged = {**sight.nodes[node].files, **files}
     return with_node(sight, node, files={name: each for name, each in merged.items() if each})
 
@@ -80,13 +80,13 @@ def with_files(sight: Survey, node: str, files: Mapping[str, File | None]) -> Su
 def issue_leaf(
     kind: Kind, node: str = "n1", ca: Authority | None = None, at: datetime = BORN, **says: Any
 ) -> Credential:
-    """Another certificate of a node, different in what is given."""
+    """Issue another certificate for a node, with the given changes to its profile."""
     profile: Profile = replace(node_profiles(CLUSTER, CLUSTER.node(node))[kind], **says)
     return (ca or generation().authorities.signer(kind)).issue(profile, at)
 
 
 def with_leaf(sight: Survey, kind: Kind, credential: Credential, node: str = "n1") -> Survey:
-    """The same with this pair on a node's disk, which its member serves."""
+    """Return the survey with this certificate and key on a node's disk, and served by its member."""
     files = {
         f"{kind.stem}.crt": pki_file(credential.certificate_pem),
         f"{kind.stem}.key": pki_file(credential.key_pem),
@@ -101,7 +101,7 @@ def with_leaf(sight: Survey, kind: Kind, credential: Credential, node: str = "n1
 
 
 def with_stored_leaf(kind: Kind, credential: Credential, node: str = "n1") -> Generation:
-    """The laptop's certificates with another one."""
+    """Return the store's generation with one leaf replaced."""
     held = generation()
     slot = (node, kind)
     leaf = read_leaf(credential.certificate_pem, credential.key_pem)
@@ -111,7 +111,7 @@ def with_stored_leaf(kind: Kind, credential: Credential, node: str = "n1") -> Ge
 
 
 def intermediate(root: Authority, days: int = 1000) -> tuple[Authority, bytes]:
-    """A CA below a CA, and its certificate."""
+    """Return an intermediate CA below `root`, and its certificate."""
     own = Authority.create("inner", "ecdsa-p256", days, BORN)
     assert root.key
     built = x509.CertificateBuilder(
@@ -127,7 +127,7 @@ def intermediate(root: Authority, days: int = 1000) -> tuple[Authority, bytes]:
 
 
 def judged_rows(sight: Survey) -> dict[Where, Row]:
-    """Judge, by where each is; of several CAs in a bundle the last."""
+    """Return the judged rows by node, role and place. Of several CAs in a bundle, the last one wins."""
     return {(row.node, row.role, row.place): row for row in judge(sight)}
 
 

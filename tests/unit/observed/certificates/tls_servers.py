@@ -23,7 +23,7 @@ from tests.waiting import PATIENCE
 
 
 def connect_tls(serve: ssl.SSLContext, dial: ssl.SSLContext, host: str) -> None:
-    """Let a client call a server; raise what the client sees."""
+    """Connect a TLS client to a server, and raise the client's error."""
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
 
     def server() -> None:
@@ -50,7 +50,6 @@ OTHERS = issued()
 
 
 def http_response(body: str, *, chunked: bool = False) -> bytes:
-    """An HTTP answer."""
     head = "HTTP/1.1 200 OK\r\n"
     data = body.encode()
     if not chunked:
@@ -64,9 +63,9 @@ def http_response(body: str, *, chunked: bool = False) -> bytes:
 def tls_server(
     context: ssl.SSLContext | None, answer: bytes | None, *, abrupt: bool = False
 ) -> Iterator[int]:
-    """Answer one connection; None says nothing until the test is over. Without a context not even TLS.
+    """Answer one connection. If the answer is None, stay silent until the test ends. Without a context, use no TLS.
 
-    `abrupt` drops the connection with our request unread.
+    `abrupt` drops the connection without reading the request.
     """
     over = threading.Event()
 
@@ -83,7 +82,7 @@ def tls_server(
                 except ssl.SSLError:
                     plain.shutdown(socket.SHUT_WR)
                     while not abrupt and plain.recv(1 << 14):
-                        pass  # what is left unread would turn the alert into a reset
+                        pass  # unread data would turn the alert into a reset
                     return
                 stream.receive()
                 if answer is None:
@@ -101,11 +100,11 @@ def tls_server(
 
 @dataclass
 class LoopbackHost:
-    """A host whose connections begin on this machine."""
+    """A host that opens its connections from this machine."""
 
     name: str = "n1"
     ports: dict[int, int] = field(default_factory=dict)
-    """Where the servers of a test really listen."""
+    """Maps each requested port to the one on which the test's server listens."""
     dialled: list[tuple[str, int]] = field(default_factory=list)
 
     def dial(self, address: str, port: int, timeout: float) -> SshTunnel:

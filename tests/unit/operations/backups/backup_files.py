@@ -12,13 +12,13 @@ from etcdctl_remote.backups.manifest import Manifest
 
 
 def snapshot_bytes(found: Manifest) -> bytes:
-    """What stands for a snapshot: pages, and their sum."""
+    """Return a stand-in for a snapshot: some bytes, followed by their SHA-256."""
     body = found.name.encode().ljust(512, b"\0")
     return body + hashlib.sha256(body).digest()
 
 
 def with_checksums(found: Manifest) -> Manifest:
-    """Have a manifest say how large that is, and what its sum is."""
+    """Return the manifest with the size and checksums of `snapshot_bytes`."""
     data = snapshot_bytes(found)
     sum_ = hashlib.sha256(data).hexdigest()
     return replace(found, size=len(data), sha256=sum_, stored_size=len(data), stored_sha256=sum_)
@@ -34,6 +34,5 @@ def put_backup(folder: Folder, found: Manifest) -> Manifest:
 
 
 def flip_bit(file: Path) -> None:
-    """Change one bit."""
     content = file.read_bytes()
     file.write_bytes(content[:99] + bytes([content[99] ^ 1]) + content[100:])

@@ -9,7 +9,7 @@ from tests.simulation.deployment import Deployment
 
 
 def mutual_trust(deployment: Deployment, folder: Path, name: str) -> tuple[bool, bool]:
-    """Whether an application trusts what members show, and members trust what it shows."""
+    """Return whether an application trusts the members' certificate, and whether they trust the application's."""
     leaf = deployment.held.leaf(
         "n1", next(kind for _, kind in deployment.held.leaves if kind.value == "server")
     )

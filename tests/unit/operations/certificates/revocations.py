@@ -33,7 +33,7 @@ nodes: {{n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}}
 
 
 def desired_with_store(tmp_path: Path, version: str = "3.6.14", extra: str = "") -> DesiredState:
-    """What a deploy wants, with a saved store."""
+    """Return the desired state of a cluster whose store has been saved."""
     cluster = reader.parse(INVENTORY.format(version=version, extra=extra), tmp_path / "inventory.yaml")
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
@@ -57,7 +57,7 @@ def revocation_targets(want: DesiredState, wanted: RevokeOptions, now: datetime 
 
 
 def without_ca_key(want: DesiredState) -> tuple[DesiredState, Authority]:
-    """The same, without the key of the CA for clients; and the CA with it."""
+    """Return the desired state without the client CA's key, and that CA with its key."""
     kept = stored_generation(want)
     ca = kept.authorities.client
     bare = replace(kept.authorities, client=Authority(ca.certificate, None, ca.key_file))
@@ -65,13 +65,13 @@ def without_ca_key(want: DesiredState) -> tuple[DesiredState, Authority]:
 
 
 def skip_host_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Leave out what is looked at on real hosts before a plan is carried out."""
+    """Skip the checks on real hosts that come before a plan is carried out."""
     monkeypatch.setattr(apply, "_refuse_unready", lambda *_: None)
     monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *_: None)
 
 
 def refuse_clients(monkeypatch: pytest.MonkeyPatch, deployment: Deployment) -> set[int]:
-    """Have every port refuse all but the nodes' own certificates; the ports that were dialled with others."""
+    """Have every port refuse all but the nodes' own certificates. The returned set collects the ports that refused one."""
     good = [one.certificate_pem for one in deployment.held.credentials.values()]
     dialled_with: set[int] = set()
 

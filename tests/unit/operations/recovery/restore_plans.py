@@ -1,4 +1,4 @@
-"""A restore and its undo in a world: planned as the operations plan them."""
+"""Plan a restore and its undo in a simulated world, as the operations do."""
 
 from __future__ import annotations
 
@@ -42,13 +42,13 @@ def survivor(node: str, index: int, term: int = 2) -> Survivor:
 
 
 def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
-    """How far a log goes: one that was just restored begins anew, with an entry for each member."""
+    """Return the last index and term of a log. A restored log starts anew, with one entry for each member."""
     token, log = world.lying(name, place)
     return (len(world.machines), 1) if token else (8 + len(log or ()), 2)
 
 
 def survivor_logs(world: SnapshotWorld, now: ClusterState) -> dict[str, Survivor]:
-    """Read where the logs end that these members have."""
+    """Return where the log of each member with data ends."""
     return {
         name: survivor(name, *log_end(world, name, host.installed.data))
         for name, host in now.hosts.items()
@@ -57,7 +57,7 @@ def survivor_logs(world: SnapshotWorld, now: ClusterState) -> dict[str, Survivor
 
 
 def observe_for_restore(want: DesiredState, world: SnapshotWorld) -> ClusterState:
-    """What the operation asks for, and what it refuses."""
+    """Observe the paths that a restore reads, and raise its refusals."""
     paths = {
         name: (*known, want.cluster.paths.restore_note, *_moved_aside(world, name))
         for name, known in paths_to_observe(want).items()
@@ -74,7 +74,7 @@ def _moved_aside(world: SnapshotWorld, name: str) -> list[str]:
 def rebuild_job(
     want: DesiredState, now: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore"
 ) -> Rebuild:
-    """Set up a rebuild as the operations do, where no log can be read."""
+    """Set up a rebuild as the operations do when no log can be read."""
     command = restore_command_with_bump(want.cluster, now, None, at)
     installation = seen_as(want, now)
     return Rebuild(task, installation, now, snapshot, command, at, note_to_continue(installation, now, {}))
@@ -91,7 +91,7 @@ def ours(want: DesiredState, world: SnapshotWorld) -> OurInstallation:
 
 
 def seen_as(want: DesiredState, now: ClusterState) -> OurInstallation:
-    """Our installation on hosts that stay as they were observed."""
+    """Return our installation, with a session that always observes `now`."""
     return OurInstallation(replace(replay_session(want), states=repeat(now)), want)
 
 
@@ -119,7 +119,7 @@ def close_run(installation: OurInstallation, world: SnapshotWorld) -> None:
 
 
 def run_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> None:
-    """Carry it out, and start the members that renames put back."""
+    """Run the undo, and start the members whose data it has put back."""
     run(plan_undo(want, world, at), world)
     close_run(ours(want, world), world)
     assert read_note(want.cluster, observe_for_restore(want, world)) is None
@@ -128,7 +128,7 @@ def run_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> None:
 
 
 def world_with_backup(want: DesiredState, *, live: bool = True) -> SnapshotWorld:
-    """A cluster that has a backup of `first`, and went on; or blank hosts."""
+    """Return a cluster that wrote `second` after a backup of `first`. Without `live`, its hosts are blank."""
     world = SnapshotWorld(
         **vars(deployed_world(want) if live else blank_world(want)), snapshots={BACKUP.path: ["first"]}
     )

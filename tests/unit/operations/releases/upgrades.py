@@ -41,7 +41,7 @@ def downgrade(deployment: Deployment, line: str) -> Plan:
 
 
 def assert_runs_release(deployment: Deployment, version: Version) -> None:
-    """All run it, with all that was acknowledged; there was a quorum all the time; nothing is left to do."""
+    """Assert that all members run this release with all writes, the quorum was never lost, and nothing is left to do."""
     there = release_world(deployment)
     assert set(there.runs.values()) == {version}
     assert there.agreed == version.line
@@ -62,7 +62,7 @@ def hosts_with_step(deployment: Deployment, word: str) -> list[str]:
 def kill_after_step(
     deployment: Deployment, node: str, run: Callable[[], object], kind: type = RestartEtcd
 ) -> None:
-    """Kill a run as soon as it has restarted this node, or taken another kind of step there."""
+    """Kill a run as soon as it has done a step of this kind on the node. The default is a restart."""
     there = release_world(deployment)
     original = there._do
 

@@ -72,7 +72,7 @@ class OperatorFolder:
             self.install(session, session.certs.prepare(Due(force=True)))
 
     def renew_without_record(self, only=None):
-        """As a release before 0.4.0 does, some time later."""
+        """Renew the certificates a minute later, without updating the record, as releases before 0.4.0 do."""
         session = self.connected()
         later = datetime.now(UTC) + timedelta(minutes=1)
         self.install(

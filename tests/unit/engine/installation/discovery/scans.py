@@ -43,7 +43,7 @@ def unit(command, pid=0, variables="", name="store.service", shown="", **more):
 
 
 def container(name="store", command="etcd --data-dir /d", pid=0, image="etcd", labels=None, **more):
-    """By default, /srv/NAME is mounted at /d."""
+    """Describe a container. By default, /srv/NAME is mounted at /d."""
     path, *arguments = command.split()
     details = {
         "Id": f"id-of-{name}",
