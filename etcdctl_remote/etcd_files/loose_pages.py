@@ -17,6 +17,13 @@ from .bbolt_writer import Pair, write_database
 from .database_check import is_deletion, key_of
 
 _AUTH = (b"auth", b"authUsers", b"authRoles")
+_UINT64 = 8
+"""Bytes of a log index, and of each of the two numbers in a revision's name: `MAIN_SUB`."""
+_FIRST_SUB_REVISION = b"_" + bytes(_UINT64)
+_SMALLEST_PAGE = PAGE_SIZES[0]
+"""Every page size is a multiple of this, so every page begins at a multiple of it."""
+_READ_LIMIT = 8
+"""How many times the file's size may be read as leaves. Damaged pages can claim overflows that overlap each other."""
 _Buckets = dict[bytes, list[Pair]]
 
 
@@ -42,14 +49,14 @@ def collect_pages(damaged: Path, into: Path, sent: Callable[[int], None]) -> int
         buckets[b"meta"] = _compacted_at(max(leaf_offsets)) if leaf_offsets else []
         write_database(into, buckets)
     meta = dict(other_buckets.get(b"meta", []))
-    return int.from_bytes(meta.get(b"consistent_index", b"")[:8])
+    return int.from_bytes(meta.get(b"consistent_index", b"")[:_UINT64])
 
 
 def highest_revision(damaged: Path) -> int:
     """Return the highest revision on any readable page; 0 if there is none."""
     with damaged.open("rb") as file:
         names = (name for _, leaf in _leaves(file, lambda size: None) for name, _, _ in _revisions(leaf))
-        return int.from_bytes(max(names, default=b"")[:8])
+        return int.from_bytes(max(names, default=b"")[:_UINT64])
 
 
 def _other_buckets(file: BinaryIO) -> _Buckets:
@@ -73,9 +80,9 @@ def _whole_buckets(database: Database) -> Iterator[tuple[bytes, list[Pair]]]:
 def _leaves(file: BinaryIO, sent: Callable[[int], None]) -> Iterator[tuple[int, bytes]]:
     """List the leaves with their offsets. A free page may claim an overflow that others use now, so none is skipped."""
     size = os.fstat(file.fileno()).st_size
-    bytes_left = 8 * size
-    for offset in range(0, size, PAGE_SIZES[0]):
-        sent(PAGE_SIZES[0])
+    bytes_left = _READ_LIMIT * size
+    for offset in range(0, size, _SMALLEST_PAGE):
+        sent(_SMALLEST_PAGE)
         if bytes_left > 0 and (leaf := _leaf_at(file, offset)):
             bytes_left -= len(leaf)
             yield offset, leaf
@@ -95,7 +102,7 @@ def _leaf_at(file: BinaryIO, offset: int) -> bytes:
 def _revisions(leaf: bytes) -> Iterator[tuple[bytes, bytes, bytes]]:
     """List name, message and key of the entries that are revisions, up to the first damage in the page's table."""
     with suppress(Malformed):
-        for name, message, _ in entries(leaf, 0, 0):
+        for name, message, _ in entries(leaf, flags=0, room=0):
             with suppress(Malformed):
                 yield name, message, key_of(name, message)
 
@@ -108,5 +115,5 @@ def _values(file: BinaryIO, leaf_offsets: dict[bytes, int]) -> Iterator[Pair]:
 
 def _compacted_at(name: bytes) -> list[Pair]:
     """Return the entries of `meta` that mark the history as compacted, because it is not kept."""
-    revision = name[:9] + bytes(8)
+    revision = name[:_UINT64] + _FIRST_SUB_REVISION
     return [(b"finishedCompactRev", revision), (b"scheduledCompactRev", revision)]
