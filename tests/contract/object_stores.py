@@ -35,7 +35,7 @@ RETENTION = (
 )
 AZURITE = "3.35.0"
 CACHE = cache()
-"""The real user's cache. It is looked up at import, because some tests change the home directory."""
+"""The real user's cache. It is looked up at import, because some tests change `HOME`."""
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""Users and roles are written to etcd and read back, on every release. What is there already is never written again."""
+"""Users and roles are written to etcd and read back, on every release. Existing ones are never written again."""
 
 from __future__ import annotations
 

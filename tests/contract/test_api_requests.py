@@ -18,7 +18,7 @@ from tests.contract.tls_member import running_member
 pytestmark = pytest.mark.contract
 
 SMALL = 1 << 18
-"""The largest answer. A snapshot must pass although it is larger."""
+"""The size limit for answers. A snapshot must pass although it is larger."""
 
 
 class GuardedHost:

@@ -1,6 +1,6 @@
-"""Backups in a real object store: whole or not at all, through cuts, and in little memory.
+"""Uploads to an object store are atomic, survive broken connections, and need little memory.
 
-Google's interface is close to Amazon's: the same server answers both. It knows no condition of Google's, though.
+Google's API is close to Amazon's, so the same server answers both. It does not implement Google's preconditions.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def azure() -> Iterator[int]:
 
 @pytest.fixture
 def server(kind: str, request: pytest.FixtureRequest) -> int:
-    """The port of a server with a bucket."""
+    """Return the port of the server for this kind of store."""
     port: int = request.getfixturevalue("azure" if kind == "az" else "amazon")
     return port
 
@@ -72,7 +72,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(autouse=True)
 def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The tester's own clouds are left alone."""
+    """Hide the tester's own cloud credentials."""
     for name in [each for each in os.environ if each.startswith(("AWS_", "GOOGLE_", "AZURE_"))]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -82,13 +82,13 @@ def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
 
 @pytest.fixture
 def kind() -> str:
-    """What a test speaks that does not say `EACH`."""
+    """The default kind of store, for tests that are not parametrized with `EACH`."""
     return "s3"
 
 
 @pytest.fixture
 def bucket(kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Open:
-    """Open the place of a test, or one below it, behind a port."""
+    """Return a function that opens the test's prefix in a bucket, or one below it, through a given port."""
 
     def opened(port: int, below: str = "", within: str = "backups", patience: timedelta = PATIENT) -> Bucket:
         monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{port}")
@@ -150,7 +150,7 @@ def test_upload_refuses_to_overwrite_a_different_object(
 def test_upload_works_on_a_bucket_with_object_lock(
     server: int, bucket: Open, source: Path, tmp_path: Path, *, large: bool
 ) -> None:
-    """Amazon takes nothing there without a sum: neither an object nor a part; the progress counts each byte once."""
+    """With object lock, Amazon demands a checksum for each object and each part. The progress counts each byte once."""
     small = tmp_path / "small"
     small.write_bytes(b"small")
     path = source if large else small
@@ -197,7 +197,7 @@ def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
 def test_upload_corrupted_in_transit_fails_and_leaves_no_object(
     server: int, bucket: Open, source: Path
 ) -> None:
-    """This server does not hold what comes against its signature; we hold what it has against ours."""
+    """This server does not verify the upload's signature, so our own comparison must find the damage."""
     store = bucket(Relay(server, spoils=3 * PART).port)
     with pytest.raises(Failed, match=f"the stored copy of {NAME} differs from the uploaded file"):
         store.put(NAME, source, nothing)
@@ -214,7 +214,7 @@ store.put("large", Path(sys.argv[2]), lambda count: None)
 store.get("large", Path(sys.argv[2] + ".back"), lambda count: None)
 print(next(line.split()[1] for line in open("/proc/self/status") if line.startswith("VmHWM")))
 """
-"""Prints the most memory that was in use, in KiB."""
+"""Prints the peak memory use, in KiB."""
 
 
 @pytest.mark.long
@@ -230,7 +230,7 @@ def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
 
 
 def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:
-    """While a store says nothing at all, and the library would wait for an hour."""
+    """The store never answers, and the library would wait for an hour."""
     patient = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\n"
     patient += "cloud.QUICK_TIMEOUT = timedelta(hours=1)\n"
     with socket.create_server(("127.0.0.1", 0)) as silent:

@@ -1,4 +1,4 @@
-"""Backups on a real SFTP server: whole or not at all, through cuts, and by the host-key rules of nodes."""
+"""Uploads to a real SFTP server are atomic, survive broken connections, and check host keys as for nodes."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_upload_refuses_to_overwrite_a_different_file(start: Start, ssh_config: 
 
 
 class Cutting:
-    """Kills the server's sessions when so many bytes have gone over."""
+    """Kills the server's sessions at the given byte counts."""
 
     def __init__(self, server: Sshd, *at: int) -> None:
         self.server = server
@@ -204,7 +204,7 @@ def test_missing_sftp_subsystem_or_parent_folder_is_reported(
 
 
 def test_all_manifests_are_read_despite_a_low_max_sessions(start: Start, ssh_config: Path) -> None:
-    """More at a time than a server opens sessions (MaxSessions): none of them is taken for a damaged one."""
+    """More manifests are read at once than the server allows sessions. None may be reported as damaged."""
     server = start("nas", SUBSYSTEM, "MaxSessions 3")
     known(ssh_config, server)
     there = Folder(server.folder / "backups")

@@ -1,4 +1,4 @@
-"""A peer that freezes or a link that breaks is noticed, and told from a command that failed."""
+"""A frozen peer or a broken connection is detected, and distinguished from a failed command."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ NUMBERS = count(10)
 
 
 def under_way(do: Callable[[], object]) -> Command:
-    """Return a long step of its own; something is done as soon as that is under way."""
+    """Return a long command, and call `do` in the background as soon as it runs."""
     step = replace(SLEEP, script=long_sleep(next(NUMBERS)))
 
     def wait() -> None:
@@ -45,7 +45,7 @@ def under_way(do: Callable[[], object]) -> Command:
 
 @pytest.mark.parametrize("when", ["before the command", "during the command", "while it sends"])
 def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) -> None:
-    """A peer that is there and says nothing (SIGSTOP) ends in ConnectionLost, which tells after how long."""
+    """A peer that is stopped with SIGSTOP causes ConnectionLost, which states how long it was silent."""
     if when == "before the command":
         freeze(server, host)
         step = SLEEP
@@ -60,7 +60,7 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
 
 
 def test_default_timeout_detects_a_frozen_peer_before_the_lock_expires() -> None:
-    """A frozen peer is noticed in about fifteen seconds without any option, long before the lock on it is free."""
+    """By default, a frozen peer is detected in about fifteen seconds, long before its lock expires."""
     patience = Timeouts()
     assert patience.lost_after + patience.ask_after / 3 <= SILENCE - 10
 
@@ -130,7 +130,7 @@ def test_every_call_after_a_cut_link_raises_connection_lost(server: Sshd, host: 
 
 @pytest.mark.parametrize("first", CALLS)
 def test_a_cut_link_is_lost_before_paramiko_has_marked_it(host, first, request):
-    """paramiko's thread closes the channels first, and may lose the processor before it marks the transport."""
+    """paramiko's thread closes the channels first, and may be preempted before it marks the transport as closed."""
     preempted = threading.Event()
     resumed = threading.Event()
     request.addfinalizer(resumed.set)
@@ -236,7 +236,7 @@ def test_connections_dropped_at_random_are_tried_again(start: Start) -> None:
 def test_late_message_for_a_finished_command_keeps_the_connection_open(
     host: SshHost, monkeypatch: pytest.MonkeyPatch, tmp_path, late: str
 ) -> None:
-    """A thread that loses the processor between making a message and sending it: OpenSSH would end the connection."""
+    """A thread may be preempted between building a message and sending it. OpenSSH would then close the connection."""
     transport = host.link.transport
     channel = host.link.session(f"until [ -e {tmp_path}/end ]; do sleep 0.05; done")
     send = transport._send_user_message  # type: ignore[attr-defined]

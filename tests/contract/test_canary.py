@@ -1,4 +1,4 @@
-"""The canary against etcd itself: what it counts, what it finds wrong, and that it leaves nothing."""
+"""The canary against a real etcd: what it counts, which faults it finds, and that it cleans up."""
 
 from __future__ import annotations
 
@@ -39,21 +39,21 @@ RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
 
 
 def sung(canary: Canary, more: int = 5) -> None:
-    """Wait until so many more writes are acknowledged."""
+    """Wait until this many more writes are acknowledged."""
     wanted = canary.acknowledged + more
     until(lambda: canary.acknowledged >= wanted)
 
 
 @pytest.fixture(params=FOR_TESTS)
 def etcd(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) -> Iterator[TlsMember]:
-    """A new member of each release: a canary that cannot reach it at the end leaves its keys there."""
+    """Yield a new member for each test, because a canary that cannot reach it at the end leaves its keys there."""
     version = str(request.param)
     with running_member(programs(version), tmp_path, version) as found:
         yield found
 
 
 def seen(heard: list[Event]) -> CanaryReport:
-    """What was told at the end."""
+    """Return the canary's final report."""
     (event,) = heard
     assert isinstance(event, Watched)
     return event.report
@@ -61,12 +61,12 @@ def seen(heard: list[Event]) -> CanaryReport:
 
 @pytest.fixture(autouse=True)
 def long_read_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    """There is time to read back what was written, on any machine."""
+    """Give the canary enough time to read its writes back, also on a slow machine."""
     monkeypatch.setattr(operation, "END", PATIENCE)
 
 
 def so_far(canary: Canary) -> CanaryReport:
-    """What it would report now."""
+    """Return the report that the canary would give now."""
     return canary._tally.report(None, 1.0, "")
 
 
@@ -146,7 +146,7 @@ def test_member_paused_until_the_end_leaves_lost_writes_unknown(
 
 @contextmanager
 def auth_on(etcd: TlsMember, *users: str) -> Iterator[None]:
-    """With users that have the role root."""
+    """Enable auth during the block, with these users in the role root."""
     for user in ("root", *users):
         assert etcd.etcdctl("user", "add", f"{user}:x")
         assert etcd.etcdctl("user", "grant-role", user, "root")
@@ -179,9 +179,9 @@ def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
 
 @pytest.mark.usefixtures("long_timeouts")
 def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
-    """etcd waits five seconds for connections on which nothing was asked yet: the canary keeps none.
+    """At a shutdown, etcd waits five seconds for connections that have sent no request, so the canary must keep none.
 
-    The reader's would be such a one here; in a cluster it is every member's but the one that is asked.
+    Here that would be the reader's connection. In a cluster it would be the one to each member that is not in use.
     """
     used = set()
     ask = Gateway.ask
@@ -192,7 +192,7 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
 
     monkeypatch.setattr(Gateway, "ask", noting)
     monkeypatch.setattr(operation, "READ", 600.0)
-    monkeypatch.setattr(operation, "END", 0.5)  # nobody is there any more who could be asked
+    monkeypatch.setattr(operation, "END", 0.5)  # no member is left to read from
     with with_canary(etcd.session([]), RESTARTS) as canary:
         (member,) = canary._members
         until(lambda: member.open("read"))

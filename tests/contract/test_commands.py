@@ -37,7 +37,7 @@ ODD = 'it\'s "odd" $HOME `id` \\n %s !x * \t\n and ünïcode; end'
 
 @pytest.fixture
 def host(server: Sshd, connect: Connect) -> SshHost:
-    """One connected host, as a user without sudo has it."""
+    """Return a connected host that does not use sudo."""
     found = connect(server).hosts["n1"]
     assert isinstance(found, SshHost)
     found.sudo = False
@@ -115,7 +115,7 @@ def test_command_does_not_inherit_the_login_environment(start: Start, connect: C
 
 @pytest.mark.parametrize(("signal", "code"), [("KILL", 137), ("TERM", 143), ("SEGV", 139)])
 def test_killed_process_has_128_plus_n(host: SshHost, signal: str, code: int) -> None:
-    """A process killed by a signal is told from a broken connection, `exec` or not."""
+    """A process killed by a signal is distinguished from a broken connection, with or without `exec`."""
     assert host.run(command(f"sh -c 'kill -{signal} $$'"), check=False).exit == code
     assert host.run(command(f"exec sh -c 'kill -{signal} $$'"), check=False).exit == code
 
@@ -236,7 +236,7 @@ def test_account_without_a_shell_is_a_login_failure(start: Start, connect: Conne
 
 
 def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Two channels are refused at once, and paramiko tells one thread only why."""
+    """If two channels are refused at once, paramiko gives the reason to only one thread."""
     transport = host.link.transport
     for spare in host.link.spares._spares:
         spare.result()

@@ -1,4 +1,4 @@
-"""Compare real databases. Each member is an etcd of its own on loopback, so that a test decides what it receives."""
+"""Compare real databases. Each member is a separate etcd on loopback, so that a test controls what it receives."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 @dataclass
 class Member:
-    """It also stands for its unit."""
+    """A running etcd, which also plays the part of its systemd unit."""
 
     name: str
     process: subprocess.Popen
@@ -51,7 +51,10 @@ class Member:
         self.process.wait()
 
     def overwrite(self, old, new):
-        """A snapshot makes etcd commit first. A commit that is still due would write the old bytes back from memory."""
+        """Replace bytes in the database file.
+
+        A snapshot makes etcd commit first. A pending commit would write the old bytes back from memory.
+        """
         if self.process.poll() is None:
             self.ask("snapshot", "save", f"{self.data}.snapshot")
         path = Path(self.data, "member/snap/db")

@@ -1,4 +1,4 @@
-"""Snapshots restored for a moment, by real etcd on this machine: what they hold, and that nothing stays behind."""
+"""Test restores with a real etcd on this machine report a snapshot's content, and leave nothing behind."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 @dataclass
 class Saved:
-    """A snapshot of three keys at revision 6, compacted at 3; and what drills need."""
+    """A snapshot of three keys at revision 6, compacted at 3, with the programs and the folder for a test restore."""
 
     programs: Path
     snapshot: Path
@@ -37,12 +37,12 @@ class Saved:
         return drill_locally(self.programs, self.snapshot, self.place, compact)
 
     def left(self) -> list[str]:
-        """List what is there besides the snapshot: files, and processes."""
+        """List the files and processes that are left besides the snapshot."""
         mine = [*self.place.iterdir(), *self.snapshot.parent.iterdir()]
         return [path.name for path in mine if path != self.snapshot] + [str(pid) for pid in self.running()]
 
     def running(self) -> list[int]:
-        """Find the processes that work below the place, or did so until it was removed."""
+        """List the processes whose working directory is below `place`, even if that has been removed."""
         found = []
         for process in Path("/proc").glob("[0-9]*"):
             try:
@@ -80,7 +80,7 @@ def made(
 
 @pytest.fixture
 def saved(made: Saved, tmp_path: Path) -> Saved:
-    """Give a copy of it in a folder of its own."""
+    """Return a copy of the snapshot in the test's own folder."""
     folder = tmp_path / "run"
     place = tmp_path / "drills"
     folder.mkdir()
@@ -172,7 +172,7 @@ drill_locally(*map(Path, sys.argv[1:]))
 
 @pytest.fixture
 def under_way(saved: Saved, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
-    """A drill in another process, in whose middle we are: etcd runs, and nobody answers for it."""
+    """Yield another process that is in the middle of a test restore: its etcd runs, and its etcdctl hangs."""
     own = tmp_path / "bin"
     asked = tmp_path / "asked"
     program(own, "etcdctl", f": >'{asked}'; exec sleep 120")

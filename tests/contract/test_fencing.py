@@ -1,4 +1,4 @@
-"""Three hosts, many runs: one proceeds, the others are told; a laptop that slept does nothing any more."""
+"""The lock across three hosts: one run proceeds, the others are refused, and a suspended run cannot act any more."""
 
 from __future__ import annotations
 
@@ -42,12 +42,12 @@ TAKEN = (
 
 @pytest.fixture
 def hosts(start: Start, tmp_path: Path) -> list[Sshd]:
-    """Three servers on this one machine, each with a folder of its own for what is to be the host's."""
+    """Start three servers on this machine. Each has a folder that stands for its host's files."""
     return [start(name, "MaxStartups 100") for name in NAMES]
 
 
 def ways(hosts: list[Sshd]) -> dict[str, str]:
-    """How each is reached."""
+    """Return each host's SSH settings as JSON."""
     return {
         name: json.dumps(
             {
@@ -64,7 +64,7 @@ def ways(hosts: list[Sshd]) -> dict[str, str]:
 
 @pytest.fixture
 def connect(hosts: list[Sshd]) -> Iterator[Callable[[], Fleet]]:
-    """Connect to all three; closed after the test."""
+    """Yield a function that connects to all three hosts. The connections are closed after the test."""
     with ExitStack() as stack:
 
         def begin() -> Fleet:
@@ -128,11 +128,11 @@ with hold(fleet, "ann@laptop", "restart", path="@/run.lock") as lock:
         except Problem as error:
             print(error.exit_code, error.message, flush=True)
 """
-"""Does one thing on the host that each line of standard input names. Its silence alone frees no lock."""
+"""Runs one command on each host that a line of standard input names. Its lock does not expire from silence."""
 
 
 class Laptop:
-    """A run in a process of its own, that has the lock."""
+    """A run in another process, which holds the lock."""
 
     def __init__(self, hosts: list[Sshd]) -> None:
         pipe = subprocess.PIPE
@@ -145,7 +145,7 @@ class Laptop:
         return self.process.stdout.readline().strip()
 
     def act(self, host: str) -> str:
-        """Have it do its next step; what became of it."""
+        """Have it run a command on a host, and return the outcome."""
         assert self.process.stdin
         self.process.stdin.write(f"{host}\n")
         self.process.stdin.flush()
@@ -158,7 +158,7 @@ class Laptop:
 
 @pytest.fixture
 def laptop(hosts: list[Sshd]) -> Iterator[Laptop]:
-    """One that has done a step already."""
+    """Yield a run that holds the lock and has done one step."""
     found = Laptop(hosts)
     try:
         assert found.act("n1") == "did it"
@@ -169,7 +169,7 @@ def laptop(hosts: list[Sshd]) -> Iterator[Laptop]:
 
 
 def test_a_killed_run_frees_all_hosts_at_once(laptop: Laptop, connect: Callable[[], Fleet]) -> None:
-    """kill -9 of the one that has the lock: another gets it, long before the hosts miss a sign of life."""
+    """After `kill -9` of the holder, another run gets the lock long before the heartbeat would time out."""
     fleet = connect()
     with pytest.raises(Locked, match="ann@laptop has been running restart since"):
         hold(fleet, "bob", "deploy", path="@/run.lock").__enter__()
@@ -184,14 +184,13 @@ def test_a_killed_run_frees_all_hosts_at_once(laptop: Laptop, connect: Callable[
 
 
 def free(host: Sshd) -> None:
-    """End the process that has a host's lock, as the message tells an operator."""
+    """End the process that holds a host's lock, as the error message advises."""
     process = int((host.folder / "run.lock").read_text(encoding="utf-8").splitlines()[1])
     os.kill(process, signal.SIGTERM)
     until(lambda: is_free(host))
 
 
 def is_free(host: Sshd) -> bool:
-    """Whether nobody has a host's lock."""
     with (host.folder / "run.lock").open() as file, suppress(BlockingIOError):
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         return True
@@ -229,7 +228,7 @@ def test_suspended_run_is_refused_on_a_host_that_freed_its_lock(laptop: Laptop, 
 def test_suspended_run_with_closed_connections_changes_no_host(
     laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    """As sshd does with ClientAliveInterval: the next run gets the lock, and the woken one reaches no host."""
+    """sshd closes them as with ClientAliveInterval. The next run gets the lock, and the resumed run reaches no host."""
     laptop.process.send_signal(signal.SIGSTOP)
     for host in hosts:
         host.signal_sessions(signal.SIGKILL)
@@ -244,7 +243,7 @@ def test_suspended_run_with_closed_connections_changes_no_host(
 def test_stale_run_is_refused_despite_same_user_task_and_start_time(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    """The same operator begins the same task in the same second: the random name alone stops the former run."""
+    """The same operator starts the same task in the same second, so only the random name tells the two runs apart."""
     fleet = connect()
     make = Command('touch "$1"', ("@/made",))
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as former:

@@ -45,7 +45,7 @@ def left_over(folder: Path) -> list[str]:
 
 
 def await_cleaning(folder: Path) -> None:
-    """Give a script whose link was cut the time to clean up; who asserts it then sees what is left."""
+    """Wait until a script whose connection was cut has removed its temporary files."""
     until(lambda: not left_over(folder), lambda: left_over(folder))
 
 
@@ -122,7 +122,7 @@ def test_file_or_link_over_a_directory_fails(host: SshHost, tmp_path: Path) -> N
 
 
 def test_unknown_owner_fails_before_the_old_file_is_touched(host: SshHost, tmp_path: Path) -> None:
-    """A user the host does not have never silently becomes root."""
+    """An unknown user must never be replaced with root silently."""
     old = tmp_path / "old"
     old.write_text("old")
     with pytest.raises(CommandFailed, match="no-such-user"):
@@ -137,7 +137,7 @@ def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
 
     def watch() -> None:
         while not stop.is_set():
-            with suppress(OSError):  # a temporary directory goes while we look
+            with suppress(OSError):  # a temporary directory may vanish during the listing
                 seen.update(mode(path) & 0o007 for path in tmp_path.rglob("key*"))
 
     watcher = threading.Thread(target=watch)
@@ -291,7 +291,7 @@ def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
 
 @needs_root
 def test_new_directory_owner_also_gets_the_files_of_the_old_owner(host: SshHost, tmp_path: Path) -> None:
-    """A user who was deleted and made anew has another number; what is root's there, or behind a link, stays."""
+    """A user who was deleted and created again has another UID. Root's files and the targets of links keep their owner."""
     data = tmp_path / "data"
     outside = tmp_path / "outside"
     for folder in (data, data / "member", outside):
@@ -310,7 +310,7 @@ def test_new_directory_owner_also_gets_the_files_of_the_old_owner(host: SshHost,
 
 
 def test_the_parent_of_a_link_is_made_and_an_existing_one_left_alone(host: SshHost, tmp_path: Path) -> None:
-    """It may be anybody's directory, with a mode of its own."""
+    """An existing parent may belong to anybody, and have a special mode."""
     theirs = tmp_path / "tmp"
     theirs.mkdir()
     theirs.chmod(0o1777)

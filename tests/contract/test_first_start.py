@@ -1,4 +1,4 @@
-"""First starts cut off at every stage: what the judge says of them, and that etcd comes up in the end."""
+"""Interrupt a first start at every stage. Check how its data directory is classified, and that etcd then starts."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ from tests.unit.observed.bolt import database
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 HEAD = 80
-"""Bytes of the records that a log begins with."""
+"""The size in bytes of the records that every log begins with."""
 SHORTEST = 16
-"""Bytes that any record has at least, with its frame."""
+"""The minimum size in bytes of a record, including its frame."""
 
 
 def comes_up(programs: Path, data: Path) -> bool:
-    """Whether it elects itself in time; it is stopped then."""
+    """Whether etcd starts and elects itself in time. It is stopped afterwards."""
     with running_etcd(programs, data) as (process, client):
         if up := wait_for_leader(process, client):
             process.terminate()
@@ -39,20 +39,20 @@ def comes_up(programs: Path, data: Path) -> bool:
 
 
 def set_aside_until(end: float, data: Path) -> None:
-    """Try again and again: an etcd that starts cuts its log to measure and makes it big again."""
+    """Keep calling `set_aside`, because a starting etcd truncates its log and then extends it again."""
     while time.monotonic() < end:
         set_aside(data)
 
 
 def leave_a_bare_log(data: Path) -> None:
-    """As if the first start had been cut off behind the head of its log."""
+    """Make the data look as if the first start was interrupted after the log's first records."""
     segment = (data / SEGMENT).read_bytes()
     (data / SEGMENT).write_bytes(segment[:HEAD].ljust(64 << 20, b"\0"))
     (data / "member/snap/db").write_bytes(database())
 
 
 def head_of(segment: bytes) -> int:
-    """Where the first three records of a log end."""
+    """Return the offset at which a log's first three records end."""
     at = 0
     for _ in range(3):
         size = int.from_bytes(segment[at : at + 7], "little")
@@ -61,14 +61,13 @@ def head_of(segment: bytes) -> int:
 
 
 def wait_for(path: Path) -> None:
-    """Return as soon as this is there."""
     end = time.monotonic() + SECONDS
     while not path.exists():
         assert time.monotonic() < end
 
 
 def judged(data: Path) -> Data:
-    """What the script and the judge say."""
+    """Return how `data/holds` and `read_contents` classify a data directory."""
     done = subprocess.run(
         sh(scripts.load("data/holds"), data, ""), capture_output=True, text=True, check=True
     )
@@ -77,7 +76,7 @@ def judged(data: Path) -> Data:
 
 
 def set_aside(data: Path, active: str = "inactive") -> None:
-    """Do on this machine what the step does on a host, where systemd says this of the unit."""
+    """Run the step on this machine, with a fake systemctl that reports the unit as `active` says."""
     programs = data.parent / "bin"
     programs.mkdir(exist_ok=True)
     (programs / "systemctl").write_text(f"#!/bin/sh\necho {active}\n")
@@ -88,7 +87,7 @@ def set_aside(data: Path, active: str = "inactive") -> None:
 
 @pytest.fixture(params=FOR_TESTS)
 def member(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) -> tuple[Path, Path]:
-    """A release, and where its data goes."""
+    """Return the programs of a release, and an empty data directory."""
     data = tmp_path / "data"
     data.mkdir(mode=0o700)
     return programs(str(request.param)), data
@@ -108,7 +107,7 @@ def test_killed_first_start_is_recognised_and_etcd_starts_after_cleanup(
 
 
 def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Path]) -> None:
-    """Started by hand, so systemd knows of none; nor is it moved while systemd starts it again and again."""
+    """This etcd is started by hand, so systemd does not know it. The data also stays while systemd keeps restarting etcd."""
     programs, data = member
     with running_etcd(programs, data):
         wait_for(data / "member/wal")

@@ -1,4 +1,4 @@
-"""All hosts at once: every failure kept, and an interrupt that ends within a second."""
+"""Work on all hosts at once: every failure is reported, and an interrupt ends the run within a second."""
 
 from __future__ import annotations
 
@@ -172,15 +172,15 @@ WORKS = ("remote", "local", "sending", "streaming", "done")
 
 
 def long(work: str) -> str:
-    """What the hosts do meanwhile: what one test leaves behind is not taken for another's."""
+    """Return a long command that is unique to this kind of work, so that tests do not see each other's processes."""
     return long_sleep(70 + WORKS.index(work))
 
 
 @pytest.mark.parametrize("work", WORKS[:-1])
 def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: str) -> None:
-    """Ctrl-C in the middle of anything that goes on for minutes: exit 130, and no traceback.
+    """Ctrl-C during any long work ends the program with exit code 130 and no traceback.
 
-    For how long threads are waited for is in `tests/unit/remote/test_fleet.py`.
+    `tests/unit/remote/test_fleet.py` tests how long it waits for threads.
     """
     with program(server, work) as running:
         assert running.stdout
@@ -214,7 +214,7 @@ def test_program_ends_promptly(server: Sshd) -> None:
 
 
 def program(server: Sshd, work: str, code: str = PROGRAM) -> subprocess.Popen[str]:
-    """A program with a fleet of three, past the point where it has connected."""
+    """Start a program with a fleet of three, and wait until it has connected."""
     ssh = server.ssh()
     words = [str(word) for word in (ssh.user, ssh.port, ssh.key, ssh.known_hosts, work, long(work))]
     running = subprocess.Popen(

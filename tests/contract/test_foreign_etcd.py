@@ -1,4 +1,4 @@
-"""An etcd that somebody started by hand, found on this machine as on any host."""
+"""An etcd that was started by hand on this machine is detected, as on any host."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.contract
 
 
 def found(data: Path, wanted: Path) -> Foreign | None:
-    """Look as a task does that would have its data in `wanted`."""
+    """Observe this machine for a cluster whose data belongs in `wanted`, and return the foreign etcd that uses `data`."""
     wish = replace(cluster_spec(), paths=Layout(data=str(wanted)))
     said = LocalHost("n1").run(command(wish, Question(wish.nodes[0], (), etcdctl=False))).text
     return next((each for each in parse("n1", said).foreign if each.data == str(data)), None)

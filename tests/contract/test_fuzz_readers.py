@@ -76,7 +76,7 @@ def log_mutator(data):
     records = list(read_records(pasts.last_log(data)))
 
     def mutate(random):
-        """Change records and chain their checksums anew, so that the change gets past them. Or change the file."""
+        """Mutate either records, with new checksums so that the change passes them, or the raw file."""
         inside = random.random() < 0.5
         content = b""
         checksum = 0

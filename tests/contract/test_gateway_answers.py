@@ -1,4 +1,4 @@
-"""What a member says of itself over its gateway is what `etcdctl` tells; where it cannot be asked so, nothing is said."""
+"""A member's gateway gives the same answers as `etcdctl`. If the gateway cannot be used, there is no answer."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ ADDRESS = "127.0.0.1"
 
 
 class Counting(LoopbackHost):
-    """This machine as a host, and how often it was dialled from."""
+    """A loopback host that counts its connections."""
 
     dialled = 0
 
@@ -43,7 +43,7 @@ def lines(etcd: TlsMember) -> MemberConnections:
 
 
 def answers_of(etcd: TlsMember) -> Answers:
-    """What `etcdctl` tells."""
+    """Return a member's status and member list according to `etcdctl`."""
     listed = etcd.etcdctl("member", "list", "-w", "json")
     endpoint = etcdctl.endpoint(etcd.etcdctl("endpoint", "status", "-w", "json"))
     assert endpoint
@@ -66,11 +66,13 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
             before = answers_of(etcd)
             return [asked.ask(here, ADDRESS, port) for _ in range(3)] == [before] * 3  # type: ignore[arg-type]
 
-        until(alike)  # the size is another once the write is on the disk
+        until(alike)  # the size changes once the write is on the disk
         assert here.dialled == 1
 
         etcd.process.send_signal(signal.SIGSTOP)
-        os.waitpid(etcd.process.pid, os.WUNTRACED)  # until each of its threads has stopped: one might answer
+        os.waitpid(
+            etcd.process.pid, os.WUNTRACED
+        )  # wait until all its threads have stopped, or one might still answer
         for _ in range(2):  # on the connection that was kept, and on a new one
             began = time.monotonic()
             assert result_within(SECONDS, start_in_background(asked.ask, here, ADDRESS, port)) is None
@@ -96,7 +98,7 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
 @pytest.mark.usefixtures("long_timeouts")
 @pytest.mark.parametrize("version", ["3.4.23"])  # 3.6 gives its status to any certificate
 def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Release, tmp_path: Path) -> None:
-    """Without that user there is no answer."""
+    """If no user has that name, there is no answer."""
     with running_member(programs(version), tmp_path, version) as etcd:
         asked = lines(etcd)
         port = etcd.cluster.ports.client

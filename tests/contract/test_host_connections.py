@@ -1,4 +1,4 @@
-"""Connections that a host makes by its own bash: each is told, and stays open until we let go."""
+"""A host's bash opens connections. Each is reported, and stays open until we release it."""
 
 from __future__ import annotations
 

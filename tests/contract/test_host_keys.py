@@ -1,4 +1,4 @@
-"""Host keys are checked on every server, and refusals say how to get on."""
+"""Host keys are checked on every server, and each refusal says how to proceed."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_another_kind_of_known_key_is_a_changed_key(server: Sshd, connect: Conne
 
 
 def test_the_known_kind_of_key_is_asked_for(start: Start, connect: Connect, tmp_path: Path) -> None:
-    """A server with two keys is verified by the one we know, though it would show the other."""
+    """A server with two host keys is verified by the known one, although it prefers the other."""
     rsa = make_key(tmp_path / "rsa", kind="rsa")
     server = start("two", f"HostKey {rsa}")
     server.known_hosts.write_text(f"{server.name} {public(rsa)}\n")

@@ -20,7 +20,7 @@ WHO = Command('echo "$1"', ("here",), writes=False, root=False)
 
 
 def only_to(server: Sshd) -> str:
-    """An sshd option: forward nowhere but there."""
+    """Return the sshd option that allows forwarding only to this server."""
     return f"PermitOpen 127.0.0.1:{server.port}"
 
 
@@ -35,7 +35,7 @@ def chain(start: Start) -> tuple[Sshd, Sshd, Sshd]:
 
 
 def test_two_hops_in_openssh_order(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
-    """`jump: [first, second]` dials first, through it second, through that the node."""
+    """`jump: [first, second]` connects to first, from there to second, and from there to the node."""
     first, second, target = chain
     fleet = connect(target, jump=(jump_address(first), jump_address(second)))
     assert fleet.hosts["n1"].run(WHO).text == "here\n"
@@ -128,7 +128,7 @@ def test_proxy_command_is_expanded_as_in_openssh(server: Sshd, connect: Connect,
 def test_failing_proxy_command_is_retried_a_limited_number_of_times(
     server: Sshd, connect: Connect, ssh_config: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It may ask somebody, so it is not run for as long as we have patience."""
+    """The command may prompt a person, so it is not retried until the timeout."""
     monkeypatch.setattr(opening, "pause", lambda _: None)
     runs = server.folder / "runs"
     ssh_config.write_text(f"Host *\n  ProxyCommand sh -c 'echo log in first | tee -a {runs} >&2'\n")

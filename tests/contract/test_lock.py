@@ -1,4 +1,4 @@
-"""One run at a time: the second is told who holds the lock; a dead holder holds nothing."""
+"""One run at a time: a second run is told who holds the lock, and a dead holder's lock is free."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
 
 @pytest.fixture(autouse=True)
 def silence(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A lock that somebody gets was freed by what the test did, and not by half a minute without a word."""
+    """Disable the lock's expiry, so that only the test's own action can free it."""
     monkeypatch.setattr(locks, "SILENCE", 3600.0)
 
 
 def each_own(server: Sshd) -> str:
-    """A lock file for this test; all its nodes are one machine, so a test locks one node."""
+    """Return this test's lock file. All its nodes are one machine, so a test locks only one node."""
     return str(server.folder / "lock")
 
 
@@ -68,7 +68,7 @@ def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, co
 
 
 def test_refusal_names_a_new_holder_not_the_previous_holder(server: Sshd, connect: Connect) -> None:
-    """The name of the run before still stands there when we give up: the new holder is waited for a moment."""
+    """The file still names the previous run when the attempt fails, so we wait briefly for the new holder's name."""
     path = Path(each_own(server))
     path.write_text('{"who": "old", "task": "stop", "since": "x"}\n1\n7\n', encoding="utf-8")
     late = """exec 9<>"$1"; flock 9; read -r self _ </proc/self/stat; echo taken; read -r _
@@ -93,7 +93,7 @@ printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>
 
 
 def test_two_nodes_on_the_same_host_are_a_usage_error(server: Sshd, connect: Connect) -> None:
-    """The run meets its own lock: that is a mistake of the inventory, and nobody else is blamed."""
+    """The run meets its own lock. That is a mistake in the inventory, so no other run is blamed."""
     with pytest.raises(UsageError, match="two nodes in the inventory are one host") as caught:
         hold(connect(server, "n1", "n2"), "ann", "deploy", SINCE, each_own(server)).__enter__()
     assert caught.value.host == "n2"
@@ -110,7 +110,7 @@ def test_killing_the_process_in_the_hint_frees_the_lock(server: Sshd, connect: C
 
 
 def notices(lock: Lock) -> None:
-    """Wait until whoever held a lock has been told that it is gone."""
+    """Wait until the holder has noticed that its lock is lost."""
     until(lambda: not lock.alive())
 
 
@@ -143,7 +143,7 @@ def test_ctrl_c_waits_for_no_frozen_host(
 def test_lock_expires_without_heartbeats(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A cut that its sshd does not notice, or a laptop that sleeps: the next run gets in, and the former is told."""
+    """After a cut that sshd does not notice, or a suspend, the next run gets the lock and the former one gets an error."""
     monkeypatch.setattr(locks, "SILENCE", 0.5)
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
         taken(server, connect)
@@ -205,7 +205,7 @@ def test_lock_is_released_when_the_program_is_killed(server: Sshd, connect: Conn
 
 
 def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
-    """Whoever may read a file may lock it: they are their owner's alone, old ones too; commands make what they made."""
+    """Anybody who can read a file can lock it, so old lock files also get mode 600. Commands keep their own umask."""
     path = Path(each_own(server))
     made = server.folder / "made"
     busy = path.with_suffix(".busy")
@@ -223,12 +223,11 @@ def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
 
 
 def modes(*paths: Path) -> list[int]:
-    """What may be done with them, by whom."""
     return [path.stat().st_mode & 0o777 for path in paths]
 
 
 def test_hint_omits_a_recorded_pid_that_does_not_hold_the_lock(server: Sshd, connect: Connect) -> None:
-    """The files keep the numbers of processes that are gone, and a number is given again."""
+    """The files keep the IDs of processes that have ended, and IDs are reused."""
     assert server.process is not None
     other = server.process.pid
     path = Path(each_own(server))
@@ -244,7 +243,7 @@ def test_hint_omits_a_recorded_pid_that_does_not_hold_the_lock(server: Sshd, con
 def test_hint_omits_the_reused_pid_of_a_finished_command(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its line stands there until the next run, and another process may have its number."""
+    """A finished command stays listed until the next run, and another process may have its ID by then."""
     assert server.process is not None
     other = server.process.pid
     busy = Path(f"{each_own(server)}.busy")
@@ -259,7 +258,7 @@ def test_hint_omits_the_reused_pid_of_a_finished_command(
 
 
 def test_lock_file_with_garbage_still_blocks_a_second_run(server: Sshd, connect: Connect) -> None:
-    """Whatever stands in the file: the kernel's lock decides who gets in."""
+    """The kernel's lock decides, whatever the file contains."""
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)):
         Path(each_own(server)).write_text("garbage")
         with pytest.raises(Refused, match="another run"):
@@ -268,13 +267,13 @@ def test_lock_file_with_garbage_still_blocks_a_second_run(server: Sshd, connect:
 
 # -- what a dead run began -------------------------------------------------------------------
 
-# Says who can end it, then works until a line comes through the pipe $1.
+# Writes its parent's process ID, and then waits until a line comes through the pipe $1.
 WORK = 'exec 8<>"$1"; echo $PPID >"$1.process"; read -r _ <&8; echo done >"$1.done"'
 
 
 @pytest.fixture
 def work(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
-    """A command under way whose laptop has died; its pipe ends it, and its process."""
+    """Leave a command running after its run has died. Yield the pipe that ends it, and the process ID that it wrote."""
     pipe = server.folder / "pipe"
     os.mkfifo(pipe)
     os.mkfifo(f"{pipe}.process")
@@ -290,13 +289,13 @@ def work(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
 
 
 def dies(host: Host, command: Command) -> None:
-    """Run a command to the end of its connection."""
+    """Run a command, and expect its connection to be lost."""
     with pytest.raises(ConnectionLost):
         host.run(command)
 
 
 def finish(pipe: Path) -> None:
-    """Let the work end, if it still goes on."""
+    """Let the command end, if it still runs."""
     with suppress(OSError):  # nobody reads the pipe any more
         descriptor = os.open(pipe, os.O_WRONLY | os.O_NONBLOCK)
         os.write(descriptor, b"\n")
@@ -362,7 +361,10 @@ def test_command_is_refused_after_another_run_took_the_lock(
 
 
 def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, connect: Connect) -> None:
-    """Its listeners would be in etcd's way: not under a lock, not twice, and whoever takes the lock waits."""
+    """Listeners use etcd's ports.
+
+    So they cannot start under a lock or twice, and a run that takes the lock waits for them.
+    """
     listen = Command("echo open; exec cat >/dev/null", about="listen on 2380")
     bob, eve = (
         beside(connect(server), f"a check by {who}", each_own(server)).hosts["n1"] for who in ("bob", "eve")

@@ -20,7 +20,7 @@ HELLO = Command("echo hello", root=False, writes=False)
 
 @pytest.fixture
 def agent(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Path]:
-    """A running ssh-agent; its socket. It is not in the environment."""
+    """Run an ssh-agent and yield its socket, without setting SSH_AUTH_SOCK."""
     path = tmp_path / "agent.sock"
     process = subprocess.Popen(["ssh-agent", "-D", "-a", str(path)], stdout=subprocess.DEVNULL)
     while not path.exists():
@@ -135,7 +135,7 @@ def test_named_key_is_tried_before_the_keys_of_the_agent(
 
 
 def test_missing_identity_files_are_ignored(server: Sshd, connect: Connect, ssh_config: Path) -> None:
-    """As OpenSSH does; the one that exists logs in."""
+    """OpenSSH ignores them too, and logs in with the file that exists."""
     ssh_config.write_text(f"Host *\n  IdentityFile /no/such\n  IdentityFile {server.key}\n")
     assert list(connect(server, key=None).hosts) == ["n1"]
 

@@ -1,4 +1,4 @@
-"""Who logs in by plain `ssh HOST` logs in here: keys, certificates, algorithms and files as people have them."""
+"""Every setup that works with plain `ssh HOST` works here too: keys, certificates, algorithms and files."""
 
 import os
 import subprocess
@@ -23,7 +23,7 @@ HELLO = Command("echo hello", root=False, writes=False)
 
 @pytest.fixture
 def agent(monkeypatch, tmp_path):
-    """A running ssh-agent, known by SSH_AUTH_SOCK; call it to add a key, whose file then goes."""
+    """Run an ssh-agent at SSH_AUTH_SOCK. Yield a function that adds a key to it and deletes the key's file."""
     path = tmp_path / "agent.sock"
     process = subprocess.Popen(["ssh-agent", "-D", "-a", str(path)], stdout=subprocess.DEVNULL)
     while not path.exists():
@@ -40,13 +40,13 @@ def agent(monkeypatch, tmp_path):
 
 
 def configured(server, ssh_config, *lines):
-    """Have the operator's configuration say all there is to say, as `ssh HOST` reads it."""
+    """Write all settings for the server into OpenSSH's configuration."""
     text = [f"Port {server.port}", f"User {USER}", f"UserKnownHostsFile {server.known_hosts}", *lines]
     ssh_config.write_text("Host 127.0.0.1\n" + "".join(f"  {line}\n" for line in text))
 
 
 def as_ssh_does(server, connect, **wish):
-    """Log in with an inventory that says nothing; plain ssh has to do it, too."""
+    """Assert that plain ssh can log in, and then log in with an inventory that has no SSH settings."""
     plain = subprocess.run(
         ["ssh", "-o", "BatchMode=yes", "127.0.0.1", "echo hello"], capture_output=True, text=True
     )
@@ -66,7 +66,7 @@ def signed(ca, key, *options):
 
 
 def test_public_identity_file_selects_the_key_in_the_agent(server, connect, ssh_config, agent, tmp_path):
-    """As with hardware tokens and password managers: the file only says which of the agent's keys."""
+    """As with hardware tokens and password managers, the file only selects one of the agent's keys."""
     key = make_key(tmp_path / "id")
     let_in(server, public(key))
     agent(key)
@@ -194,7 +194,7 @@ def test_ssh_config_paths_may_have_tokens_variables_and_spaces(
 
 
 def test_accept_new_in_ssh_config_records_the_host_key(server, connect, ssh_config):
-    """StrictHostKeyChecking counts unless the inventory has a word of its own; a run that only looks notes nothing."""
+    """StrictHostKeyChecking applies unless the inventory sets `host_keys`. A read-only run records no key."""
     configured(server, ssh_config, f"IdentityFile {server.key}", "StrictHostKeyChecking accept-new")
     server.known_hosts.write_text("")
     wish = {"user": None, "port": None, "key": None, "known_hosts": None}
@@ -229,7 +229,7 @@ def test_host_key_listed_in_revoked_host_keys_is_refused(server, connect, ssh_co
 
 
 def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect, ssh_config, tmp_path):
-    """Who has typed a code once and shares that connection is not asked again; a silent peer is noticed there, too."""
+    """An operator who has entered a one-time code for the shared connection is not asked again."""
     configured(
         server,
         ssh_config,
@@ -246,7 +246,7 @@ def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect,
 
 
 def test_bind_address_sets_the_source_address(start, connect, ssh_config):
-    """BindAddress: where a firewall, or sshd, lets in that one only."""
+    """BindAddress is needed if a firewall or sshd accepts only that source address."""
     server = start("picky", f"AllowUsers {USER}@127.0.0.2")
     configured(server, ssh_config, f"IdentityFile {server.key}", "BindAddress 127.0.0.2")
     assert not as_ssh_does(server, connect).link.by_ssh
@@ -273,7 +273,7 @@ def test_known_hosts_set_to_dev_null_connects_with_a_warning(server, connect, ss
 
 
 def test_openssh_fallback_works_with_a_long_temp_directory(start, connect, monkeypatch, tmp_path):
-    """As macOS has: the socket by which ssh shares its connection lies elsewhere."""
+    """macOS has such a directory. The path of ssh's control socket would be too long, so the socket goes elsewhere."""
     (long := tmp_path / ("long" * 25)).mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(long))
     server = start("chacha", "Ciphers chacha20-poly1305@openssh.com")
@@ -307,12 +307,12 @@ def test_key_that_the_agent_refuses_to_sign_with_is_skipped(server, connect, ssh
     as_ssh_does(server, connect)
 
 
-# -- what goes over ssh's connection goes as over our own --------------------------------------
+# -- commands work over OpenSSH's connection as over our own -----------------------------------
 
 
 @pytest.fixture
 def by_ssh(start, connect):
-    """A host that only the operator's ssh can talk to."""
+    """Return a server and its host with a cipher that only OpenSSH's client supports."""
     server = start("chacha", "Ciphers chacha20-poly1305@openssh.com")
     host = connect(server).hosts["n1"]
     assert host.link.by_ssh

@@ -1,4 +1,4 @@
-"""A host that has fallen may say things without an end: none of it fills this computer's memory, or holds a task up."""
+"""A compromised host may send endless output. That must neither fill this computer's memory nor block a task."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: 
 
 @contextmanager
 def talking(say: Callable[[socket.socket], object]) -> Iterator[int]:
-    """Run a server that speaks to whoever connects, until he hangs up; return its port."""
+    """Run a server that calls `say` for each client until the client disconnects, and yield its port."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def serve() -> None:

@@ -1,4 +1,4 @@
-"""The pause around an outage, in a real etcd. A stand-in for Patroni takes its turn whenever the task waits."""
+"""Patroni's pause around an outage, in a real etcd. A fake Patroni acts whenever the task waits."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class Cluster:
     connected: dict = field(default_factory=lambda: {"a": "primary", "b": "replica"})
     warnings: list = field(default_factory=list)
     in_outage: object = None
-    """The scope when the member would have stopped."""
+    """The state of the scope at the time when the member would have stopped."""
 
     def connect(self, *where):
         return Grpc(LoopbackHost().dial("127.0.0.1", self.port, PATIENCE), None, "127.0.0.1", PATIENCE)

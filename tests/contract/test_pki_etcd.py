@@ -1,4 +1,4 @@
-"""Our certificates and snapshots against etcd itself: one member on loopback, of each release that is at hand."""
+"""Our certificates and snapshots against a real etcd: one member on loopback, for each available release."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
-# n1 cannot be resolved on this machine, and n2 is at another address than its traffic comes from.
+# n1's name does not resolve on this machine, and n2's address is not the source address of its connections.
 NODES = (
     NodeSpec("n1", "127.0.0.1", address="127.0.0.1"),
     NodeSpec("n2", "192.0.2.2", address="192.0.2.2", names=("n2.invalid",)),
@@ -71,7 +71,7 @@ class Member:
         name: str = "127.0.0.1",
         token: str = "",
     ) -> tuple[int, str]:
-        """One https request from this process; the status and the answer."""
+        """Send one HTTPS request from this process, and return the status and the body."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(cadata=trust.decode())
         if own:
@@ -113,7 +113,7 @@ class Member:
 def member(
     request: pytest.FixtureRequest, programs: Release, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Member]:
-    """Issue for two nodes, start the first."""
+    """Issue certificates for two nodes, and start the first."""
     version = str(request.param)
     place = tmp_path_factory.mktemp("etcd")
     release = programs(version)
@@ -168,7 +168,7 @@ def test_health_needs_a_client_certificate(member: Member) -> None:
 
 
 def test_the_json_gateway_works(member: Member) -> None:
-    """It dials etcd with the *server* certificate: without client usage this would be code 14."""
+    """The gateway connects to etcd with the *server* certificate. Without client usage, the answer would be code 14."""
     trust = member.generation.ca_bundle
     own = member.generation.client("n1")
     status, answer = member.ask(member.client_port, "/v3/kv/range", own, trust, '{"key": "AA=="}')
@@ -181,7 +181,7 @@ PASSWORD = "the password of a test"
 
 @pytest.fixture
 def auth(member: Member) -> Iterator[None]:
-    """etcd's own auth, with a user for Patroni; off again afterwards."""
+    """Enable etcd's auth during the test, with a user for Patroni."""
     for words in (
         ("user", "add", f"root:{PASSWORD}"),
         ("user", "grant-role", "root", "root"),
@@ -200,7 +200,7 @@ def auth(member: Member) -> Iterator[None]:
 
 @pytest.mark.usefixtures("auth")
 def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
-    """By the JSON gateway, which refuses every certificate with a common name, whoever logs in."""
+    """Patroni uses the JSON gateway, which refuses every certificate that has a common name, whichever user logs in."""
     trust = member.generation.ca_bundle
     port = member.client_port
     login = json.dumps({"name": "patroni", "password": PASSWORD})
@@ -222,7 +222,7 @@ def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
 
 
 def test_peer_connecting_from_its_own_address_is_accepted(member: Member) -> None:
-    """The source address is among the names; that the DNS name beside it is unknown does not matter."""
+    """The certificate has the source address, so its unresolvable DNS name does not matter."""
     own = member.generation.credential("n1", Kind.PEER)
     status, answer = member.ask(member.peer_port, "/members", own, member.generation.peer_ca_bundle)
     assert (status, [one["name"] for one in json.loads(answer)]) == (200, ["n1"])
@@ -248,7 +248,7 @@ def test_the_client_port_refuses_the_peer_ca(member: Member) -> None:
 
 
 def test_https_metrics_take_a_client_of_any_node(member: Member) -> None:
-    """etcd holds DNS and IP names of a client against its address there; a URI it leaves alone."""
+    """On that port, etcd checks a client's DNS and IP names against its source address, but ignores a URI."""
     own = member.generation.client("n2")
     trust = member.generation.ca_bundle
     status, answer = member.ask(member.metrics_port, "/metrics", own, trust)

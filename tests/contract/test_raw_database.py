@@ -1,4 +1,4 @@
-"""The database file of a member, where no snapshot is left: restored by real etcd, or found to be torn."""
+"""A member's raw database file is used when no snapshot is left. A real etcd restores it, or it is found to be torn."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 KEYS = 300
 TORN = 50 * 4096
-"""Where one copy ends and the other begins: both have about 100 pages that are in use."""
+"""The offset at which a torn file changes from one copy to the other. Both have about 100 pages in use."""
 
 
 def write(client: str, value: str) -> None:
-    """Give all keys a value, which takes pages anew."""
+    """Rewrite all keys with this value, which allocates new pages."""
     connection = http.client.HTTPConnection(client, timeout=PATIENCE)
     for number in range(KEYS):
         pair = {"key": f"k{number}".encode(), "value": (value * 1000).encode()}

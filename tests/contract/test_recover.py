@@ -1,4 +1,4 @@
-"""What a survivor's log holds is all taken out of a copy, by real etcd: also what nobody had told it to be committed."""
+"""A real etcd recovers all of a survivor's log from a copy, including entries that are not marked as committed."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ from tests.waiting import PATIENCE, until
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
-"""Keeps etcd from writing to its database what is in its log: a crash leaves that to the log."""
+"""Keeps etcd from committing to its database, so that after a crash the writes are only in the log."""
 FRAME = 8
 """Bytes before each record of a log."""
 
 
 def write(client: str, number: int) -> int:
-    """Write one key; its number once that was acknowledged."""
+    """Write one key, and return its number once the write is acknowledged."""
     text = base64.b64encode(f"fresh/{number} ".encode() * 100).decode()
     with closing(http.client.HTTPConnection(client, timeout=PATIENCE)) as connection:
         connection.request("POST", "/v3/kv/put", json.dumps({"key": text[:16], "value": text}))
@@ -49,7 +49,7 @@ def write(client: str, number: int) -> int:
 
 
 def written(text: bytes) -> set[int]:
-    """Find what some bytes tell of."""
+    """Return the numbers of the writes that occur in these bytes."""
     return set(map(int, re.findall(rb"fresh/(\d+) ", text)))
 
 
@@ -61,7 +61,7 @@ def tail_of(log: bytes) -> Tail:
 
 
 def row(log: bytes) -> tuple[int, int]:
-    """Find where the longest row of entries begins and ends: the log does not say yet that they are committed."""
+    """Return the start and end offsets of the longest run of entries. No record in it marks them as committed."""
     found = (0, 0, 0)
     begins = 0
     for kind, _, end in records(log):
@@ -77,7 +77,7 @@ class Survivor:
     programs: Path
     data: Path
     apart: Path | None = None
-    """The directory of the log, where that has one of its own."""
+    """The directory of the log, if it is separate from the data."""
 
     @property
     def segment(self) -> Path:
@@ -88,7 +88,7 @@ class Survivor:
         return self.segment.read_bytes()
 
     def cut(self, log: bytes) -> None:
-        """Have another log, with nothing behind it."""
+        """Replace the log with these bytes, followed by zeros."""
         self.segment.write_bytes(log + bytes(1 << 20))
 
     @property
@@ -96,7 +96,7 @@ class Survivor:
         return tail_of(self.log)
 
     def taken(self, tail: Tail) -> set[int]:
-        """Do what the step does, and say what is in the snapshot that comes of it; the data is as it was."""
+        """Run the step, and return the writes in its snapshot. The member's data must not change."""
         into = self.data.parent / "recovered.db"
         before = self.log
         host: Any = LocalHost("n1")
@@ -125,7 +125,7 @@ def survivor(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) 
 
 
 def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) -> None:
-    """All entries with the record that says so; without it etcd drops what was acknowledged."""
+    """The log is cut before the record that marks the entries as committed. etcd alone would drop those writes."""
     _, end = row(survivor.log)
     survivor.cut(survivor.log[:end])
     tail = survivor.tail
@@ -178,7 +178,7 @@ def has_cluster_version(client: str) -> bool:
 
 
 def listening(peer: str) -> tuple[str, str]:
-    """Have a member talk to others."""
+    """Return the flags that make a member listen on this peer URL and advertise it."""
     return f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"
 
 
@@ -193,7 +193,7 @@ def test_recovery_keeps_all_entries_before_a_hole_in_the_log(survivor: Survivor)
 
 
 def test_recovery_works_from_a_log_with_a_snapshot_and_no_entries(survivor: Survivor) -> None:
-    """It was added, or far behind, and nothing was written since: its log has that snapshot, and no entry."""
+    """Such a log belongs to a member that was added or far behind, if nothing has been written since."""
     all_ = survivor.taken(survivor.tail)
     shutil.rmtree(survivor.data)
     tool = next(each for name in ("etcdutl", "etcdctl") if (each := survivor.programs / name).exists())
@@ -244,7 +244,7 @@ def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None
 
 @newest
 def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor: Survivor) -> None:
-    """What is read from the log raises no alarm, which would come along and keep everybody from writing."""
+    """Replaying the log must raise no alarm, because the alarm would be restored too, and block all writes."""
     own = survivor.data.with_name("programs")
     own.mkdir()
     for name in ("etcdctl", "etcdutl"):

@@ -1,4 +1,4 @@
-"""Members made of a snapshot by real etcd, their logs on a disk of their own: prepared, put in place, started."""
+"""A real etcd restores members from a snapshot, with their logs on a separate disk, and starts on the result."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ ME = pwd.getpwuid(os.geteuid()).pw_name
 
 
 def quiet(done: int, total: int) -> None:
-    """Tell nobody."""
+    """Ignore the progress."""
 
 
 @pytest.mark.parametrize("version", ["3.4.23", "3.6.18", "3.7.5"])

@@ -1,4 +1,4 @@
-"""Our lists of revoked certificates against etcd itself, of each release that honours them."""
+"""Our revocation lists against a real etcd, for each release that honours them."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from tests.waiting import PATIENCE
 pytestmark = pytest.mark.contract
 
 RELEASES = ("3.4.23", "3.5.16", "3.6.18", "3.7.5")
-"""Of each line one; the first two ignore lists where `listen-client-http-urls` is set, which it never is."""
+"""One of each minor version. The first two ignore the lists if `listen-client-http-urls` is set, which we never do."""
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ class Connected:
 
 
 class Loopback:
-    """This machine as a host that only dials."""
+    """A host that only opens connections, from this machine."""
 
     name = "n1"
 
@@ -76,7 +76,7 @@ class Member:
     held: Generation
 
     def shown(self, port: Port, own: Credential) -> list[Acceptance]:
-        """Show a certificate to a port, in each protocol it speaks."""
+        """Present a certificate to a port, once for each of its protocols."""
         here: Any = Loopback()
         return [probe(here, "127.0.0.1", self.ports[port], own, protocol) for protocol in PROTOCOLS[port]]
 
@@ -84,7 +84,7 @@ class Member:
         return {answer.accepted for answer in self.shown(port, own)}
 
     def revoke(self, serial: str) -> None:
-        """Write longer lists where the running etcd reads them."""
+        """Add a serial to the revocation lists that the running etcd reads."""
         entry = Revoked(serial, "", datetime.now(UTC), None, ("client", "peer"))
         authorities = self.held.authorities
         signers: dict[Port, Any] = {"client": authorities.client, "peer": authorities.peer}
@@ -99,7 +99,7 @@ class Member:
 
 @pytest.fixture(scope="module", autouse=True)
 def long_timeouts() -> Iterator[None]:
-    """A member that is only slow takes a certificate, too."""
+    """Raise the timeout, so that a slow member does not count as refusing a certificate."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(acceptance, "DIAL_SECONDS", PATIENCE)
         yield
@@ -109,7 +109,7 @@ def long_timeouts() -> Iterator[None]:
 def member(
     request: pytest.FixtureRequest, programs: Release, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Member]:
-    """Start a member whose lists hold one serial that nobody has."""
+    """Start a member whose revocation lists have one serial that belongs to no certificate."""
     place = tmp_path_factory.mktemp("etcd")
     version = str(request.param)
     release = programs(version)

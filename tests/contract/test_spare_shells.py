@@ -1,4 +1,4 @@
-"""Shells that wait for commands on a real sshd: they are used, never in the way, and leave nothing behind."""
+"""Spare shells that wait for commands on a real sshd are used, block nothing, and leave nothing behind."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_a_shell_that_was_killed_is_not_used(server: Sshd, host: SshHost) -> Non
 
 
 def test_a_write_that_finds_the_connection_dead_is_reported_as_lost(host: SshHost, monkeypatch) -> None:
-    """A waiting shell is written to at once, perhaps before the reading thread has seen the end."""
+    """A spare shell is written to at once, perhaps before the reading thread has seen the connection close."""
     assert all(spare.result() for spare in host.link.spares._spares)
 
     def write(data: bytes) -> None:

@@ -1,7 +1,7 @@
-"""Becoming root by sudo: with and without a password, and every way it can say no.
+"""Becoming root with sudo: with and without a password, and every kind of refusal.
 
-The sudo here is a stand-in on our fixed PATH, because a real one cannot be made to refuse on
-the tester's own machine; real sudo, with its real users, is tested on the lab's nodes.
+This sudo is a fake on our fixed PATH, because a real one cannot be made to refuse on the tester's own machine. The real
+sudo is tested on the lab's nodes.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ Prepare = Callable[..., list[Host]]
 
 @pytest.fixture
 def prepare(server: Sshd, connect: Connect, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Prepare:
-    """Hosts that need sudo, whose sudo behaves as told."""
+    """Return a function that makes hosts whose fake sudo behaves as requested."""
     (tmp_path / "bin" / "sudo").write_text(SUDO.format(folder=tmp_path))
     (tmp_path / "bin" / "sudo").chmod(0o755)
     monkeypatch.setattr(
@@ -128,7 +128,7 @@ def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) 
 
 @pytest.mark.parametrize("mode", ["password", "rs"])
 def test_sudo_lecture_and_prompt_are_removed_from_stderr(prepare: Prepare, mode: str) -> None:
-    """Its lecture, and its prompt, which sudo-rs puts into one of its own; also where output is handed on as it comes."""
+    """sudo-rs wraps the prompt in one of its own. Both are also removed from streamed output."""
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     said: list[bytes] = []
     for _ in range(2):
@@ -183,7 +183,7 @@ def test_password_is_in_no_argument_and_no_environment(prepare: Prepare, tmp_pat
 
 
 def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -> None:
-    """A mistyped password is one failed login, not three on each host, and is known without English."""
+    """A mistyped password causes one failed login, not three on each host. It is recognised in any locale."""
     from concurrent.futures import ThreadPoolExecutor
 
     asked = RecordingPrompt("wrong")

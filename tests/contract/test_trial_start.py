@@ -1,4 +1,4 @@
-"""A trial start by etcd itself, of each line: what it takes, what it dies of, and with what nobody can talk to it."""
+"""A trial start with each minor version of etcd: which settings work, which crash it, and which lock clients out."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ NODE = NodeSpec("n1", "127.0.0.1", address="127.0.0.1")
 def trial(
     folder: Path, programs: Path, version: str, wanted: Mapping[str, str], peers: Sequence[str] = ()
 ) -> tuple[int, str]:
-    """Try settings with certificates of ours, which lie in the folder; the code, and what was said."""
+    """Try settings with our certificates in `folder`, and return the exit code and the output."""
     release = Version.parse(version)
     node = replace(NODE, settings=settings.resolve(release, wanted))
     paths = Layout(config=str(folder), data=str(folder / "data"))

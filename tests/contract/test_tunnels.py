@@ -87,7 +87,7 @@ def test_tunnel_carries_tls_records_through_memory_bio(host: SshHost, echo: int)
         client.do_handshake()
     tunnel.send(outgoing.read())
     incoming.write(tunnel.recv(65536))
-    with pytest.raises(ssl.SSLError):  # the echo is our own hello: no server's answer
+    with pytest.raises(ssl.SSLError):  # the echo of our own hello is no valid answer
         client.do_handshake()
     tunnel.close()
 

@@ -1,4 +1,4 @@
-"""What is asked about data before an upgrade, against etcd itself: members of one, without certificates, on loopback."""
+"""The checks of the data before an upgrade, against real etcd: clusters of one on loopback, without TLS."""
 
 from __future__ import annotations
 
@@ -38,14 +38,13 @@ class Alone:
     url: str
 
     def ask(self, *words: str) -> str:
-        """Run its etcdctl."""
         environment = {"PATH": os.environ["PATH"], "ETCDCTL_API": "3", "ETCDCTL_ENDPOINTS": self.url}
         return subprocess.check_output([str(self.programs / "etcdctl"), *words], env=environment, text=True)
 
 
 @contextmanager
 def running(programs: Path, place: Path, *flags: str) -> Iterator[Alone]:
-    """Start one, and wait until it takes a write."""
+    """Start a cluster of one, and wait until it accepts a write."""
     client, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
     place.mkdir()
     member = Alone(programs, place / "data", client)
@@ -72,7 +71,7 @@ def running(programs: Path, place: Path, *flags: str) -> Iterator[Alone]:
 
 @pytest.fixture
 def begin(programs: Release, tmp_path: Path) -> Iterator[Callable[..., Alone]]:
-    """Start members of one, by release and name."""
+    """Yield a function that starts a cluster of one, by version and name."""
     with ExitStack() as stack:
         yield lambda version, name, *flags: stack.enter_context(
             running(programs(version), tmp_path / name, *flags)
@@ -80,7 +79,7 @@ def begin(programs: Release, tmp_path: Path) -> Iterator[Callable[..., Alone]]:
 
 
 def no_progress(done: int, total: int) -> None:
-    """Nobody watches."""
+    """Ignore the progress."""
 
 
 @pytest.mark.long
