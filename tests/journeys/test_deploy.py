@@ -27,7 +27,7 @@ def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_pat
 
 
 def serves(lab: Lab) -> None:
-    """One cluster of three voters: what is written on one node is read on the others."""
+    """Assert that there is one cluster of three voters, in which every node reads what the others wrote."""
     for node in lab.nodes:
         drive.put(node, f"from-{node.name}", "here")
     assert {drive.get(node, f"from-{other.name}") for node in lab.nodes for other in lab.nodes} == {"here"}
@@ -36,7 +36,7 @@ def serves(lab: Lab) -> None:
 
 
 def again(lab: Lab) -> None:
-    """The same processes and certificates as before, and no temporary file."""
+    """A second deploy keeps all processes and certificates, and leaves no temporary file."""
     before = drive.pids(lab), drive.certificates(lab)
     assert "nothing to do" in drive.deploy(lab).out
     assert (drive.pids(lab), drive.certificates(lab)) == before
@@ -44,7 +44,7 @@ def again(lab: Lab) -> None:
 
 
 def another_setting(lab: Lab, folder: Path) -> None:
-    """The next member stops once the one before it serves; applications lose nothing."""
+    """Change a setting under traffic. Each member stops only once the previous one serves, and no write is lost."""
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     clients.equip(lab, folder)
     since = time.time()
@@ -59,7 +59,7 @@ def another_setting(lab: Lab, folder: Path) -> None:
 
 
 def refused_setting(lab: Lab) -> None:
-    """etcd itself is asked before any member stops."""
+    """A setting that etcd rejects in a trial start is refused before any member stops."""
     drive.edit(lab, settings="{cipher-suites: [FOO]}")
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.fails(lab, 4, "would not start", "FOO", "nothing was stopped")

@@ -11,7 +11,7 @@ from tests.cluster import drive
 pytestmark = pytest.mark.cluster
 
 MOST_MODULES = 149
-"""Of ours, with packages, that `health` may load. Loading takes most of its time."""
+"""How many of our modules and packages `health` may import. Imports take most of its time."""
 
 
 def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_factory):

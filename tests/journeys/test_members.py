@@ -1,4 +1,4 @@
-"""A cluster grows, loses a disk and a host, and gets others for them."""
+"""A cluster grows, loses a disk and a host, and gets replacements for both."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 
 
 def two_more(lab: Lab) -> None:
-    """`deploy` makes nobody a member: it names the task that does."""
+    """Add two nodes. `deploy` adds no member, and names the task that does."""
     drive.name_only(lab, "n1", "n2", "n3")
     drive.assert_line(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
     drive.must(lab, "add-node", "-y")
@@ -52,7 +52,7 @@ def a_lost_disk(lab: Lab) -> None:
 
 
 def a_dead_host(lab: Lab) -> None:
-    """It is told, nobody else may restart meanwhile, and another host takes its place."""
+    """A dead host is reported, blocks the restart of any other member, and is replaced by another host."""
     faults.power_off(lab.node("n2"))
     assert drive.run(lab, "health").code == 1
     assert drive.document(lab, "status")["tolerates"] == 0
@@ -64,14 +64,14 @@ def a_dead_host(lab: Lab) -> None:
 
 
 def one_less(lab: Lab) -> None:
-    """With two left none can be missing: that takes the cluster's name."""
+    """Remove a member. Two members tolerate no failure, so that needs `--confirm`."""
     assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == 2
     drive.must(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     are(lab, "n3", "n4")
 
 
 def are(lab: Lab, *names: str) -> None:
-    """Assert that these are the members, that they hold the same, and that nothing is left to do."""
+    """Assert that these are the members, that they have the same data, and that nothing is left to do."""
     nodes = [lab.node(name) for name in names]
     assert invariants.member_list(nodes[0]) == {node.name: f"https://{node.address}:2380" for node in nodes}
     invariants.assert_consistent(nodes)

@@ -14,7 +14,7 @@ from tests.lab import faults
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
-"""Which writes are in a member's log, by its bytes."""
+"""Lists the numbers of the writes in a member's log, by searching its raw bytes."""
 
 
 def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Path) -> None:

@@ -107,6 +107,6 @@ def said(python: Sequence[str], *words: str) -> Any:
 
 
 def keys(schema: Any) -> set[str]:
-    """Name the keys that an inventory's JSON schema allows, each after its section."""
+    """List the keys that an inventory's JSON schema allows, each prefixed with its section."""
     sections = {"": schema, **{f"{name}.": each for name, each in schema["$defs"].items()}}
     return {name + key for name, each in sections.items() for key in each.get("properties", ())}

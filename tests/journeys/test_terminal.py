@@ -1,4 +1,4 @@
-"""Somebody sits at a terminal, in a checkout, and types `invoke deploy`."""
+"""An operator types `invoke deploy` at a terminal, in a checkout."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.cluster.terminal import PASSPHRASE
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
-"""All that was logged by now, as it was told."""
+"""Prints the messages of the whole systemd journal."""
 KEY = r"passphrase of \S+: "
 SUDO = r"sudo password[^:\n]*: "
 QUESTION = r"Run this plan\? \[y/N\]: "
@@ -28,12 +28,12 @@ def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> No
 
 
 def invoke(lab: Lab, *words: str, answers: terminal.Answers) -> drive.Done:
-    """Type one task, with no agent that knows the key."""
+    """Run one task on a terminal, without an SSH agent."""
     return terminal.run(lab, *words, answers=answers, env={"SSH_AUTH_SOCK": ""}, program=drive.INVOKE)
 
 
 def mistyped(lab: Lab) -> str:
-    """A wrong password ends the run before three hosts have counted it."""
+    """A wrong sudo password ends the run after one failed login in all, not one on each host."""
     done = invoke(lab, "deploy", answers=[(KEY, PASSPHRASE), (SUDO, "not this one")])
     assert done.code == 3, done
     assert "retype the password" in done.out
@@ -43,7 +43,7 @@ def mistyped(lab: Lab) -> str:
 
 
 def deployed(lab: Lab, password: str) -> str:
-    """Who says no gets nothing; who says yes gets a cluster."""
+    """Answering no changes nothing, and answering yes deploys the cluster."""
     known = [(KEY, PASSPHRASE), (SUDO, password)]
     assert invoke(lab, "deploy", answers=[*known, (QUESTION, "n")]).code == 4
     assert drive.started(lab) == {"n1": 0, "n2": 0, "n3": 0}
@@ -56,7 +56,7 @@ def deployed(lab: Lab, password: str) -> str:
 
 
 def rotated(lab: Lab, password: str) -> str:
-    """Nothing is due, and that is said."""
+    """`rotate-certs` reports that no certificate is due."""
     done = invoke(lab, "rotate-certs", answers=[(KEY, PASSPHRASE), (SUDO, password)])
     assert (done.code, "nothing to do" in done.out) == (0, True), done
     return done.out
