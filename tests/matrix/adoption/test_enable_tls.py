@@ -105,7 +105,7 @@ def test_a_person_sees_the_plain_clients_and_can_lock_them_out(lab3, tmp_path):
 
 
 def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp_path):
-    """The others cannot reach that member meanwhile."""
+    """Between the update and the restart, the other members cannot reach that member."""
     with installed(lab3, INSTALLER, tmp_path):
         adopted(lab3)
         adopting.edit(lab3, tls={"clients": "off", "peers": "on"})
@@ -114,7 +114,7 @@ def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp
             for stage in drive.run(lab3, "plan", "-o", "json").json()["stages"]
             for step in stage["steps"]
         ]
-        # By its number: after an election, another member moves first.
+        # Find the step by its number, because after an election another member moves first.
         first = next(str(number) for number, step in enumerate(moves) if "https://" in step)
         with adopting.traffic(lab3, INSTALLER, tmp_path, wait=1.0):
             assert drive.run(lab3, "any", first, "after", "deploy", "-y", program=CUT).code == KILLED

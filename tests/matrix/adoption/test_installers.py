@@ -59,7 +59,7 @@ def test_an_installation_is_adopted_and_every_task_works(
 
 
 def nothing_else_changed(lab, installer):
-    """User, listeners and settings are the old ones, and none of our defaults was added."""
+    """Assert that user, listeners and settings are the old ones, and that none of our defaults was added."""
     node = lab.nodes[0]
     given = dict(flag.removeprefix("--").partition("=")[::2] for flag in flags(node))
     assert execute(node, "ps -o user= -C etcd").strip() == installer.user
@@ -77,7 +77,10 @@ def nothing_else_changed(lab, installer):
 
 
 def finish(lab, installer):
-    """The old settings go unless a package owns them; the old certificates and etcdctl go on working."""
+    """Finish the adoption.
+
+    The old settings are deleted unless a package owns them; old certificates and etcdctl still work.
+    """
     drive.must(lab, "adopt", "--finish", "-y")
     left = execute(
         lab.nodes[0], 'ls -d "$@" 2>/dev/null; :', installer.config, "/var/lib/etcdctl-remote/adoption"

@@ -18,7 +18,7 @@ TAKE_OVER = "move the old {} aside, and restart etcd from our unit"
 
 
 def on_another_computer(lab):
-    """Keep only the inventory."""
+    """Delete the certificate store, as if the operator had moved to another computer."""
     shutil.rmtree(lab.state / "certs", ignore_errors=True)
 
 

@@ -80,7 +80,7 @@ def test_two_clusters_are_refused(lab):
 
 
 def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
-    """As a container runtime leaves it: the process sees another root directory."""
+    """As in a container, the process has another root directory."""
     root = (
         "printf '[Service]\\nRootDirectory=/srv\\nBindPaths=/usr /etc /var /lib /lib64\\nMountAPIVFS=yes\\n'"
     )

@@ -78,7 +78,7 @@ def test_one_overwritten_database_leads_to_replace_node(lab):
 
 def test_a_voter_without_a_host_is_seen_without_a_quorum(lab):
     nowhere = f"https://{lab.node('n1').address}:2999"
-    add = f"etcdctl.sh member add n4 --peer-urls={nowhere} 2>/dev/null"  # etcd refuses while links are young
+    add = f"etcdctl.sh member add n4 --peer-urls={nowhere} 2>/dev/null"  # etcd refuses while the peer connections are new
     execute(lab.node("n1"), f"for try in $(seq 20); do {add} && exit; sleep 1; done; exit 1")
     execute(lab.node("n3"), "systemctl stop etcd; rm -r /var/lib/etcd/member")
     says(lab, "down", nowhere, "not in the inventory")
@@ -153,7 +153,7 @@ def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fau
 
 
 def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
-    """It cannot be asked any more, but it serves its open connections."""
+    """We cannot connect to it any more, but it still serves its open connections."""
     before = drive.pids(lab)
     execute(lab.node("n2"), "rm /etc/etcd/pki/current/server.crt")
     refused = drive.run(lab, "stop", "--confirm", lab.name, "-o", "json")
@@ -172,7 +172,7 @@ def test_members_without_binaries_are_reported_as_running(lab):
 
 
 def test_advice_fixes_a_lost_wal_and_a_lost_certificate_together(lab):
-    """`deploy` would refuse because of the first, although it mends the second."""
+    """`deploy` would repair the certificate, but it refuses because of the lost log."""
     execute(lab.node("n2"), "systemctl stop etcd; truncate -s 0 /var/lib/etcd/member/wal/*.wal")
     execute(lab.node("n3"), f"systemctl stop etcd; : >/etc/etcd/pki/current/server.crt; {RESTART}")
     crashes(lab.node("n3"))

@@ -1,4 +1,4 @@
-"""etcd's check at the start stops the member that starts, although another may have the wrong data."""
+"""etcd's corruption check stops the member that is starting, although another one may have the wrong data."""
 
 import pytest
 

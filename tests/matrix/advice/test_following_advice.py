@@ -1,6 +1,6 @@
-"""Whoever follows the program's advice, word for word, has a well cluster again after at most three commands.
+"""An operator who follows the advice word for word has a healthy cluster again after at most three commands.
 
-Each situation is one that an operator was in; `follow` runs what the last message names.
+Each situation has happened to a real operator. `follow` runs the command that the last message names.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ def hollow(lab: Lab) -> None:
 
 
 def new_system(lab: Lab) -> None:
-    """A host was installed anew, all is gone."""
+    """A host was reinstalled, and has lost everything."""
     execute(lab.node("n3"), drive.BLANK)
 
 
 def new_systems_old_disks(lab: Lab) -> None:
-    """Two hosts were installed anew, and kept their data disks."""
+    """Two hosts were reinstalled, and kept their data disks."""
     for node in lab.nodes[1:]:
         execute(node, drive.BLANK.replace(" /var/lib/etcd", "", 1))
 
@@ -74,7 +74,9 @@ def removed_by_hand(lab: Lab) -> None:
     """A member was removed with etcdctl, its host is still in the inventory."""
     listed = json.loads(drive.must(lab, "etcdctl", "-c", "member list -w json").out)["members"]
     member = next(member["ID"] for member in listed if member["name"] == "n3")
-    remove = f"etcdctl.sh member remove {member:x} 2>/dev/null"  # etcd refuses while links are young
+    remove = (
+        f"etcdctl.sh member remove {member:x} 2>/dev/null"  # etcd refuses while the peer connections are new
+    )
     execute(lab.node("n1"), f"for try in $(seq 20); do {remove} && exit; sleep 1; done; exit 1")
 
 

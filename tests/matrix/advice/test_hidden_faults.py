@@ -1,4 +1,4 @@
-"""One fault hides no other, and a result says nothing that the run has made untrue."""
+"""One fault does not hide another, and a task's result reports nothing that the run has since changed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A directory above a configured path that etcd's user cannot pass is named, with the command that opens it."""
+"""If etcd's user cannot traverse a parent of a configured path, the advice names it and the command that fixes it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Runs that were killed in the middle: `status` says how each goes on, and whoever does that has what was wished."""
+"""After a run is killed, `status` says how to continue, and that advice completes the intended change."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 OFF_THE_LIST = 2
 MOVED_ASIDE = 4
-"""The steps of a removal after which the member is gone, and after which its data is, too, and its host remembers it."""
+"""The steps of a removal after which the member is off the list, and after which its data is moved aside and recorded."""
 
 
 def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
@@ -52,7 +52,7 @@ def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
 
 
 def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
-    """The host says that it was begun, so a laptop without the journal finishes it, and keeps the new member."""
+    """The host records the unfinished replacement, so another computer can finish it and keep the new member."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     replacement = ("replace-node", "--name", "n3", "-y", "--confirm", lab3.name)

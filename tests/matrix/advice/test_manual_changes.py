@@ -1,6 +1,6 @@
-"""What operators do to hosts by hand: whoever follows the advice has a well cluster again, each time, on the same nodes.
+"""Operators change hosts by hand. Following the advice makes the cluster healthy again each time, on the same nodes.
 
-Each situation leaves the cluster well for the next one.
+Each situation leaves the cluster healthy for the next one.
 """
 
 from __future__ import annotations
@@ -26,25 +26,25 @@ SERVES = "for try in $(seq 60); do etcdctl.sh endpoint health >/dev/null 2>&1 &&
 
 
 def sent_away(lab: Lab) -> None:
-    """Two of three units were edited, each to another directory: one member begins anew there, the other cannot."""
+    """Two units were edited to use other data directories. One member starts empty there, and the other cannot start."""
     execute(lab.node("n2"), SEND, "/srv/etcd")
     execute(lab.node("n3"), SEND, f"{DATA}/default")
     execute(lab.node("n3"), SERVES)
 
 
 def spoilt_program(lab: Lab) -> None:
-    """Somebody copied a program over ours, which is no program."""
+    """The etcd binary was overwritten with a file that is no program."""
     program = "f=$(readlink -f /usr/local/bin/etcd); rm $f; echo half >$f; chmod 755 $f"
     execute(lab.node("n2"), f"{program}; systemctl restart --no-block etcd; sleep 2")
 
 
 def new_disk(lab: Lab) -> None:
-    """The disk died, and a new one is mounted: it is empty, and root's."""
+    """The disk was replaced, and the new one is empty and belongs to root."""
     execute(lab.node("n2"), f"systemctl stop etcd; rm -r {DATA}; mkdir -m 755 {DATA}")
 
 
 def second_member(lab: Lab) -> None:
-    """Somebody started an etcd of his own by hand, and it has the ports."""
+    """Somebody started another etcd by hand, which now has the ports."""
     own = "systemd-run -q /usr/local/bin/etcd --name=own --data-dir=/srv/own"
     execute(lab.node("n2"), f"systemctl stop etcd; {own}; sleep 2")
 
@@ -60,7 +60,7 @@ def added_again(lab: Lab) -> None:
     """Somebody removed a member with etcdctl, and added it again: its host has the data of the former one."""
     listed = json.loads(drive.must(lab, "etcdctl", "-c", "member list -w json").out)["members"]
     member = next(member for member in listed if member["name"] == "n3")
-    remove = f"etcdctl.sh member remove {member['ID']:x} 2>/dev/null"  # etcd refuses while links are young
+    remove = f"etcdctl.sh member remove {member['ID']:x} 2>/dev/null"  # etcd refuses while the peer connections are new
     add = f"etcdctl.sh member add n3 --peer-urls={member['peerURLs'][0]}"
     execute(lab.node("n1"), f"for try in $(seq 20); do {remove} && break; sleep 1; done; {add}")
 
@@ -79,7 +79,7 @@ def copied_data(lab: Lab) -> None:
 
 
 def new_system(lab: Lab) -> None:
-    """A host was installed anew: it has other keys of SSH."""
+    """A host was reinstalled, and has new SSH host keys."""
     keys = "rm /etc/ssh/ssh_host_*; ssh-keygen -A >/dev/null; systemctl restart ssh"
     execute(lab.node("n3"), f"{drive.BLANK}\n{keys}")
 
@@ -96,7 +96,7 @@ MEMBERS: Advised = {
     copied_data: ("replace-node --name n3",),
     added_again: ("replace-node --name n3",),
     new_system: ("ssh-keygen", "ssh", "replace-node --name n3"),
-    # then it comes up by itself, or by a deploy
+    # afterwards it starts by itself, or through a deploy
     tried_as_root: (f"sudo chown -Rh etcd: {DATA}/member && sudo -u etcd chmod -R u+rwX {DATA}/member",),
     sent_away: ("deploy", "replace-node --name n3"),
 }

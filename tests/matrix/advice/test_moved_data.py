@@ -25,7 +25,7 @@ def lab(lab3: Lab) -> Lab:
 
 
 def move(lab: Lab, node: LabNode, old: str = DATA, new: str = SSD) -> None:
-    """Follow the manual."""
+    """Move a node's data with the commands from the manual, and start its member."""
     page = (drive.ROOT / "docs/files.md").read_text("utf-8").partition("### Move the data to another disk")[2]
     steps = re.findall(r"```sh\n(.*?)```", page, re.S)[0]
     execute(node, "mkdir -p /mnt/ssd; set -e\n" + steps.replace(DATA, old).replace(SSD, new))
@@ -37,7 +37,7 @@ def do(lab: Lab, *words: str) -> drive.Done:
 
 
 def assert_well(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
-    """No advice, nothing to do, the key everywhere; and these members have their database open on the new disk."""
+    """Assert that the cluster is healthy and has the key, and that the moved members use the database on the new disk."""
     assert follow_advice.follow(lab) == []
     assert {drive.get(node, "precious") for node in lab.nodes} == {value}
     for node in moved:

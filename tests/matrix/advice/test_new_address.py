@@ -95,7 +95,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(named: Lab) ->
 
 @pytest.mark.parametrize("first", ["status", "readdress"])
 def test_all_members_keep_their_ids_at_new_addresses(named: Lab, first: str) -> None:
-    """The member list has names, so it is still right, and nothing is rebuilt."""
+    """The member list has DNS names, so it is still right, and nothing is rebuilt."""
     ids = {row["id"] for row in drive.document(named, "members")["members"]}
     renumber(named, "n1", "n2", "n3", then=REBOOTED)
     follow_advice.follow(named, *(() if first == "status" else (first,)))

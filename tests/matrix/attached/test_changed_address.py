@@ -26,7 +26,7 @@ IN_UNIT = replace(INSTALLERS["ansible-role"], settings={}, clients="https://{add
 
 @contextmanager
 def leased(lab):
-    """Yield the lab as it looks with its first address."""
+    """Yield the lab with its node at the old address."""
     (node,) = lab.nodes
     old = f"{node.address.rpartition('.')[0]}.121"
     execute(node, 'ip addr add "$1/24" dev eth0', old)

@@ -20,7 +20,7 @@ START_EMPTY = "systemctl stop etcd; rm -r /var/lib/etcd/default; systemctl start
 
 @contextmanager
 def cluster(lab, folder, emptied):
-    """Each host has one key of its own, until its owner empties it."""
+    """Run the cluster. Each host has one key of its own, except those in `emptied`."""
     with installed(lab, PACKAGE, folder):
         each(lab.nodes, lambda node: execute(node, 'etcdctl put "/$1" own', node.name))
         for node in emptied:

@@ -23,7 +23,10 @@ EMPTY = 'systemctl stop "$1"; rm -r "$2"; systemctl start --no-block "$1"'
 
 @contextmanager
 def rejoining(lab, name, folder):
-    """Afterwards n3 is healthy and has the data, and the owner's files are as they were."""
+    """Attach to a cluster.
+
+    After the block, n3 must be healthy and have the data, and the owner's files must be unchanged.
+    """
     installer = replace(INSTALLERS[name], nodes=3)
     with installed(lab, installer, folder):
         adopting.attach(lab)

@@ -34,7 +34,7 @@ def create(lab, name):
 
 
 def config_maps(lab):
-    """Return their names and the revision, once the API server takes writes."""
+    """Return the ConfigMaps' names and the revision, once the API server accepts writes."""
     kubelet.await_write(lab.nodes[0])
     listed = json.loads(execute(lab.nodes[0], MAPS))
     return {each["metadata"]["name"] for each in listed["items"]}, int(listed["metadata"]["resourceVersion"])
@@ -51,7 +51,7 @@ def lose_disks(*nodes):
 
 @pytest.fixture(scope="module")
 def restore(k8s):
-    """The command that brings back the ConfigMap `precious`."""
+    """Back up the ConfigMap `precious`, and return the command that restores it."""
     create(k8s, "precious")
     run(k8s, "backup")
     return f"restore --from latest --confirm {k8s.name}"
@@ -59,7 +59,7 @@ def restore(k8s):
 
 @pytest.fixture
 def deleted(k8s, restore):
-    """Delete it, and return the revision. Afterwards the hosts' files must be as they were."""
+    """Delete the ConfigMap, and yield the revision. Afterwards the hosts' files must be unchanged."""
     before = attached.owners_files(k8s)
     execute(k8s.nodes[0], f"{MAPS}/precious -X DELETE; :")
     names, revision = config_maps(k8s)

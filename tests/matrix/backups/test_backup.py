@@ -1,4 +1,4 @@
-"""Backups of a cluster that applications write to, and the way back from them, on real nodes."""
+"""Back up a cluster while clients write, and restore it, on real nodes."""
 
 from __future__ import annotations
 
@@ -44,13 +44,13 @@ WATCH = "etcdctl.sh watch --prefix '' --rev=\"$1\" 2>&1 | head -n 1"
 
 
 def revision(lab: Lab) -> int:
-    """Return the greatest revision that any member tells of."""
+    """Return the highest revision that any member reports."""
     found = each(lab.nodes, lambda node: invariants.ask_member(node, "endpoint", "status"))
     return max(int(statuses[0]["Status"]["header"]["revision"]) for statuses in found)
 
 
 def stored(lab: Lab) -> set[str]:
-    """Return the names in the folder of backups, but for git's."""
+    """Return the file names in the backup folder, except `.gitignore`."""
     folder = lab.inventory.parent / "backups"
     return {path.name for path in folder.iterdir()} - {".gitignore"} if folder.exists() else set()
 
@@ -101,7 +101,7 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
 
 
 LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
-"""Which writes are in a member's log, by its bytes."""
+"""Lists the numbers of the writes in a member's log, by searching its raw bytes."""
 
 
 def test_recover_survives_losing_two_hosts_and_restore_losing_all(
@@ -147,13 +147,13 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
 
 
 def undone(lab: Lab, code: int, *said: str) -> None:
-    """Undo the last restore, with what comes of that."""
+    """Undo the last restore, and assert its exit code and messages."""
     done = drive.run(lab, "restore", "--undo", "--confirm", lab.name)
     assert (done.code, [words for words in said if words not in done.err]) == (code, []), done
 
 
 def _back_to_one_member(lab: Lab, survivor: LabNode) -> None:
-    """What was there before a recovery serves nobody: only who has stopped the cluster goes back to it."""
+    """The data from before a recovery has no quorum, so the undo is refused until the cluster is stopped."""
     with drive.untouched(lab, "/var/lib/etcd/member"):
         undone(lab, 4, f"only {survivor.name} had data of", "run `stop`, then `restore --undo`")
     drive.must(lab, "stop", "--confirm", lab.name)
@@ -168,7 +168,7 @@ def _back_to_one_member(lab: Lab, survivor: LabNode) -> None:
 
 
 def _drilled_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
-    """Save a backup from a laptop without any etcd: a node restores it, and nothing of that stays there."""
+    """Take a backup from a computer without etcd. A node runs the test restore, and keeps nothing of it."""
     text = lab.inventory.read_text("utf-8")
     drive.edit(lab, release="{}")
     done = drive.run(lab, "backup", "-o", "json", env={"XDG_CACHE_HOME": str(folder / "cache")})
@@ -186,7 +186,7 @@ def _drilled_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
 
 
 def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
-    """Bytes flipped all over it, cut off anywhere, empty, another cluster's, another one's manifest: no host hears of it."""
+    """A backup is refused before it reaches a host if it is corrupted, truncated, empty, foreign or has a wrong manifest."""
     folder.mkdir()
     good = (lab.inventory.parent / "backups" / name).read_bytes()
     document = json.loads((lab.inventory.parent / "backups" / f"{name}.json").read_text("utf-8"))
@@ -236,14 +236,14 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
 
 
 def _with_newer_cluster_version(snapshot: bytes) -> bytes:
-    """A newer version in the manifest is not enough for a refusal: during an upgrade, the data is still the old."""
+    """Raise the cluster version in the data. The manifest's version is not enough, as the data lags during an upgrade."""
     database = snapshot[:-32].replace(b"clusterVersion3.6.0", b"clusterVersion3.7.0")
     assert database != snapshot[:-32]
     return database + hashlib.sha256(database).digest()
 
 
 def _never_taken_in(lab: Lab) -> None:
-    """A member that comes up with the data from before is of another cluster: the others serve on without it."""
+    """A member that starts with its data from before the restore is in another cluster, and the others serve without it."""
     last = lab.nodes[-1]
     execute(
         last,
@@ -258,7 +258,7 @@ def _never_taken_in(lab: Lab) -> None:
 
 
 def killed(lab: Lab, cut: Cut, *words: str) -> None:
-    """Run a task whose laptop dies at a point."""
+    """Run a task, and kill it at this point."""
     done = drive.run(lab, *cut.words, *words, program=CUT)
     assert done.code == KILLED, done
 
@@ -292,7 +292,9 @@ def test_killed_backup_restore_and_recover_are_finished_by_a_rerun(lab3: Lab) ->
 
     def check(cut: Cut) -> None:
         killed(lab3, cut, *words)
-        if "that the task has finished" not in cut.step:  # another one would keep what this one has brought
+        if (
+            "that the task has finished" not in cut.step
+        ):  # otherwise the next restore would move this one's data aside
             drive.must(lab3, *words)
         assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
         invariants.assert_consistent(lab3.nodes)
@@ -335,7 +337,10 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
 
 
 def _ended_by_a_start(lab: Lab, restore: tuple[str, ...]) -> None:
-    """All has changed places, and nobody runs: both ways are told, and what was there before is not offered for removal."""
+    """Kill a restore after the swap, with all members stopped.
+
+    `status` must name both ways to finish, and must not advise deleting the old data.
+    """
     done = drive.run(lab, "all", "write /etc/etcd/identity", "after", *restore, program=CUT)
     assert done.code == KILLED, done
     advice = drive.document(lab, "status")["advice"]
@@ -349,9 +354,9 @@ def _ended_by_a_start(lab: Lab, restore: tuple[str, ...]) -> None:
 
 
 def _undo_killed(lab: Lab, restore: tuple[str, ...]) -> None:
-    """The next undo ends it, also where all is back and nobody runs yet.
+    """Kill an undo, and let the next one finish it, even if all data is back and no member runs yet.
 
-    Steps are named, not counted: one host more or less has to give what it kept, whichever is furthest.
+    Steps are chosen by title, because their number depends on which host has the newest data.
     """
     undo = ("restore", "--undo", "--confirm", lab.name)
     drive.must(lab, *restore)
@@ -374,7 +379,7 @@ def _undo_killed(lab: Lab, restore: tuple[str, ...]) -> None:
 
 
 def _recovery_killed(lab: Lab) -> None:
-    """Two of three are gone, and the laptop dies in mid-recovery: the next one completes it."""
+    """Lose two of three members, and kill `recover` halfway. The next run must complete it."""
     others = lab.nodes[1:]
     words = ("recover", "--confirm", lab.name)
     each(others, lambda node: execute(node, drive.BLANK))
@@ -446,7 +451,7 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     assert done.code in STOPPED, done
     drive.assert_line(done, "it continues from here", "`restore --undo`")
     third.handle().start()
-    execute_once_up(third, "systemctl is-active ssh")  # it is not up as a whole before there is a quorum
+    execute_once_up(third, "systemctl is-active ssh")  # the boot does not finish before there is a quorum
     drive.must(lab3, *words)
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
     invariants.assert_consistent(lab3.nodes)
@@ -456,7 +461,7 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
 
 
 def execute_once_up(node: LabNode, command: str) -> None:
-    """Run a command on a node that boots, as soon as it can."""
+    """Run a command on a booting node as soon as that is possible."""
     for _ in range(100):
         with suppress(Failed):
             execute(node, command)

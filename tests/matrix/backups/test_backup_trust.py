@@ -1,4 +1,4 @@
-"""A store into which others write, and the way back from it, on real nodes."""
+"""Restore from a backup store that others can write to, on real nodes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def forged(lab: Lab, folder: Path) -> str:
-    """Lay what the cluster holds now into a folder as anybody could: in the clear, unsigned, and well spoken of."""
+    """Forge a backup of the current data in a folder: unencrypted, unsigned, and with a manifest that looks good."""
     mine = folder.with_name("mine")
     drive.edit(lab, backup=f"{{to: {mine}}}")
     document: dict[str, Any] = drive.document(lab, "backup")

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.cluster
 
 THEIRS = replace(INSTALLERS["percona"], version="3.6.18", nodes=3)
 RUN_TIMER = "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*/ && ls *.db"
-"""Backups are named by the second."""
+"""Runs the timer's service. It sleeps first, because backups are named by the second."""
 
 
 def write(node, first, last):

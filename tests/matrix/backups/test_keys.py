@@ -1,4 +1,4 @@
-"""Some keys come back while the cluster serves, and `usage` says what fills it."""
+"""Restore some keys while the cluster serves, and let `usage` show what fills it."""
 
 from __future__ import annotations
 

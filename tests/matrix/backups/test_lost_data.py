@@ -18,7 +18,7 @@ START_EMPTY = (
     'systemctl stop etcd; mv /var/lib/etcd/member "$(mktemp -d /var/lib/etcd/old.XXXX)"; systemctl start etcd'
 )
 RUN_TIMER = "sleep 1; systemctl start etcd-backup; ls /var/backups/etcd-*/*.db"
-"""Backups are named by the second."""
+"""Runs the timer's service. It sleeps first, because backups are named by the second."""
 
 
 def stored(lab):

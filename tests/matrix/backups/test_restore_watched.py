@@ -20,17 +20,17 @@ WATCHERS = 2
 WATCH = """rm -rf /run/watch; mkdir /run/watch; cd /run/watch; n=0; while [ $((n += 1)) -le "$1" ]; do
   setsid etcdctl.sh watch --prefix '' >$n 2>&1 </dev/null & done
 until [ $(grep -l PUT * | wc -l) = "$1" ]; do etcdctl.sh put watched now >/dev/null; done; date +%s"""
-"""Opens streams that have no end, on connections of their own, and waits until all of them hear."""
+"""Starts watches on separate connections, and waits until each has received an event."""
 HEARD = """cd /run/watch; tries=60
 until [ $(grep -l 'revision has been compacted' * | wc -l) = "$1" ]; do
   [ $((tries -= 1)) -gt 0 ] || { tail -n 3 *; exit 1; }; sleep 1
 done"""
-"""Waits until all have been told to list anew: a client that lost its member takes its time to try again."""
+"""Waits until every watcher has been told to list again. A client that lost its member reconnects slowly."""
 KILLED = "journalctl -q -u etcd.service --no-pager -o cat --since \"@$1\" | grep -c 'status=9/KILL'"
 
 
 def watched(lab: Lab, *words: str) -> None:
-    """Run a task under watchers: none of them is waited for, and each hears that it has to list anew."""
+    """Run a task while clients watch. It must not wait for them, and each must be told to list again."""
     began = each(lab.nodes, lambda node: execute(node, WATCH, str(WATCHERS)).strip())
     done = drive.must(lab, *words)
     for node, since in zip(lab.nodes, began, strict=True):

@@ -1,4 +1,4 @@
-"""A cluster goes back to a backup, and forth again; then all hosts are lost."""
+"""Restore a backup and undo that. Then lose all hosts."""
 
 from __future__ import annotations
 
@@ -37,14 +37,14 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
 
 
 def restored(lab: Lab) -> None:
-    """--yes is not enough to go back."""
+    """Restore the latest backup, which `--yes` alone must not do."""
     assert drive.run(lab, "restore", "--from", "latest", "-y").code == 2
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     holds(lab, before="kept", after="")
 
 
 def holds(lab: Lab, *, before: str, after: str) -> None:
-    """Every member has this, and nothing is left to do."""
+    """Assert that every member has these values, and that nothing is left to do."""
     assert {(drive.get(node, "before"), drive.get(node, "after")) for node in lab.nodes} == {(before, after)}
     invariants.assert_consistent(lab.nodes)
     drive.assert_converged(lab)

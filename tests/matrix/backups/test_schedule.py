@@ -1,4 +1,4 @@
-"""Backups that nodes take on their own: one of them acts, another one where it cannot, and nobody is disturbed."""
+"""Scheduled backups: one node takes each, another steps in if it cannot, and no member is disturbed."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from tests.lab.fixture_types import NEWEST, Release
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 FIRE = "systemctl start etcd-backup.service || true; systemctl show -p Result --value etcd-backup.service"
-"""What the timer does at its time."""
+"""Starts the service as the timer does, and prints its result."""
 SAID = "journalctl --sync; journalctl -q -t etcd-backup -n 1 -o cat"
 LED = "until etcdctl.sh get health >/dev/null 2>&1; do sleep 0.1; done"
-"""It may have been the leader that was stopped: every fourth time it has a turn, too."""
-# On other ports, and by nobody who asks for a certificate.
+"""Waits for a leader, because the stopped member may have been the leader."""
+# The restored etcd uses other ports, and asks for no certificate.
 RESTORED = """set -e; cd /tmp
 tool=/usr/local/bin/etcdutl; [ -x $tool ] || tool=/usr/local/bin/etcdctl
 $tool snapshot restore "$1" --data-dir=/tmp/restored >/dev/null 2>&1
@@ -38,7 +38,7 @@ systemctl list-units --all --plain --no-legend 'etcd-backup*'"""
 
 @pytest.fixture(scope="module")
 def served(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
-    """One cluster for all tests here, in their order."""
+    """Return one cluster for all tests of this module, which run in order."""
     lab = lab_for_module(Shape(3), NEWEST)
     saved_cluster.restore(lab)
     return lab
@@ -46,7 +46,7 @@ def served(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 
 @pytest.fixture
 def lab(served: Lab, release: Release) -> Iterator[Lab]:
-    """The cluster; nothing that a test does restarts a member that it did not stop itself."""
+    """Yield the cluster, and assert that it is healthy after the test."""
     release(NEWEST)
     yield served
     assert drive.document(served, "health")["healthy"] is True
@@ -63,7 +63,7 @@ def backups(lab: Lab) -> dict[str, list[str]]:
 
 
 def fire(lab: Lab) -> dict[str, tuple[str, str]]:
-    """Have all nodes act at once; return how each ended, and what it said last."""
+    """Start the backup service on all nodes at once. Return each one's result and last log line."""
     ended = each(lab.nodes, lambda node: execute(node, FIRE).strip())
     said = each(lab.nodes, lambda node: execute(node, SAID).strip())
     return {node.name: pair for node, *pair in zip(lab.nodes, ended, said, strict=True)}  # type: ignore[misc]
@@ -139,7 +139,7 @@ END
 chmod 755 /usr/local/bin/etcdctl.lying
 mv -T /usr/local/bin/etcdctl /usr/local/bin/etcdctl.real
 mv -T /usr/local/bin/etcdctl.lying /usr/local/bin/etcdctl"""
-"""A member's `Errors` are printed as they are, new lines too: so it answers as this etcdctl does."""
+"""This fake etcdctl imitates a member whose `Errors` contain newlines, which etcdctl prints unescaped."""
 HONEST = "mv -T /usr/local/bin/etcdctl.real /usr/local/bin/etcdctl"
 
 

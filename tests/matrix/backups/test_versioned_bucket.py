@@ -41,7 +41,7 @@ def endpoint():
 
 @pytest.fixture
 def s3(endpoint, tmp_path, monkeypatch):
-    """Amazon's own client. The tester's own clouds are left alone."""
+    """Return Amazon's own client, with the tester's cloud credentials hidden."""
     for name in [each for each in os.environ if each.startswith("AWS_")]:
         monkeypatch.delenv(name)
     for name, value in {**KEYS, "HOME": str(tmp_path)}.items():
@@ -106,7 +106,7 @@ def test_pruning_a_locked_bucket_frees_nothing(filled, tmp_path):
 
 
 def test_versioning_enabled_after_the_backups_is_noticed(s3, filled, tmp_path):
-    """Those objects have no version ID, and stay all the same."""
+    """Those objects have no version ID, but a delete keeps them too."""
     s3.create_bucket(Bucket="later")
     filled("later")
     s3.put_bucket_versioning(Bucket="later", VersioningConfiguration={"Status": "Enabled"})

@@ -1,4 +1,4 @@
-"""What lies around for years, on real nodes: damaged manifests, a damaged journal, dates of a clock that was wrong."""
+"""Faults that accumulate over years, on real nodes: damaged manifests, a damaged journal, dates from a wrong clock."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ DAMAGED = (
 
 
 def saved(lab: Lab, ahead: timedelta, value: str, expected: str) -> str:
-    """Write a value, and take a backup by such a clock; return the backup's name."""
+    """Write a value, take a backup with a clock that is `ahead`, and return the backup's name."""
     drive.put(lab.nodes[0], "last", value)
     done = clocks.run(lab, ahead, "backup")
     assert done.code == 0, done
@@ -69,7 +69,7 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
 
 
 def damage(lab: Lab, store: Path, name: str) -> None:
-    """Empty a manifest in one of two places, and spoil the journal; every task goes on, and those that read it say so."""
+    """Empty a manifest in one store, and damage the journal. All tasks must still work, and those that read it must warn."""
     (store / f"{name}.json").write_bytes(b"")
     with beside(lab.inventory).open("ab") as journal:
         journal.write(DAMAGED)

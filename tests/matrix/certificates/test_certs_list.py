@@ -1,4 +1,4 @@
-"""`certs` on real nodes: what lies and what is served is told; whatever is wrong with one is diagnosed."""
+"""`certs` on real nodes reports the stored and the served certificates, and diagnoses each fault."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
 
 
 def fine(lab: Lab) -> None:
-    """All places agree, and what is said of the wire is what openssl sees there."""
+    """Assert that store, disks and ports agree, and that the served certificates are those that openssl sees."""
     found = drive.document(lab, "certs")
     assert found["verdict"] == "ok"
     assert found["unreachable"] == {}
@@ -72,7 +72,7 @@ def seen_by_openssl(node: LabNode, port: int) -> str:
 
 
 def monitored(lab: Lab) -> None:
-    """Exit codes for cron, and a textfile for Prometheus that anybody may read."""
+    """Check the exit codes for cron, and the world-readable textfile for Prometheus."""
     file = lab.state / "certs.prom"
     result = drive.must(
         lab, "certs", "--fail-within", "30d", "--metrics", str(file), program=drive.INVOKE
@@ -95,7 +95,10 @@ def monitored(lab: Lab) -> None:
 
 
 def spoil(lab: Lab) -> None:
-    """n1: another key, a file gone. n2: a peer certificate with other names, an expired client certificate."""
+    """Damage certificates. n1 gets a wrong key and loses a file.
+
+    n2 gets a peer certificate with wrong names, and an expired client certificate.
+    """
     one = lab.node("n1")
     two = lab.node("n2")
     execute(one, 'cd "$1" && cat peer.key >server.key && rm etcdctl.crt', drive.PKI)
@@ -116,14 +119,14 @@ def store(lab: Lab) -> Generation:
 
 
 def put(node: LabNode, stem: str, issued: Credential) -> None:
-    """Write over the file, so that owner and mode stay."""
+    """Overwrite a certificate and its key in place, so that owner and mode stay."""
     for suffix, content in (("crt", issued.certificate_pem), ("key", issued.key_pem.reveal)):
         write(node, "/root/new", content)
         execute(node, 'cat /root/new >"$1" && rm /root/new', f"{drive.PKI}/{stem}.{suffix}")
 
 
 def diagnosed(found: Any) -> None:
-    """Each by its place, with what was seen and what to do; of the others nothing is said."""
+    """Assert that each fault is reported with its place, its details and advice, and that nothing else is."""
     bad = {
         f"{row['node']} {row['role']} {row['place']}": row
         for row in found["certificates"]
@@ -142,7 +145,7 @@ def diagnosed(found: Any) -> None:
 
 
 def without_store(lab: Lab) -> None:
-    """A machine that only monitors has no certificates: disk and wire are judged all the same."""
+    """Without a certificate store, as on a monitoring machine, disks and ports are still checked."""
     certs = lab.state / "certs"
     aside = lab.state / "aside"
     certs.rename(aside)

@@ -21,7 +21,7 @@ from tests.lab import faults
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 LIFE = timedelta(seconds=30)
-"""How long a CA lives on that is to expire under the test: a deploy takes some 8 s."""
+"""The remaining lifetime of a CA that must expire during the test. A deploy takes about 8 s."""
 
 
 def store_made(
@@ -36,7 +36,7 @@ def store_made(
 
 
 def install_by_hand(lab: Lab, store: Store) -> None:
-    """Put the store's leaves where etcd reads them, past the product."""
+    """Copy the store's leaves to where etcd reads them, without the program."""
     held = store.load()
     assert held is not None
     for node in lab.nodes:

@@ -1,4 +1,4 @@
-"""Who signs: a CA elsewhere, by a command and through a folder; or a key that lies sealed."""
+"""Certificates signed by an external CA, through a command or a folder, or by a sealed CA key."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.cluster
 
 @pytest.fixture
 def authority(tmp_path: Path) -> openssl.Made:
-    """An intermediate under a root, away from the inventory."""
+    """Return an intermediate CA below a root, outside the inventory's folder."""
     return openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", kind="rsa")
 
 
@@ -95,7 +95,7 @@ def app_is_let_in(node: LabNode, folder: Path) -> int:
 
 
 def their_list_is_taken(lab: Lab, authority: openssl.Made, folder: Path) -> None:
-    """Revoke by the list of the intermediate that issues; without one nothing is begun."""
+    """Revoke with a CRL from the issuing intermediate CA. Without that CRL, the task changes nothing."""
     refused = drive.run(lab, "certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
     assert refused.code == 4, refused
     drive.assert_line(refused, "no revocation list can be signed", "nothing was changed")
@@ -107,7 +107,7 @@ def their_list_is_taken(lab: Lab, authority: openssl.Made, folder: Path) -> None
 
 
 def answer(lab: Lab, authority: openssl.Made, peers: openssl.Made) -> None:
-    """Sign what waits, as a person at the CA would."""
+    """Sign the pending requests, as the CA's operator would."""
     for csr in (lab.state / "certs" / lab.name / "requests").glob("*.csr"):
         by = peers if csr.stem.endswith("-peer") else authority
         leaf = openssl.sign(by, csr.read_bytes(), authority.key.parent)
@@ -143,7 +143,7 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
 
 
 def to_own_cas_and_back(lab: Lab, authority: openssl.Made, peers: openssl.Made) -> None:
-    """The CAs are replaced by our own, and those by theirs: that stops where they have to sign, and goes on."""
+    """Replace the external CAs with our own, and back. The way back pauses for their signatures, and then continues."""
     theirs = issuers(lab)
     drive.edit(lab, pki="{}")
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
@@ -167,7 +167,7 @@ def to_own_cas_and_back(lab: Lab, authority: openssl.Made, peers: openssl.Made) 
 
 
 def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.Made, programs: Path) -> None:
-    """Its request is left in the folder, and said to be; signed, it is handed out, and members take it."""
+    """Issue an application's certificate: the request waits in the folder, and once it is signed, members accept it."""
     out = lab.state / "app"
     wanted = ("certs.issue", "--name", "app", "--out", str(out))
     asked = drive.run(lab, *wanted)
@@ -230,5 +230,4 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
 
 @pytest.fixture
 def lab1(lab_factory: drive.Factory) -> Lab:
-    """One fresh node."""
     return lab_factory(1)

@@ -1,4 +1,7 @@
-"""A CA of the operator's own, its key sealed: taken in, deployed, used, revoked by; and no older copy of it is believed."""
+"""Import the operator's own CA with a sealed key, deploy with it, issue and revoke.
+
+Older copies of the store are refused.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +61,7 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
 
 
 def taken_in(lab: Lab, clients: openssl.Made, peers: openssl.Made, phrases: pytest.MonkeyPatch) -> None:
-    """Import, deploy, deploy again: for what is there already no passphrase is needed."""
+    """Import the CAs, and deploy twice. The second deploy signs nothing, so it needs no passphrase."""
     drive.edit(lab, pki=PKI, ports=PORTS)
     ours = f"{clients.certificate},{encrypted(clients)}"
     theirs = f"{peers.chain},{encrypted(peers)}"
@@ -74,7 +77,7 @@ def taken_in(lab: Lab, clients: openssl.Made, peers: openssl.Made, phrases: pyte
 
 
 def intermediates_are_listed(lab: Lab) -> None:
-    """As they lie and as they are shown, with the fingerprint that openssl sees."""
+    """`certs` lists the intermediate CAs on disk and on the wire, with the fingerprint that openssl sees."""
     found = drive.document(lab, "certs", "--fail-within", "30d")
     rows = [row for row in found["authorities"] if row["role"] == "peer intermediate CA"]
     places = [("n1", "disk"), ("n1", "wire:2380"), ("n2", "disk"), ("n2", "wire:2380")]
@@ -88,7 +91,7 @@ def intermediates_are_listed(lab: Lab) -> None:
 
 
 def kinds(lab: Lab, programs: Path, folder: Path) -> None:
-    """Each is for clients only, and a member takes it for what it is made for."""
+    """Each kind of certificate is for clients only, and a member accepts it for its purpose."""
     for kind, common_name in (
         ("apiserver", "kube-apiserver-etcd-client"),
         ("prometheus", "prometheus"),
@@ -118,7 +121,7 @@ def scraped(node: LabNode, certificate: Path, port: int) -> int:
 
 
 def a_former_peer(lab: Lab, folder: Path) -> None:
-    """What was n2's is refused by all members, also from n2; what n2 and others have now is not."""
+    """All members refuse n2's former peer certificate, even from n2's address, and accept the current ones."""
     one, two, _ = lab.nodes
     former = authorities.saved(lab, two, folder / "former")
     before = authorities.in_force(lab)
@@ -144,7 +147,7 @@ def a_former_peer(lab: Lab, folder: Path) -> None:
 
 
 def an_older_store(lab: Lab, backup: Path) -> None:
-    """A copy from before the revocation: nobody deploys it, and the way out is named; then the newer one again."""
+    """A store from before the revocation is refused with advice. Afterwards the newer store is put back."""
     certs = lab.state / "certs"
     (certs / lab.name).rename(certs / "newer")
     drive.must(lab, "certs.restore", "--from", str(backup), "--passphrase", "env:BACKUP_PHRASE")

@@ -1,4 +1,4 @@
-"""The CA of the peers is replaced alone; going back from that; a store from before it."""
+"""Replace only the peer CA, roll that back, and try a store from before the replacement."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
 
 
 def taken(lab: Lab, own: Files) -> set[int]:
-    """How members answer n2's former peer certificate, shown from n2."""
+    """Return the members' HTTP statuses for n2's former peer certificate, presented from n2."""
     return {authorities.from_node(lab, lab.nodes[1], member, own) for member in lab.nodes}
 
 
 def an_older_store(lab: Lab, backup: Path) -> None:
-    """A copy from before the replacement: members would refuse each other with it, so nobody gets it."""
+    """A store from before the replacement is refused, because members would reject each other with its certificates."""
     certs = lab.state / "certs"
     (certs / lab.name).rename(certs / "newer")
     drive.must(lab, "certs.restore", "--from", str(backup), "--passphrase", "env:BACKUP_PHRASE")
@@ -53,7 +53,7 @@ def an_older_store(lab: Lab, backup: Path) -> None:
 
 
 def back(lab: Lab, own: Files) -> None:
-    """One state back, one restart each: the dropped CA is trusted again, which is said; the cluster serves."""
+    """Roll back one phase, with one restart each. The task warns that the removed CA is trusted again."""
     starts = drive.started(lab)
     done = drive.must(lab, "rotate-certs", "--back", "-y")
     drive.assert_line(

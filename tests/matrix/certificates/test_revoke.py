@@ -1,4 +1,4 @@
-"""Certificates for applications, and taking them back: every member refuses them, nobody else notices."""
+"""Issue and revoke certificates for applications. Every member refuses a revoked one, and other clients do not notice."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.lab.fixture_types import NEWEST, Release
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 UNHEARD = "7F935E19AABBCCDDEEFF0011"
-"""A serial of no certificate."""
+"""A serial that no certificate has."""
 
 
 @contextmanager
@@ -44,7 +44,7 @@ def connection(node: LabNode, folder: Path, name: str) -> Iterator[HTTPSConnecti
 
 
 def asked(opened: HTTPSConnection) -> int:
-    """Ask over a connection that is open."""
+    """Send a request over an open connection, and return its status."""
     opened.request("GET", "/version")
     answer = opened.getresponse()
     answer.read()
@@ -102,7 +102,7 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
 
 
 def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
-    """One that was signed for somebody else's key: nobody restarts, and what is open stays so."""
+    """Revoke a certificate that was issued for a CSR, by its serial. No member restarts, and open connections stay open."""
     before = drive.pids(lab3)
     signed = drive.must(lab3, "certs.issue", "--name", "other", "--csr", str(request(out, "other")))
     (out / "other.crt").write_text(signed.out, encoding="utf-8")
@@ -135,12 +135,11 @@ def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
 
 
 def store(lab: Lab) -> Path:
-    """The certificates on the laptop."""
     return lab.state / "certs" / lab.name
 
 
 def an_older_store(lab3: Lab, older: Path) -> None:
-    """A copy from before all that was revoked: the lists of a node lead out, and no node is touched."""
+    """A store from before all revocations is refused. A node's revocation lists repair it, without a change on any node."""
     shutil.rmtree(store(lab3))
     older.rename(store(lab3))
     refused = drive.run(lab3, "plan")
@@ -158,7 +157,7 @@ def an_older_store(lab3: Lab, older: Path) -> None:
 
 
 def again_and_refused(lab3: Lab) -> None:
-    """What is revoked is proven only; what a node itself uses is not revoked."""
+    """Revoking again only verifies the revocation, and a certificate that a node uses cannot be revoked."""
     again = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
     assert "nothing to do" in again.out
     assert "verified on n1, n2, n3" in again.err
@@ -170,7 +169,7 @@ def again_and_refused(lab3: Lab) -> None:
 def test_etcd_3_4_refuses_a_revoked_certificate(
     lab_factory: drive.Factory, programs: Release, tmp_path: Path
 ) -> None:
-    """3.4 forgets revocation only at a listener that we never open."""
+    """etcd 3.4 ignores revocation lists only on a listener that we never open."""
     lab = lab_factory(1, version="3.4.23")
     drive.deploy(lab)
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path))

@@ -1,4 +1,4 @@
-"""Certificates are renewed and CAs replaced while applications write: nobody notices."""
+"""Certificates are renewed and CAs replaced while applications write, and the applications do not notice."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.reporting import SUMMARY_LINE, RecordProperty
 pytestmark = [pytest.mark.alone, pytest.mark.cluster, pytest.mark.preinstalled]
 
 TURNS = Path("/sys/fs/cgroup/cpu")
-"""Where a machine with control groups v1 has the groups that take turns."""
+"""The root of the CPU controller on a machine with cgroups v1."""
 
 
 def deployed(lab_factory: Factory, pair: Pair) -> Lab:
@@ -31,10 +31,10 @@ def deployed(lab_factory: Factory, pair: Pair) -> Lab:
 
 
 def apart(node: LabNode) -> None:
-    """Have a node's services wait for no other node's turn, as hosts do not.
+    """Move a node's processes out of the engine's CPU cgroup, so that nodes do not wait for each other.
 
-    The scheduler makes the engine's groups wait for each other: an etcd with work for a millisecond waited up
-    to 150 ms because the containers had been busy. One that is started anew is back in its group.
+    In those groups, an etcd with a millisecond of work waited up to 150 ms because the containers had been busy. A
+    process that starts later is in the engine's group again.
     """
     own = TURNS / "docker" / (node.handle().id or "") / "cgroup.procs"
     while own.is_file() and (left := own.read_text("ascii").split()):

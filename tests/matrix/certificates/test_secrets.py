@@ -1,4 +1,4 @@
-"""No private key is seen anywhere: by all tasks that handle one, with a cluster's first deploy the first of them."""
+"""No task that handles a private key leaks it, starting with a cluster's first deploy."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PHRASE = "a secret of this test"
 
 @pytest.fixture
 def identity(tmp_path: Path) -> Path:
-    """What opens the sealed CA keys."""
+    """Return the age identity that decrypts the sealed CA keys."""
     path = tmp_path / "identity.txt"
     made = pyrage.x25519.Identity.generate()
     path.write_text(f"{made}\n")
@@ -93,7 +93,7 @@ def rights_and_owners(modes: dict[str, str]) -> None:
 
 
 def what_is_planted_is_found(lab: Lab, keys: secrets.Keys) -> None:
-    """The search that follows every test on nodes complains of a key in a file, and of open ones."""
+    """The search that follows every test on nodes finds a planted key, and a key with loose permissions."""
     node = lab.nodes[0]
     assert list(secrets.complaints(secrets.look(node), keys)) == []
     sealed = next(secrets.stores(lab).glob("*/ca/*/peer-ca.key.age")).read_bytes()

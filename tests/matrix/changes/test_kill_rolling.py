@@ -1,6 +1,6 @@
-"""The laptop dies in the middle of a step of a rolling change: the next run completes, and no write is lost.
+"""Kill a rolling change in the middle of a step. The next run completes, and no write is lost.
 
-The fault matrix has it die right after each step.
+The fault matrix kills it right after each step.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ SLOW = """
 mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Service]\nExecStop=/bin/sleep 2\n' >/etc/systemd/system/etcd.service.d/slow.conf
 """
-"""Whoever looks right after a restart was asked for finds the old process still there."""
+"""Makes the old process linger, so that an observation right after the restart request still finds it."""
 
 
 @pytest.mark.timeout(900)

@@ -42,26 +42,26 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 RESTART = ("restart", "--again", "--no-canary", "-y")
 STOPPED = 4.0
-"""Seconds without a write. A quorum that is gone is so for eight here, as each member is `SLOW`; an election takes one."""
+"""Seconds without a write that count as an outage. A lost quorum lasts eight with `SLOW` members, and an election one."""
 DROPINS = "/etc/systemd/system/etcd.service.d"
 SLOW = f"""mkdir {DROPINS}
 printf '[Service]\\nExecStartPre=/bin/sleep 8\\n' >{DROPINS}/slow.conf
 systemctl daemon-reload"""
-"""A member that takes its time to start, as one with a large database does: what its absence costs is plain to see."""
+"""Makes a member start slowly, as one with a large database does, so that an outage is long enough to see."""
 MANY = "for n in $(seq 100); do etcdctl.sh put many $n >/dev/null || exit; done"
-"""So that one entry more is nothing by which a learner could be behind."""
+"""Writes enough entries that one more does not make a learner count as behind."""
 CAUGHT_UP = (
     "until etcdctl.sh endpoint status >/dev/null 2>&1; do sleep 0.2; done; sleep 1; systemctl stop etcd"
 )
-"""Has a learner die once it has all."""
+"""Stops a learner once it has caught up."""
 GHOST = """n=0; until etcdctl.sh member add ghost --peer-urls=https://192.0.2.9:2380
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
-"""etcd takes nobody in until all have had their links for five seconds."""
+"""Retries, because etcd adds no member until all have been connected for five seconds."""
 
 
 @contextmanager
 def one_is_down(lab: Lab) -> Iterator[None]:
-    """Row 1: the last one that was restarted does not serve yet, or never will."""
+    """Row 1: the member that was restarted last does not serve yet, or never will."""
     execute(lab.node("n3"), "systemctl stop etcd")
     try:
         yield
@@ -71,7 +71,7 @@ def one_is_down(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def one_is_a_ghost(lab: Lab) -> Iterator[None]:
-    """Rows 5 and 6: somebody added a member that nobody runs; three of four are a quorum now."""
+    """Rows 5 and 6: a member was added but never started, so the quorum is now three of four."""
     node = lab.node("n2")
     execute(node, GHOST)
     try:
@@ -92,25 +92,25 @@ def one_goes_down(lab: Lab) -> Iterator[None]:
 
 
 def reboots(lab: Lab) -> None:
-    """The other host does what it was about to do."""
+    """Reboot the host whose shutdown was scheduled."""
     faults.reboot(lab.node("n3"))
 
 
 @contextmanager
 def all_is_well(lab: Lab) -> Iterator[None]:
-    """Rows 2 and 4: the cluster is whole, and the tool stops it."""
+    """Rows 2 and 4: the cluster is healthy, and the tool itself causes the outage."""
     yield
 
 
 @dataclass(frozen=True)
 class Story:
-    """What is wrong with a cluster, by which words a restart is refused, and what happens during one that is not."""
+    """An incident: the cluster's fault, the text of the gate's refusal, and what happens during an ungated restart."""
 
     wrong: Callable[[Lab], AbstractContextManager[None]]
     said: str
     meanwhile: Callable[[Lab], None] = lambda lab: None
     mistake: str = "nothing"
-    """What the tool itself does wrong: see `injected_bugs.py`."""
+    """The bug to inject: see `injected_bugs.py`."""
     nodes: tuple[str, ...] = ("--node", "n1")
 
     def __str__(self) -> str:
@@ -137,7 +137,7 @@ def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 
 @pytest.fixture
 def lab(deployed: Lab, release: Release, tmp_path: Path) -> Iterator[Lab]:
-    """The cluster, and what applications need; every member serves before and after a story."""
+    """Yield the cluster, with certificates for the clients. Every member serves before and after a story."""
     release(NEWEST)
     clients.equip(deployed, tmp_path)
     yield deployed
@@ -145,7 +145,7 @@ def lab(deployed: Lab, release: Release, tmp_path: Path) -> Iterator[Lab]:
 
 
 def with_bug(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
-    """The program as one that makes a mistake, `gated` or `ungated`; before all others on a busy machine."""
+    """Return the program with an injected bug, `gated` or `ungated`, and with a high priority."""
     return *drive.FIRST[:-2], "-m", "tests.cluster.injected_bugs", gate, mistake
 
 
@@ -174,7 +174,7 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
 
 
 def ungated(lab: Lab, story: Story) -> drive.Done:
-    """Run the same command without the gate; what was about to happen does once the member is stopped."""
+    """Run the restart without the gate. The story's `meanwhile` happens once the restart has begun."""
     before = len(runs(read(beside(lab.inventory))))
     begun = drive.start(lab, *RESTART, *story.nodes, program=with_bug("ungated", story.mistake))
     drive.await_event(lab, begun, "step", "restart etcd", runs=before)
@@ -201,7 +201,7 @@ def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
 def test_stopped_learner_is_not_promoted(
     lab_for_module: Callable[[Shape, str], Lab], release: Release
 ) -> None:
-    """Row 7: etcd asks only for its log. With the gate it stays a learner; without, one of two voters is dead."""
+    """Row 7: etcd checks only the learner's log. With the gate it stays a learner; without it, one of two voters is dead."""
     release(NEWEST)
     pair = lab_for_module(Shape(2), NEWEST)
     alone = replace(pair, nodes=pair.nodes[:1])

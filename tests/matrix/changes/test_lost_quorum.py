@@ -1,4 +1,4 @@
-"""Members stop, hosts reboot, a firewall closes: it is told as it is, and the cluster comes back."""
+"""Members stop, hosts reboot, a firewall closes. Each fault is reported correctly, and the cluster recovers."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def a_power_cut(lab: Lab) -> None:
 
 
 def stopped_for_good(lab: Lab) -> None:
-    """That takes the cluster's name; the data stays, under another name."""
+    """`stop` and `destroy` need `--confirm`. A destroy keeps the data under another name."""
     for words in (("stop", "-y"), ("destroy", "-y")):
         assert drive.run(lab, *words).code == 2
     drive.must(lab, "stop", "--confirm", lab.name)

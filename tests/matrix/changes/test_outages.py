@@ -1,4 +1,4 @@
-"""A cluster that stands, and what befalls it: it is told as it is, made no worse, and comes back."""
+"""Faults on a running cluster. Each is reported correctly, no task makes it worse, and the cluster recovers."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 
 @pytest.fixture
 def lab(deployed: Lab, release: Release) -> Iterator[Lab]:
-    """The cluster; whatever a test does to it, it has to serve afterwards, with nothing lost."""
+    """Yield the cluster. After each test it must serve, and have lost nothing."""
     release(NEWEST)
     yield deployed
     assert drive.document(deployed, "health")["healthy"] is True
@@ -83,7 +83,7 @@ def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tm
 
 
 def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> None:
-    """The hosts' own marker says whose they are, whatever certificates lie beside the inventory."""
+    """The hosts' marker names their cluster, whichever certificates lie beside the inventory."""
     other = tmp_path / "inventory.yaml"
     other.write_text(lab.inventory.read_text().replace(f"cluster: {lab.name}", "cluster: other"))
     shutil.copytree(lab.state / "certs" / lab.name, tmp_path / "certs" / "other")
@@ -278,7 +278,7 @@ def _members(lab: Lab) -> list[dict[str, Any]]:
 
 
 def _healthy(lab: Lab) -> dict[str, bool]:
-    """Return what `health` says of each node; its exit code says the same of all."""
+    """Return each node's health according to `health`, and assert that the exit code agrees."""
     done = drive.run(lab, "health", "-o", "json")
     found = {endpoint["node"]: endpoint["healthy"] for endpoint in done.json()["endpoints"]}
     assert done.code == (0 if all(found.values()) else 1), str(done)
@@ -286,6 +286,6 @@ def _healthy(lab: Lab) -> dict[str, bool]:
 
 
 def _await_members(members: Sequence[LabNode]) -> None:
-    """Wait until each of them answers a linearizable read, with nobody's help."""
+    """Wait until each member answers a linearizable read, without any repair."""
     ready = "until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done"
     each(members, lambda node: execute(node, f'timeout 60 sh -c "{ready}"'))

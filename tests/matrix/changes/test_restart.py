@@ -12,11 +12,11 @@ from tests.cluster.killing import CUT, KILLED, last_run
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 FRESH = "-p tcp --dport 2380 --syn -j REJECT --reject-with tcp-reset"
-"""Whoever connects anew to a peer port."""
+"""An iptables rule that rejects new connections to the peer port."""
 
 
 def changed(before: dict[str, int], after: dict[str, int]) -> list[str]:
-    """Name the nodes with another process."""
+    """List the nodes whose process ID has changed."""
     return [name for name, pid in after.items() if pid != before[name]]
 
 
@@ -66,7 +66,7 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
 
 
 def _behind_a_closed_port(lab: Lab, node: LabNode) -> None:
-    """A firewall that lets in who is in already: they all serve, until the first one restarts."""
+    """A firewall blocks only new peer connections, so all members serve until the first one restarts."""
     execute(node, f"iptables -w -I INPUT {FRESH}")
     before = drive.pids(lab)
     for task in ("restart", "deploy"):

@@ -1,4 +1,4 @@
-"""Later changes: one member at a time, the leader last, and nobody loses a write."""
+"""Rolling changes restart one member at a time, the leader last, and lose no write."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ DROPIN = "/etc/systemd/system/etcd.service.d/10-op.conf"
 
 @dataclass(frozen=True, order=True)
 class Outage:
-    """When a member was not there, in microseconds of the one clock all nodes share."""
+    """A period in which a member was down, in microseconds. All nodes share one clock."""
 
     gone: int
     back: int
@@ -48,7 +48,7 @@ def outages(lab: Lab, since: float) -> list[Outage]:
 
 
 def planned_restarts(lab: Lab, diff: str) -> list[str]:
-    """Return in which order a plan restarts members, each with that line in its diff."""
+    """Return the order in which the plan restarts members, and assert that each one's diff has this line."""
     plan = drive.run(lab, "plan", "-o", "json")
     assert plan.code == 5
     stages = [stage["steps"] for stage in plan.json()["stages"]]
@@ -66,7 +66,7 @@ def planned_restarts(lab: Lab, diff: str) -> list[str]:
 
 
 def may_dump(node: LabNode) -> str:
-    """Return the limit of a core file under which etcd runs."""
+    """Return the core file limit of the running etcd."""
     limits = execute(node, 'grep "core file" "/proc/$(systemctl show -P MainPID etcd)/limits"')
     return limits.split()[4]
 
@@ -80,7 +80,7 @@ def went_one_by_one(lab: Lab, since: float) -> None:
 
 
 def refuses_what_systemd_would_ignore(lab: Lab) -> None:
-    """Every option that it does not take, on every node; and nothing is touched."""
+    """Every option that systemd would ignore is reported for every node, and nothing changes."""
     drive.edit(lab, service="{MemoryMax: lots, Foo: 1}")
     with drive.untouched(lab, "/var/lib/etcd"):
         done = drive.fails(lab, 4, "fix it under `service`", "nothing was changed")
@@ -133,7 +133,7 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
 
 
 def refuses_what_etcd_would_not_take(lab: Lab) -> None:
-    """etcd itself is asked, beside the members that serve: a cipher of no name, a log that is not its own."""
+    """A trial start beside the running members rejects an unknown cipher suite, and a log file that etcd does not own."""
     log = "/var/log/etcd/theirs.log"
     execute(lab.nodes[2], 'install -d -o etcd -g etcd -m 750 /var/log/etcd; touch "$1"', log)
     with drive.untouched(lab, "/var/lib/etcd"):
@@ -206,11 +206,10 @@ def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: dr
 
 
 def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> None:
-    """A rolling restart loses nothing and keeps nobody waiting; a fault in it is told as what it is.
+    """A rolling restart loses no write and causes no long gap, and the canary reports a real fault correctly.
 
-    The best of three has to meet the target for the gap: a machine that stands still for a second makes one too.
-    The gap is that of a hand-over; who stopped, and for how long, is what systemd's journal says; how often
-    the leader changed is what etcd's says.
+    The best of three runs must meet the target for the gap, because a stall of this machine also causes one. The report's
+    stops are compared with systemd's journal, and its leader changes with etcd's log.
     """
     saved_cluster.restore(lab3)
     since = time.time()

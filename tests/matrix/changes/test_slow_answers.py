@@ -1,4 +1,4 @@
-"""One slow answer is no verdict, and what happens during a run adds no step to its plan."""
+"""One slow answer does not make a member count as down, and events during a run add no step to its plan."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-# A member that missed a direct question is asked by etcdctl. This one wakes it, after that too has got no answer.
+# A member that misses a direct request is asked again with etcdctl. This script resumes it after that has failed too.
 WAKE_AFTER_ONE_MISS = """until pgrep -x etcdctl; do sleep 0.05; done; sleep 0.5
 while pgrep -x etcdctl; do sleep 0.05; done; systemctl kill -s CONT etcd"""
 

@@ -83,7 +83,7 @@ def test_auth_waits_for_undeclared_clients_and_leads_back(lab3):
 
 
 def scheduled_backup_works(lab):
-    """It runs as etcd's user, which cannot read the key."""
+    """The backup runs as etcd's user, which cannot read the key."""
     script = "rm -f /var/backups/etcd-*/*; systemctl start etcd-backup; ls /var/backups/etcd-*/ /run"
     found = "".join(each(lab.nodes, lambda node: execute(node, script)))
     assert (".db" in found, "backup-key" in found) == (True, False), found

@@ -1,4 +1,4 @@
-"""Clients get their files, one host at a time, and one that fails or is away holds up only itself."""
+"""Clients get their files one host at a time. A host that fails or is unreachable does not block the others."""
 
 from __future__ import annotations
 

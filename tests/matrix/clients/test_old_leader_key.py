@@ -16,7 +16,7 @@ HARM = "would promote pg1, although pg2 has been the primary since"
 
 
 def lead(lab, name):
-    """The scope is paused by its operator, so that no restore waits for a primary."""
+    """Write Patroni's keys with this leader. The scope is paused, so that no restore waits for a primary."""
     for key, value in {"initialize": "7", "config": '{"pause": true}', "leader": name}.items():
         drive.put(lab.nodes[0], SCOPE + key, value)
 

@@ -13,7 +13,10 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, 
 
 
 def lead_where_patroni_is(lab, pair):
-    """The leader restarts last, so no failure makes the primary's Patroni read the member list before that."""
+    """Move etcd's leadership to the member that the primary's Patroni uses.
+
+    The leader restarts last, so no earlier failure makes Patroni read the member list again.
+    """
     address = re.findall(r"Selected new etcd server https://(.*):", pair.members["pg1"].log)[-1]
     drive.must(
         lab, "move-leader", "--to", next(node.name for node in lab.nodes if node.address == address), "-y"

@@ -12,7 +12,7 @@ from tests.lab import faults
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
 
 PATIENT = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
-"""Outlasts the switch to the new data."""
+"""Timeouts for Patroni that outlast the switch to the new data."""
 RESTORE = ("restore", "--from", "latest")
 
 

@@ -43,7 +43,7 @@ def log_in(lab, user, password):
 
 
 def forged_token_gives_root(lab, key):
-    """Sign a token with a host's key for tokens."""
+    """Whether a token that is signed with this key gives root's rights."""
 
     def encoded(data):
         return base64.urlsafe_b64encode(data).rstrip(b"=")

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 @pytest.fixture
 def lab(lab3):
-    """n1 leads."""
+    """Return a cluster that has the value to damage, and is led by n1."""
     saved_cluster.restore(lab3)
     damaged_value.put(lab3)
     drive.must(lab3, "move-leader", "--to", "n1", "-y")

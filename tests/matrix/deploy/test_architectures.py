@@ -17,18 +17,18 @@ from tests.lab.fixture_types import NEWEST
 pytestmark = [pytest.mark.alone, pytest.mark.cluster]
 
 KINDS = {"amd64": ("x86_64", "3e00"), "arm64": ("aarch64", "b700")}
-"""What `uname -m` says of an architecture, and how an ELF file names its machine."""
+"""For each architecture, the output of `uname -m` and the machine field of an ELF header."""
 
 PATIENT = (
     sys.executable,
     "-c",
     "from etcdctl_remote.plan import execute; execute.FRESH = 8.0; from etcdctl_remote.program import main; main()",
 )
-"""The program, for which an answer is fresh for longer: by emulation one takes over two seconds on an idle machine."""
+"""The program with a longer limit on an observation's age. Under emulation, one takes over two seconds when idle."""
 
 
 def test_mixed_amd64_and_arm64_cluster_works(lab3: Lab) -> None:
-    """One of three is of the other architecture, its programs run by emulation: quorum, data, no second change."""
+    """One of the three nodes runs the other architecture's programs under emulation."""
     here = machine.arch()
     there = "arm64" if here == "amd64" else "amd64"
     try:

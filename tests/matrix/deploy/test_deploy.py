@@ -24,8 +24,10 @@ pytestmark = pytest.mark.cluster
 
 UNIT = "/etc/systemd/system/etcd.service"
 NOT_WRITTEN_YET = ("failed to update storage version", "missing term information")
-"""A member of 3.6 that is so new that no entry was committed to its disk calls that an error, and tries
-again 5 s later (server/storage/schema/schema.go, `UnsafeDetectSchemaVersion`)."""
+"""A new 3.6 member that has committed no entry to its disk yet logs these errors, and tries again 5 s later.
+
+See `UnsafeDetectSchemaVersion` in server/storage/schema/schema.go.
+"""
 HEALTHY = r"https://{address}:2379 is healthy: successfully committed proposal: took = [0-9.]+(µs|ms|s)"
 TOP = {"cluster", "cluster_id", "version", "leader", "tolerates", "members"}
 MEMBER = {
@@ -44,7 +46,7 @@ MEMBER = {
 
 @dataclass(frozen=True)
 class Kind:
-    """What is deployed onto what."""
+    """A cluster to deploy: its system, its version of etcd and its size."""
 
     os: str
     version: str
@@ -60,18 +62,18 @@ KINDS = (
     Kind("debian12", "3.7.5"),
     Kind("debian13", "3.4.23", 1),
 )
-"""Each release, each Debian and each size."""
+"""Together these cover each release, each Debian and each size."""
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Give each test its clusters: what no release, Debian or size changes is looked at on the largest alone."""
+    """Run each test on every kind of cluster, or only on the largest if it uses that fixture."""
     kinds = KINDS[:1] if "largest" in metafunc.fixturenames else KINDS
     metafunc.parametrize("fresh", kinds, ids=str, indirect=True, scope="module")
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """A cluster that has just been deployed, and what was seen before."""
+    """A cluster that has just been deployed, and the output of that run."""
 
     lab: Lab
     kind: Kind
@@ -80,7 +82,7 @@ class Cluster:
 
 @pytest.fixture(scope="module")
 def fresh(request: pytest.FixtureRequest, lab_for_module: Callable[[Shape, str], Lab]) -> Cluster:
-    """Deploy once for all tests of this module that only look."""
+    """Deploy once for all read-only tests of this module."""
     kind: Kind = request.param
     lab = lab_for_module(Shape(kind.nodes, kind.os), kind.version)
     return Cluster(lab, kind, drive.deploy(lab))
@@ -88,7 +90,7 @@ def fresh(request: pytest.FixtureRequest, lab_for_module: Callable[[Shape, str],
 
 @pytest.fixture
 def cluster(fresh: Cluster, release: Callable[[str], Path]) -> Cluster:
-    """The deployed cluster; the test counts for the etcd version it is of."""
+    """Return the deployed cluster, and record that the test covers its version of etcd."""
     release(fresh.kind.version)
     return fresh
 
@@ -158,7 +160,7 @@ def test_status_text_lists_all_nodes_and_the_tolerance(largest: Cluster) -> None
 
 
 def test_the_ids_are_those_that_were_computed_beforehand(largest: Cluster) -> None:
-    """The marker is written from them before etcd runs, so they must be etcd's own."""
+    """The marker is written with the computed IDs before etcd runs, so they must match etcd's own."""
     token = _flag(largest.lab.nodes[0], "initial-cluster-token")
     wanted = {node.name: member_id([f"https://{node.address}:2380"], token) for node in largest.lab.nodes}
     listed = json.loads(execute(largest.lab.nodes[0], "etcdctl.sh member list -w json"))
@@ -244,9 +246,9 @@ def test_etcdctl_wrapper_works_for_root_and_advises_others_to_use_sudo(largest: 
 
 
 def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Cluster) -> None:
-    """Its node's own start, a real dpkg at work, a shutdown that is due, and nothing once they are gone.
+    """The node's boot time, a running dpkg and a scheduled shutdown are observed, and the last two only while they last.
 
-    In the last five minutes before a shutdown the host lets only root log in.
+    In the last five minutes before a shutdown, the host lets only root log in.
     """
     node = cluster.lab.nodes[-1]
     before = _around(cluster, node)
@@ -294,7 +296,7 @@ def _flag(node: LabNode, name: str) -> str:
 
 
 def _needles(key: Path) -> list[str]:
-    """Return what of a private key would show in a file: its base64 lines, whatever the wrapping."""
+    """Return pieces of a private key's base64 lines to search for."""
     text = key.read_text(encoding="ascii")
     lines = [line for line in text.splitlines() if line and not line.startswith("-----")]
     assert ser.load_pem_private_key(text.encode(), None) is not None

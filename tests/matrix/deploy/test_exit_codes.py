@@ -1,4 +1,4 @@
-"""How tasks end: with which code, what is said, and what is left as it was."""
+"""How tasks end: their exit code, their message, and what they leave unchanged."""
 
 from __future__ import annotations
 
@@ -121,7 +121,7 @@ def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
 
 
 def interrupted_at_the_question(lab: Lab) -> None:
-    """Press Ctrl-C where a person is asked, and one of the hosts that are locked has frozen."""
+    """Press Ctrl-C at the question, while one of the locked hosts is frozen."""
     pressed = 0.0
 
     def ctrl_c() -> str:
@@ -141,12 +141,12 @@ LATE = (
     "from etcdctl_remote.engine.session import consent; consent.STALE = 0.0; "
     "from etcdctl_remote.program import main; main()"
 )
-"""The program, for which every answer comes late."""
+"""The program, patched so that every answer to its question counts as too late."""
 
 
 @pytest.mark.preinstalled
 def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
-    """The inventory is edited while the question stands, or the answer is late: exit 4, and nothing changes."""
+    """The inventory is edited while the question is open, or the answer is late. The task exits 4, and changes nothing."""
     saved_cluster.restore(lab3)
     drive.edit(lab3, settings="{heartbeat-interval: 110}")
     program = (sys.executable, "-c", LATE)

@@ -1,4 +1,4 @@
-"""What goes wrong before and during a first deploy: it is told, nothing is half done, a rerun mends it."""
+"""Faults before and during a first deploy. Each is reported, nothing is left half done, and a rerun completes."""
 
 from __future__ import annotations
 
@@ -150,7 +150,7 @@ def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
 
 
 def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -> None:
-    """A TimeoutStartSec of somebody's own: etcd is ready only once a leader is elected."""
+    """The operator's own TimeoutStartSec is too short: etcd is ready only once a leader is elected."""
     lab = lab_factory(1)
     drive.edit(lab, service="{TimeoutStartSec: 30ms}")
     done = drive.fails(lab, 1, "Start all members together")
@@ -163,7 +163,7 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
 
 @contextmanager
 def _holding(node: LabNode, port: int, when: str = "true") -> Iterator[None]:
-    """Have a stranger listen on a port of a node, as soon as a condition is true there."""
+    """Have another process listen on a node's port as soon as the shell condition `when` holds there."""
     listen = f"exec systemd-socket-activate -l {node.address}:{port} sleep 600"
     script = f"until {when}; do sleep 0.02; done; {listen}"
     execute(node, 'systemd-run -q --unit=thief sh -c "$1"', script)
@@ -217,7 +217,7 @@ def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small: L
 
 @contextmanager
 def _filling(node: LabNode, folder: str, when: str) -> Iterator[None]:
-    """Fill a disk of a node, but for 10 MiB, as soon as a condition is true there; free it at the end."""
+    """Fill a node's disk until 10 MiB are free, as soon as the shell condition `when` holds. Free it after the block."""
     script = f"""until {when}; do sleep 0.01; done
         free=$(df -Pk {folder} | awk 'NR==2 {{print $4}}'); fallocate -l $((free - 10240))K {folder}/lab-ballast"""
     execute(node, 'systemd-run -q --unit=thief sh -c "$1"', script)
@@ -239,7 +239,9 @@ def drop_in(node: LabNode, text: str) -> None:
 
 def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     flag, user, pair = lab3.nodes
-    write(flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n")  # no trial start has it
+    write(
+        flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n"
+    )  # a trial start does not read this file
     drop_in(flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
     drop_in(user, "[Service]\nUser=nobody\n")
     drop_in(pair, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
@@ -276,7 +278,7 @@ def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) 
 
 
 def _deploy_in_the_end(lab: Lab) -> None:
-    """Deploy; then nothing is left to do, and every member reads what one was given."""
+    """Deploy, and assert that nothing is left to do and that every member reads a new key."""
     drive.deploy(lab)
     drive.assert_converged(lab)
     drive.put(lab.nodes[0], "deployed", "in the end")

@@ -1,4 +1,4 @@
-"""A member on a full disk comes back as its operator is told to bring it back."""
+"""A member on a full disk recovers when its operator follows the advice."""
 
 from __future__ import annotations
 

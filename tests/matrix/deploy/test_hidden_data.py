@@ -1,4 +1,4 @@
-"""Members whose data is there, though their host looks as if it were not: whoever does as told has it back, all of it."""
+"""A member's data exists, but its host looks empty. Following the advice brings all of the data back."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ CLEARING = f"mkdir -p {UNIT}.d; printf '[Service]\\nExecStartPre=\\n' >{UNIT}.d/
 MOUNTED = f"""systemctl stop etcd; mv {DATA} /srv/disk; mkdir {DATA}
 printf '[Mount]\\nWhat=/srv/disk\\nWhere={DATA}\\nType=none\\nOptions=bind\\n' >/etc/systemd/system/var-lib-etcd.mount
 systemctl daemon-reload; systemctl start etcd; systemctl stop var-lib-etcd.mount; sleep 2"""
-"""Its data on a disk of its own; then that goes, and etcd with it."""
+"""Moves a member's data to a separate mount and then unmounts it, which also stops etcd."""
 UNMOUNT = f"""systemctl stop etcd var-lib-etcd.mount; rm /etc/systemd/system/var-lib-etcd.mount; systemctl daemon-reload
 rmdir {DATA}; mv /srv/disk {DATA}; systemctl start etcd"""
 
@@ -64,7 +64,7 @@ def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) ->
 
 
 def test_no_empty_cluster_starts_if_a_drop_in_clears_exec_start_pre(lab3: Lab) -> None:
-    """`ExecStartPre=` no longer looks at the marker then: nothing of the first start may still say `new`."""
+    """With `ExecStartPre=` cleared, the marker is not checked. So nothing from the first start may still say `new`."""
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEARING}"))
@@ -75,7 +75,7 @@ def test_no_empty_cluster_starts_if_a_drop_in_clears_exec_start_pre(lab3: Lab) -
 
 
 def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> None:
-    """The advice moves the drop-ins away, and systemd goes on with what it has loaded."""
+    """The advice moves the drop-ins away, but systemd still uses what it has loaded."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     before = member_ids(lab3)
@@ -101,7 +101,7 @@ def test_member_that_rejoined_from_a_wrong_data_path_is_replaced(lab3: Lab) -> N
 
 
 def test_deploy_restores_a_replaced_members_deleted_config_directory(lab3: Lab) -> None:
-    """It was replaced once, so its id is none that a first start would give: its log has it."""
+    """A replaced member's ID cannot be computed as for a first start, so it must be read from its log."""
     lab = lab3
     saved_cluster.restore(lab)
     third = lab.nodes[2]

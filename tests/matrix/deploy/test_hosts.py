@@ -1,4 +1,4 @@
-"""Hosts as people have them: what the preflight says of their names, links, sandboxes and distances."""
+"""What the preflight reports about the names, links, sandboxes and latency of realistic hosts."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ systemd-run -q --wait "$@" >/dev/null 2>&1 && echo yes || echo no"""
 
 
 def bad(lab: labs.Lab, change: ClusterSpec | None = None, *, network: bool = False) -> list[Finding]:
-    """Everything that the preflight has to say against the hosts."""
+    """Return the preflight's findings that are no pass."""
     with connected(lab) as (cluster, generation, fleet):
         found = checks.run(change or cluster, generation, fleet, checks.Scope(network=network))
     return [finding for finding in found if finding.result is not Grade.PASS]
@@ -93,7 +93,7 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(lab3: labs.Lab, na
 
 
 def test_high_latency_gets_suggested_heartbeat_and_election_settings(lab3: labs.Lab) -> None:
-    """n1 is 150 ms from the others: the lines suit the distance, and nothing more is said once they are in place."""
+    """n1 is 150 ms from the others. The suggested settings fit that latency, and the warning ends once they are set."""
     with delayed(lab3.nodes[0], 150):
         (one,) = bad(lab3, network=True)
         assert (one.check, one.result) == ("latency", Grade.WARN)

@@ -1,4 +1,4 @@
-"""Looking changes nothing, and deploying what is there already changes nothing either."""
+"""Read-only tasks change nothing, and neither does a second deploy."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
         drive.must(lab3, *words)
     after = drive.all_files(lab3)
     if drive.document(lab3, "status")["members"][0]["raft_term"] != term:
-        # A machine that is very busy has made them elect anew: that is in their logs.
+        # A very busy machine has caused an election, which changes the members' logs.
         nodes = without_data(nodes)
         after = without_data(after)
     assert not drive.differences(nodes, after)
@@ -79,9 +79,9 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
 
 
 def at_rest(lab: Lab) -> dict[str, str]:
-    """Take down all files once etcd has nothing left to write of what it was told.
+    """List all files once etcd has no pending writes.
 
-    Seconds after the first start each member still notes its storage's version.
+    Each member still records its storage version some seconds after the first start.
     """
     noted = 'until etcdctl.sh endpoint status -w json | grep -q \'"storageVersion":"3\'; do sleep 0.2; done'
     each(lab.nodes, lambda node: execute(node, noted))
@@ -124,7 +124,7 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     before = drive.all_files(lab3)
     running = drive.pids(lab3)
     one, two, three = lab3.nodes
-    # Not the owner of the data directory: etcd, which lists its log every 30 s, would end by itself.
+    # Leave the data directory's owner alone: etcd lists its log every 30 s, and would exit.
     execute(one, "chmod 0644 /etc/etcd/pki/current/server.key; chown ops /etc/etcd/pki/current/server.crt")
     execute(one, "chgrp ops /var/lib/etcd")
     execute(two, "rm /etc/etcd/etcdctl.env; echo broken >/usr/local/bin/etcdctl.sh")
@@ -142,7 +142,7 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
 
 
 def _without_times(listing: dict[str, str]) -> dict[str, str]:
-    """Leave out when a path was written: mending writes it anew."""
+    """Remove the modification times, because a repair rewrites the file."""
     return {
         path: " ".join(word for number, word in enumerate(line.split(" ")) if number != 3)
         for path, line in without_data(listing).items()

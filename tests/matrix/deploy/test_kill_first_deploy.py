@@ -1,4 +1,4 @@
-"""The laptop dies at any step of a first deploy: the next run completes, and no key is lost."""
+"""Kill a first deploy at any step. The next run completes, and no key is lost."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ STASH = "/var/cache/lab-release"
 
 
 def begin_again(lab: Lab, *, installed: bool) -> None:
-    """Bring nodes and laptop back to before the first deploy; with the release there, to save time."""
+    """Reset the nodes and the operator's folder to before the first deploy. `installed` keeps the release, to save time."""
     faults.reset(lab)
     shutil.rmtree(lab.state / "certs", ignore_errors=True)
     beside(lab.inventory).unlink(missing_ok=True)
@@ -28,7 +28,7 @@ def begin_again(lab: Lab, *, installed: bool) -> None:
 
 
 def early(lab: Lab) -> bool:
-    """Put a key if the cluster serves already: what was acknowledged must stay."""
+    """Write a key if the cluster serves already, and return whether it does. An acknowledged write must survive."""
     ready = each(lab.nodes, lambda node: execute(node, "systemctl is-active etcd || true").strip())
     if "active" not in ready:
         return False
@@ -37,7 +37,7 @@ def early(lab: Lab) -> bool:
 
 
 def first_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
-    """Die at the cut of a first deploy; the next run brings the rest and disturbs nobody."""
+    """Kill a first deploy at this point. The next run must do the rest, and restart no member that serves."""
     begin_again(lab, installed=installed)
     killed_at(lab, cut)
     served = early(lab)
@@ -57,7 +57,7 @@ def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> No
     begin_again(lab3, installed=True)
     drive.deploy(lab3)
     quick = points(lab3)
-    # Unpacking the release is half of a deploy's time: done anew only where that is cut.
+    # Unpacking the release takes half of a deploy's time, so it is repeated only for the kill points in that step.
     slow = [cut for cut in all_ if cut.step.startswith("install etcd")]
     assert len(slow) == 2
     assert {cut.host for cut in quick if cut.when == "after"} == {node.name for node in lab3.nodes}

@@ -1,4 +1,4 @@
-"""The laptop dies in the middle of a deploy, twice, and another operator comes in between."""
+"""A deploy is killed twice, and a second operator runs a task during another one."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def first_start(lab: Lab) -> None:
 
 
 def rolling_change(lab: Lab) -> None:
-    """Who has restarted already is not restarted again."""
+    """A member that has restarted already is not restarted again."""
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     before = drive.started(lab)
     first = restarts_in(drive.run(lab, "plan", "-o", "json").json()["stages"])[0]
@@ -40,12 +40,12 @@ def rolling_change(lab: Lab) -> None:
 
 
 def one_at_a_time(lab: Lab) -> None:
-    """The second operator is told who is at work; the first one presses Ctrl-C."""
+    """The second operator is told who holds the lock. Then the first one presses Ctrl-C."""
     drive.edit(lab, settings="{heartbeat-interval: 160}")
     runs = len(drive.document(lab, "audit")["runs"])
     working = drive.start(lab, "deploy", "-y", program=drive.FIRST)
     drive.await_event(lab, working, "step", "restart etcd", runs=runs)
-    drive.suspend(working)  # or it might be done by then
+    drive.suspend(working)  # otherwise it might finish first
     drive.fails(lab, 4, "the cluster is locked", "has been running deploy since")
     working.send_signal(signal.SIGCONT)
     done = drive.interrupt(working)

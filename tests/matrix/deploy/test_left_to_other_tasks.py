@@ -1,4 +1,4 @@
-"""What deploy leaves to other tasks, on real clusters: seen, named, and nothing changed."""
+"""`deploy` detects the changes that belong to other tasks, names those tasks, and changes nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What somebody did by hand is seen and not undone, and the way out that the message names is one."""
+"""Manual changes are detected and not silently undone, and the command that the message advises works."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ RUNNING = 'tr "\\0" "\\n" </proc/$(systemctl show -P MainPID etcd)/cmdline'
 
 
 def _flags_edited(lab: Lab) -> None:
-    """A deploy sees the flags of the process, and takes them back."""
+    """A deploy detects edited flags in the running process, and reverts them."""
     (node,) = lab.nodes
     execute(node, EDIT)
     assert "--pre-vote=false" in execute(node, RUNNING).splitlines()
@@ -99,7 +99,7 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
 
 
 def _programs_and_keys_gone(lab: Lab) -> None:
-    """The member serves on and would not start again: nobody is told to restart it, and deploy mends it."""
+    """The member still serves, but could not start again. The advice is no restart, and `deploy` repairs it."""
     (node,) = lab.nodes
     running = drive.pids(lab)
     for aside in (f"/opt/etcd/v{NEWER}", "/etc/etcd/pki"):
@@ -114,7 +114,7 @@ def _programs_and_keys_gone(lab: Lab) -> None:
 
 
 def _restored(lab: Lab) -> None:
-    """A snapshot that was restored by hand: the command that the refusal names is the way out."""
+    """After a manual restore of a snapshot, the command that the refusal names resolves it."""
     (node,) = lab.nodes
     execute(node, RESTORE, NEWER)
     drive.must(lab, "start", "-y")

@@ -30,13 +30,13 @@ EVERYTHING = """find /etc /home /root /opt /usr/local /var/lib /var/tmp /tmp /sr
 
 
 def check(lab: labs.Lab) -> tuple[Finding, ...]:
-    """Run what can forbid a deploy."""
+    """Run the checks that can block a deploy."""
     with connected(lab) as (cluster, generation, fleet):
         return checks.run(cluster, generation, fleet)
 
 
 def bad(lab: labs.Lab) -> list[Finding]:
-    """Everything that is not in order."""
+    """Return the findings that are no pass."""
     return [finding for finding in check(lab) if finding.result is not Grade.PASS]
 
 
@@ -88,7 +88,7 @@ MEND = "iptables -t nat -F; ip route del {n2}/32 2>/dev/null; ip addr del {new}/
 
 @pytest.fixture
 def dialled_from(lab3: labs.Lab) -> Iterator[Callable[[str], str]]:
-    """Have n1 dial n2 from another address; gives the address, and mends the routes afterwards."""
+    """Yield a function that makes n1 connect to n2 from another address, and returns that. The routes are restored after."""
     new = lab3.nodes[0].address.rpartition(".")[0] + ".77"
     values = {"new": new, "n2": lab3.nodes[1].address}
 
@@ -104,7 +104,7 @@ def dialled_from(lab3: labs.Lab) -> Iterator[Callable[[str], str]]:
 def test_a_source_address_no_certificate_names_is_found(
     lab3: labs.Lab, dialled_from: Callable[[str], str], how: str
 ) -> None:
-    """n2 sees n1 under another address: etcd would turn it away, and `names` mends it."""
+    """n2 sees another source address for n1, so etcd would reject it. Adding the address to `names` fixes that."""
     new = dialled_from(how)
     (finding,) = bad(lab3)
     assert (finding.node, finding.result) == ("n1", Grade.FAIL)
@@ -138,7 +138,7 @@ def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
 def test_misrouted_address_is_detected_in_a_large_cluster(
     lab3: labs.Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Most ways are dialled without TLS then: still it is seen that another machine answers."""
+    """In a large cluster most pairs are tested without TLS. That must still detect that the wrong machine answers."""
     monkeypatch.setattr(connections, "MAX_HOSTS_FOR_ALL_PAIRS", 2)
     monkeypatch.setattr(connections, "WITNESSES", 1)
     one, two, three = lab3.nodes
@@ -158,14 +158,14 @@ def test_misrouted_address_is_detected_in_a_large_cluster(
 
 @pytest.fixture
 def no_forwarding(lab3: labs.Lab) -> labs.Lab:
-    """A lab whose sshd forwards nothing, as hardening guides have it."""
+    """Return a lab whose sshd forbids forwarding, as hardening guides recommend."""
     for node in lab3.nodes:
         execute(node, NO_FORWARDING)
     return lab3
 
 
 def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding: labs.Lab) -> None:
-    """TLS cannot be tested without it; reach and source address can, by the node's own bash."""
+    """TLS cannot be tested without forwarding. Reachability and the source address are tested with the node's own bash."""
     found = bad(no_forwarding)
     assert {(finding.check, finding.result) for finding in found} == {("network", Grade.WARN)}
     assert all("sshd forbids forwarding" in finding.message for finding in found)

@@ -1,6 +1,6 @@
-"""A released version was killed in the middle of a change. This one reports the change, and ends it.
+"""A released version was killed in the middle of a change. This version reports the change, and finishes it.
 
-The journal is lost with the killed run, so only what that version wrote on the hosts tells of the change.
+The killed run's journal is lost, so only the records that it wrote on the hosts show the change.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def kill(lab, former, step, command):
 
 
 def finish(lab, command):
-    """`start` takes no name."""
+    """Run a command with the consent that it needs: `-y` for `start`, and `--confirm` for the others."""
     consent = ("-y",) if command == "start" else ("--confirm", lab.name)
     drive.must(lab, *command.split(), *consent)
 

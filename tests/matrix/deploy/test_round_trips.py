@@ -1,4 +1,4 @@
-"""What tasks ask of a host, counted: `make bench` measures what that takes."""
+"""Count the commands and observations that tasks send to a host. `make bench` measures their time."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ DAILY = {
     "deploy -y": (3, 1),  # lock, record, packages
     "rotate-certs --force -y": (5, 6),  # lock, record 2, sudo, files; plan, first gate, 3 members, end
 }
-"""Commands on one host, and observations after the one that shows whose the hosts are."""
+"""For each task: the commands on one host, and the observations after the one that identifies the hosts' owner."""
 
 
 def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:

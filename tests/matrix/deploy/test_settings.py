@@ -1,4 +1,4 @@
-"""Settings that etcd dies of, or with which nobody can talk to it: tried before anybody starts or stops."""
+"""Settings that crash etcd or lock clients out are found by a trial, before any member starts or stops."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ mkdir -p /run/etcdctl-remote.trial/work/serves
 mount -t tmpfs tmpfs /run/etcdctl-remote.trial/work
 install -d -o etcd /run/etcdctl-remote.trial/work/serves/data
 """
-"""What a trial leaves whose host was out of reach, and killed it."""
+"""Creates what a trial leaves behind if it was killed while its host was unreachable."""
 DROPIN = r"""
 mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Unit]\nOnFailure=alarm.service\n[Service]\n%s\n' "$1" >/etc/systemd/system/etcd.service.d/own.conf
@@ -50,7 +50,7 @@ def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab)
 
 
 def refused(lab: Lab, *said: str) -> None:
-    """Nothing runs afterwards, and nothing of the trial is left."""
+    """Assert that the deploy is refused for every node, no etcd runs, and nothing of the trial is left."""
     done = drive.fails(lab, 4, *said)
     for node in lab.nodes:
         assert f"{node.name}: etcd" in done.err, done
@@ -59,7 +59,7 @@ def refused(lab: Lab, *said: str) -> None:
 
 
 def beside_members(lab: Lab) -> None:
-    """Nobody stops, no file changes; what the operator has run around a start is not run."""
+    """A trial beside running members stops none and changes no file. It skips the operator's commands around a start."""
     first = lab.nodes[0]
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")

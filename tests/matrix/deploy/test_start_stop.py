@@ -1,4 +1,4 @@
-"""All members start, stop and go, and their data stays."""
+"""Start, stop and destroy all members, without loss of their data."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.cluster
 
 
 GIVES_UP = 7.0
-"""Seconds after which etcd waits no longer for another member's hash."""
+"""Seconds that etcd waits for another member's hash."""
 
 
 def active(lab: Lab) -> list[str]:
@@ -25,7 +25,7 @@ def active(lab: Lab) -> list[str]:
 
 
 def checking(node: LabNode) -> float:
-    """Return how many seconds a member compared its data with the others' before it served."""
+    """Return how many seconds a member's initial corruption check took."""
     script = "journalctl -q -u etcd.service -o cat | grep 'initial corruption check' | tail -n 2"
     began, ended = (
         datetime.fromisoformat(json.loads(line)["ts"]) for line in execute(node, script).splitlines()

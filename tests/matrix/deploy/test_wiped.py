@@ -1,4 +1,4 @@
-"""Members whose data is gone: nobody ever makes an empty history out of them, or one that forgot its votes."""
+"""A member whose data is gone never starts with an empty history, or without the record of its votes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ systemctl daemon-reload; userdel etcd"""
 
 
 def test_a_newer_systemd_starts_no_member_without_its_data(lab_factory: LabFactory) -> None:
-    """It heeds no assertion when it starts a service again by itself, and such a member would have forgotten its votes."""
+    """It checks no assertion when it restarts a service by itself, and an empty member would have forgotten its votes."""
     lab = lab_factory(os="debian13")
     drive.deploy(lab)
     drive.assert_converged(lab)
@@ -81,7 +81,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
 
 @pytest.mark.preinstalled
 def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -> None:
-    """Nothing on it tells that it ever was one; the others do. It has forgotten its votes."""
+    """Only the other members know that the host was a member. It has forgotten its votes."""
     first, second, third = lab3.nodes
     saved_cluster.restore(lab3)
     drive.put(first, "precious", "kept")
@@ -94,7 +94,7 @@ def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -
 
 @pytest.mark.preinstalled
 def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -> None:
-    """The tool recorded nothing yet: systemd did, the moment etcd was ready."""
+    """The program has recorded nothing yet, but systemd wrote the marker as soon as etcd was ready."""
     second = lab3.node("n2")
     _deploy_killed_after_start(lab3)
     for node in lab3.nodes:
@@ -115,7 +115,7 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     faults.reset(lab3)
     drive.deploy(lab3)
     memory = lab3.state / "certs" / lab3.name / "formed"
-    shutil.rmtree(memory)  # as if killed when the cluster served and nothing was noted yet
+    shutil.rmtree(memory)  # as if killed after the cluster served, and before that was recorded
     drive.assert_converged(lab3)
     assert not memory.exists(), "a plan changes nothing, on the laptop neither"
     assert "nothing to do" in drive.deploy(lab3).out
@@ -141,7 +141,7 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
 
 @pytest.mark.preinstalled
 def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> None:
-    """In one folder they would share CAs and token: its hosts get nothing, and are not taken for ours."""
+    """In one folder, both would share CAs and token. The second one's hosts get nothing, and do not count as ours."""
     first, second, third = lab3.nodes
     text = lab3.inventory.read_text()
     other = lab3.inventory.with_name("other.yaml")
@@ -169,7 +169,7 @@ def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> No
 
 
 def _deploy_killed_after_start(lab: Lab) -> None:
-    """Kill the tool once all are asked to start; they become ready without it."""
+    """Kill a deploy once it has started all members. They become ready without it."""
     killed_once_all_did(lab, "start etcd")
     events = [entry["event"] for entry in last_run(lab)]
     assert "end" not in events, "killed too late to prove anything"

@@ -23,7 +23,7 @@ def lab(lab3):
 
 
 def lasting(lab):
-    """Return the findings that last, in order, by code and node."""
+    """Return the findings that have not ended, in order, by code and node."""
     done = drive.run(lab, "diagnose", "-o", "json")
     found = done.json()["findings"]
     assert done.code == int(bool(found)), done

@@ -18,14 +18,14 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 class Shared:
-    """One cluster for all cells: each leaves it healthy, with nothing to do; a cell that fails is cleared away."""
+    """One cluster for all cells. Each cell leaves it healthy and converged, and after a failed cell it is deployed again."""
 
     def __init__(self, make: Callable[[Shape, str], Lab]) -> None:
         self.make = make
         self.lab: Lab | None = None
 
     def ready(self) -> Lab:
-        """Give the cluster, deployed anew if it has to be."""
+        """Return the cluster, and deploy it first if needed."""
         if self.lab is None:
             lab = self.make(Shape(4), VERSION)
             only_base(lab)
@@ -35,14 +35,13 @@ class Shared:
         return self.lab
 
     def spoilt(self, lab: Lab) -> None:
-        """Have the next cell begin with a fresh one."""
+        """Discard the cluster, so that the next cell gets a fresh one."""
         matrix.forget(lab)
         self.lab = None
 
 
 @pytest.fixture(scope="module")
 def shared(lab_for_module: Callable[[Shape, str], Lab]) -> Shared:
-    """What the cells of this module share."""
     return Shared(lab_for_module)
 
 

@@ -19,7 +19,7 @@ UPKEEP = """
 alarms.resolve; backup.schedule; compact --revision 2; defrag; move-leader; reboot --if-needed; restart --node n1;
 restore --from latest --key /app/a
 """
-"""They install nothing, and work as long as the members let the old store in."""
+"""These tasks install nothing, and work as long as the members accept the old store's certificates."""
 WORKING = """
 stop; start; health; status; members; may --node n1; check; compare; usage; alarms.list; logs; certs.list;
 etcdctl -c version; backup.save; backup.verify; backup.list; backup.prune; audit; certs.init; certs.issue --name late

@@ -1,4 +1,4 @@
-"""The ways on from an outdated certificate store. One member is enough: the votes have unit tests."""
+"""How to continue from an outdated certificate store. One member is enough, because the votes have unit tests."""
 
 from __future__ import annotations
 

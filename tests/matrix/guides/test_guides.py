@@ -66,7 +66,7 @@ kubectl --kubeconfig super-admin.conf wait --for=create --timeout=120s serviceac
 
 @contextmanager
 def reading(lab, **clients):
-    """The home has a short path, because pytest's would change the layout of the output."""
+    """Yield a reader of a guide. Its home has a short path, because pytest's would change the layout of the output."""
     with tempfile.TemporaryDirectory(prefix="") as home:
         Path(home, "etcd").mkdir()
         own = {"HOME": home, "HISTFILE": "", "ETCDCTLREMOTE_INVENTORY": ""}

@@ -1,4 +1,4 @@
-"""What a distribution brings along: its package of etcd, its sudoers, its sudo. What is advised is done word for word."""
+"""A distribution's own etcd package, sudoers and sudo. The tests follow the advice word for word."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = pytest.mark.cluster
 
 SUDOERS = "Defaults secure_path=/sbin:/bin:/usr/sbin:/usr/bin\nDefaults log_input\n"
-"""RHEL's path, and what auditors ask for."""
+"""RHEL's `secure_path`, and the input logging that auditors ask for."""
 PACKAGE = "/root/etcd-server.deb"
 INSTALL = f"dpkg -i --force-depends {PACKAGE} >/dev/null 2>&1 && systemctl is-enabled -q etcd"
 KEYS = "find /var/log/sudo-io -type f -exec zgrep -l 'PRIVATE KEY' {} + || :"
@@ -29,7 +29,7 @@ KEYS = "find /var/log/sudo-io -type f -exec zgrep -l 'PRIVATE KEY' {} + || :"
 
 @pytest.fixture(scope="module")
 def package(tmp_path_factory: pytest.TempPathFactory) -> bytes:
-    """Debian's own."""
+    """Download Debian's package `etcd-server`."""
     folder = tmp_path_factory.mktemp("package")
     words = ["apt-get", "-o", "APT::Sandbox::User=root", "download", "etcd-server"]
     done = subprocess.run(words, cwd=folder, capture_output=True, text=True)
@@ -83,7 +83,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     execute(third, "useradd --system other")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
 
-    # Another user gets the number of one who was deleted: the data follows the name.
+    # Another user gets the deleted user's UID. The data must belong to the name `etcd` again.
     execute(first, "systemctl stop etcd && userdel etcd && useradd --system other")
     drive.deploy(lab3)
     assert drive.must(lab3, "health").out.count("is healthy") == 3
@@ -100,7 +100,7 @@ def _findings(lab: Lab) -> dict[str, dict[str, str]]:
 
 
 def _obey(node: LabNode, advice: str) -> None:
-    """Type the commands that a message has, as the user who logs in."""
+    """Run the `sudo` commands in a message as the login user."""
     commands = re.findall(r"`(sudo [^`]+)`", advice)
     assert commands, advice
     for command in commands:

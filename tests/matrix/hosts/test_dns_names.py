@@ -109,6 +109,6 @@ def test_names_that_no_longer_resolve_are_blamed_and_no_firewall(named: Lab) -> 
         blames("cannot resolve", *task)
     execute(named.node("n2"), "systemctl restart --no-block etcd")
     blames("cannot resolve", "status")
-    for node in named.nodes:  # the name server no longer even refuses
+    for node in named.nodes:  # the name server now times out instead of refusing
         execute(node, "iptables -A INPUT -p udp --dport 53 -j DROP")
     blames("cannot resolve", "status")

@@ -1,4 +1,4 @@
-"""Hosts that are somebody else's: every task says whose they are, before anything else, and leaves them alone."""
+"""On hosts of another cluster, every task first says whose they are, and changes nothing."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ CHANGING = (
     ("replace-node", "--name", "n3", "-y"),
 )
 NAMING = ("stop", "destroy", "recover")
-"""Those that take the cluster's name."""
+"""The tasks that need `--confirm`."""
 HARMFUL = ("quorum", "systemctl", "disable", "move", "empty", "restart", "`deploy`", "`start`")
-"""Words of advice that would end, or replace, an etcd that serves."""
+"""Words that would show advice to stop or replace a serving etcd."""
 
 UNIT = """[Service]
 Type=notify
@@ -50,11 +50,11 @@ REINSTALL = """systemctl disable --now etcd
 rm -r /etc/etcd /opt/etcd /etc/systemd/system/etcd.service /usr/local/bin/etcd*
 userdel etcd; groupdel etcd; systemctl daemon-reload
 """
-"""What is left of a member on a disk of its own when its host gets a new system."""
+"""Creates what remains of a member on a separate disk after its host is reinstalled."""
 
 
 def install(lab: Lab, data: str) -> None:
-    """Make a cluster without TLS, as the distribution's package has it: of our release, which the nodes hold."""
+    """Install a cluster without TLS in the layout of the distribution's package, with the release that the nodes have."""
     members = ",".join(f"{node.name}=http://{node.address}:2380" for node in lab.nodes)
     for node in lab.nodes:
         settings = {
@@ -80,7 +80,7 @@ def get(lab: Lab) -> list[str]:
 
 
 def recognised(lab: Lab, *task: str, says: str) -> None:
-    """Assert that a task ends with whose each host is, and advises nothing that would hurt it."""
+    """Assert that a task is refused with each host's owner, and gives no harmful advice."""
     done = drive.run(lab, *task)
     assert done.code == 4, done
     for node in lab.nodes:

@@ -21,7 +21,7 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = pytest.mark.cluster
 
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
-"""All that was logged by now, as it was told."""
+"""Prints the messages of the whole systemd journal."""
 PROXIES = ("http_proxy", "HTTPS_PROXY", "ALL_PROXY")
 NOISE = "echo 'Welcome to this host!'; echo 'mind the gap' >&2\n"
 MODES = {
@@ -101,7 +101,7 @@ def test_the_wrapper_reaches_its_member_past_a_proxy(lab3: Lab) -> None:
 
 @pytest.mark.parametrize("login", ["a.b", "DBA", "a.b@example.org"])
 def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, login: str) -> None:
-    """It types the right password. sudo skips files with a dot, and reads a name in capitals as an alias."""
+    """The password is right. sudo skips files whose name has a dot, and reads a name in capitals as an alias."""
     password = give_password(lab3)
     rename = 'gpasswd -d admin sudo && sed -i "s/^admin:/$1:/" /etc/passwd /etc/shadow'
     each(lab3.nodes, lambda node: execute(node, rename, login))

@@ -1,4 +1,4 @@
-"""Addresses, ways and places that are not the usual ones, on real nodes."""
+"""Unusual addresses, routes, ports and paths, on real nodes."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None
 
 @contextmanager
 def _overlay(lab: Lab) -> Iterator[None]:
-    """Give each node a wg0 with an address of its own, that the others reach by way of the first interface."""
+    """Give each node an address on an interface wg0, which the others reach through its first interface."""
     own = {node: f"192.0.2.{number}" for number, node in enumerate(lab.nodes, 11)}
     try:
         for node, address in own.items():
@@ -130,7 +130,7 @@ def _nat(own: dict[LabNode, str]) -> Iterator[None]:
             execute(node, 'for there; do ip route del "$there" 2>/dev/null; done; true', *own.values())
 
 
-# -- ways ------------------------------------------------------------------------------------
+# -- routes ----------------------------------------------------------------------------------
 
 
 def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: LabFactory) -> None:
@@ -231,7 +231,7 @@ def _key(certificate: x509.Certificate) -> str:
 
 
 def _deployed(lab: Lab) -> None:
-    """Deploy; then it holds together, and nothing is left to do."""
+    """Deploy, and assert that nothing is left to do and that every member reads a new key."""
     drive.deploy(lab)
     drive.assert_converged(lab)
     drive.put(lab.nodes[0], "deployed", "in the end")

@@ -1,6 +1,6 @@
-"""A user etcd who was taken over, on real nodes: links, pipes and files of his wherever tasks work in his directories.
+"""A compromised user `etcd` plants links, pipes and files wherever tasks work in its directories, on real nodes.
 
-What lies outside of them stays as it is; the task does its work all the same, or says what is wrong.
+Files outside those directories must not change. Each task either does its work or says what is wrong.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ SEEN = "find /srv /bystander -printf '%p %y %m %u:%g %T@ %s\\n' | sort; find /sr
 
 @contextmanager
 def others(lab: Lab) -> Iterator[None]:
-    """Have files of root's on every node, and find them afterwards as they were."""
+    """Create files of root on every node, and assert after the test that they are unchanged."""
     each(lab.nodes, lambda node: execute(node, OTHERS))
     before = each(lab.nodes, lambda node: execute(node, SEEN))
     yield
@@ -48,7 +48,7 @@ def others(lab: Lab) -> Iterator[None]:
 
 
 def his(node: LabNode, script: str, place: str = DATA) -> str:
-    """Do something in a directory as the user that etcd runs as."""
+    """Run a script in a directory as etcd's user."""
     return execute(node, 'cd "$1" && exec runuser -u etcd -- sh -euc "$2"', place, script)
 
 

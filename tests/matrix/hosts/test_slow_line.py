@@ -26,7 +26,7 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = pytest.mark.cluster
 
 MOST = 30_000
-"""Bytes from one host for one observation."""
+"""The most bytes that one observation may transfer from one host."""
 
 
 @pytest.mark.preinstalled
@@ -63,7 +63,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
 @pytest.mark.alone
 @pytest.mark.preinstalled
 def test_a_member_restarts_over_a_slow_line(lab3: Lab) -> None:
-    """From a phone's line, 150 ms and 2 Mbit/s for all hosts together. Only that one, behind the same safety check."""
+    """A mobile connection: 150 ms, and 2 Mbit/s for all hosts together. Only that member restarts, after the usual check."""
     saved_cluster.restore(lab3)
     before = drive.pids(lab3)
     with slow_line(lab3):

@@ -1,4 +1,4 @@
-"""The lab's nodes are what they say they are: whole hosts, each its own."""
+"""The lab's nodes behave as complete and separate hosts."""
 
 from __future__ import annotations
 
@@ -71,9 +71,9 @@ def test_root_logs_in_by_key(lab3: nodes.Lab) -> None:
 
 @contextmanager
 def neighbour() -> Iterator[Callable[[str], bool]]:
-    """Another machine, whose way to all others is this one; gives whether it reaches an sshd.
+    """Simulate another machine that routes through this one. Yield a function that tells whether it reaches an sshd.
 
-    It is a network namespace. This machine forwards what comes from there, as one does that shares its connection.
+    It is a network namespace. This machine forwards its packets, as one that shares its connection does.
     """
     name = f"lab-{os.getpid()}"
     link = f"lab{os.getpid()}"
@@ -177,7 +177,7 @@ WantedBy=multi-user.target
 
 
 def test_reset_works_on_a_powered_off_node(lab3: nodes.Lab) -> None:
-    """Though its etcd waits for members that are no more, and the boot waits for its etcd."""
+    """Its etcd waits for members that no longer exist, and its boot waits for its etcd."""
     node = lab3.nodes[1]
     write(node, "/etc/systemd/system/etcd.service", WAITING)
     execute(node, "systemctl enable etcd.service")
@@ -281,7 +281,7 @@ def test_up_is_idempotent_and_refuses_another_shape(
         with pytest.raises(Refused, match="already exists, with 1 debian12 nodes"):
             nodes.up(name, nodes.Shape(nodes=2, owner=owners.me()), tmp_path)
         assert name in {lab.name for lab in nodes.list_labs()}
-        first.password.unlink()  # as a lab of a former release has it
+        first.password.unlink()  # as in a lab of an earlier release
         nodes.up(name, shape, tmp_path, say=said.append)
         assert f"`lab.down --name {name}`, then `lab.up --name {name}`" in said[-1]
     finally:

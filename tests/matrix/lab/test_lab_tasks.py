@@ -1,4 +1,4 @@
-"""The lab as its tasks give it: an inventory that works at once, a list, and nothing left afterwards."""
+"""The lab's tasks create an inventory that works at once, list the labs, and leave nothing behind."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_lab_tasks_create_list_and_remove_a_usable_lab(tmp_path: Path, lab_pool:
 
 
 def test_a_lab_belongs_to_its_folder(tmp_path: Path, lab_pool: object) -> None:
-    """Two checkouts have a lab of the same name each; neither sees, takes up or removes the other's."""
+    """Two checkouts each have a lab of the same name. Neither sees, reuses or removes the other's."""
     name = f"both-{owners.me().partition(':')[0]}"
     ours = tmp_path / "ours"
     theirs = tmp_path / "theirs"

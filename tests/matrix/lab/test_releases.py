@@ -1,4 +1,4 @@
-"""Releases are laid out as the official site does, and never trusted without their sum."""
+"""Release archives have the official layout, and are never trusted without their checksum."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Whoever does only what the program says comes out of what once went in a circle: links, certificates, hosts, quotas.
+"""Following the advice resolves faults whose advice once went in a circle: links, certificates, hosts, quotas.
 
-One cluster of four nodes for all, three of them members: each test leaves it well, but the last.
+All tests share one lab of four nodes, three of them members. Each test but the last leaves the cluster healthy.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ CLOSE = 'iptables -w -I INPUT -s "$1" -p tcp --dport 2380 -j DROP'
 
 @pytest.fixture(scope="module")
 def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
-    """Three members, and a host that is none yet."""
+    """Return a cluster of three members, and a spare host."""
     found = lab_for_module(Shape(4), NEWEST)
     drive.name_only(found, "n1", "n2", "n3")
     drive.edit(found, settings=f'{{quota-backend-bytes: "{full_database.QUOTA}000000"}}')
@@ -35,7 +35,7 @@ def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 
 
 def kept(*nodes: LabNode) -> None:
-    """Assert that all hold what was written, and the same."""
+    """Assert that these nodes have the written key, and the same data."""
     assert {drive.get(node, "precious") for node in nodes} == {"kept"}
     invariants.assert_consistent(list(nodes))
 

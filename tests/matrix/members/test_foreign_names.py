@@ -1,4 +1,4 @@
-"""A member that was added past us, called by what would be lines of a unit: it takes no other node with it."""
+"""A member that was added by hand has a name that contains unit lines. It must not get into another node's unit."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NAME = "x\nExecStartPre=+/usr/bin/true\nSyslogIdentifier"
-"""Any text is a name to etcd. In a list of members an address follows, and systemd would take all of it for good."""
+"""etcd accepts any text as a name. In a member list an address follows it, so systemd would accept all these lines."""
 PORT = 2390
 
-# $1 the node's address, $2 the others as `NAME=URL`, $3 the name by which it calls itself in the end. etcd wants a
-# plain name for a first start; whoever has data may call itself what it likes.
+# $1 is the node's address, $2 the other members as `NAME=URL`, and $3 the final name. etcd demands a plain name at the
+# first start, but a member with data may take any name.
 STRANGER = rf"""
 cd /etc/etcd/pki/current
 again() {{ n=0; until "$@" >/tmp/said 2>&1; do n=$((n+1)); [ $n -lt 60 ] || {{ cat /tmp/said; exit 1; }}; sleep 0.5; done; }}
@@ -40,11 +40,11 @@ start "$3"
 
 NOWHERE = """n=0; until etcdctl.sh member add y --peer-urls='https://a"$(id)b;c:2380' >/dev/null
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
-"""An address to etcd, too."""
+"""etcd also accepts such a text as an address."""
 
 
 def joins(lab: Lab, node: LabNode) -> str:
-    """Have a member that nobody knows run on a node, with that node's certificates; return its id in hex."""
+    """Run a member that is not in the inventory on a node, with that node's certificates. Return its ID in hex."""
     others = ",".join(f"{each.name}=https://{each.address}:2380" for each in lab.nodes)
     execute(node, STRANGER, node.address, others, NAME)
     (member,) = (
@@ -54,7 +54,7 @@ def joins(lab: Lab, node: LabNode) -> str:
 
 
 def lines(node: LabNode) -> list[str]:
-    """Read a node's unit, without the list of members and whose release it runs."""
+    """Read a node's unit, without the line that has the member list."""
     text = execute(node, 'cat "$1"', Layout.UNIT).splitlines()
     return [line for line in text if "--initial-cluster=" not in line]
 

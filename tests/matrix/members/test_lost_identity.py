@@ -21,7 +21,7 @@ IDENTITY = "/etc/etcd/identity"
 
 
 def _added_without_identity(lab, *words) -> str:
-    """Kill the task after `member add`, and take the identity away, as a reboot would. Return it."""
+    """Kill the task after `member add`, and delete the identity file, as a reboot would. Return its content."""
     fourth = lab.node("n4")
     named(lab, "n4")
     added = f"add n4 (https://{fourth.address}:2380) to the member list as a learner"
@@ -55,7 +55,7 @@ def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_fa
         until(lambda: execute(fourth, LOG_MADE))
         adding = drive.start(lab, "add-node", "-y")
         drive.await_event(lab, adding, "stage", "Start n4", runs=2)
-        time.sleep(5)  # for the task to say what it waits for
+        time.sleep(5)  # time for the task to say what it waits for
     done = drive.finish(adding)
 
     assert done.code == 0, done

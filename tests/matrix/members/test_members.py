@@ -1,7 +1,7 @@
-"""Members come, go, are replaced and move, on real nodes, while applications write.
+"""Members are added, removed, replaced and moved on real nodes, while applications write.
 
-One lab of five nodes for all: each test brings the cluster to the members it needs, by the tasks themselves.
-The first three have addresses that end in .2, .21 and .22, so that a member that is taken for another shows.
+All tests share one lab of five nodes, and each uses the tasks to get the members that it needs. The first three addresses
+end in .2, .21 and .22, so that a match on a prefix of an address would show.
 """
 
 from __future__ import annotations
@@ -31,20 +31,20 @@ from tests.reporting import SUMMARY_LINE
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NEAR = {"n1": "2", "n2": "21", "n3": "22"}
-"""The last number of the addresses that some nodes get besides."""
+"""The last octet of the second address that these nodes get."""
 ADD = 'ip addr show to "$1" | grep -q . || ip addr add "$1/24" dev eth0'
 WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 
 
 def near(node: LabNode) -> str:
-    """Return the address by which a node is a member."""
+    """Return the address that a node has in the member list."""
     last = NEAR.get(node.name)
     return f"{node.address.rpartition('.')[0]}.{last}" if last else node.address
 
 
 @pytest.fixture(scope="module")
 def lab(lab_for_module: Callable[[labs.Shape, str], Lab]) -> Iterator[Lab]:
-    """Five nodes, known to etcd by other addresses than to SSH."""
+    """Yield five nodes, some of which have one address for etcd and another for SSH."""
     found = lab_for_module(labs.Shape(5), NEWEST)
     for node in found.nodes:
         if node.name in NEAR:
@@ -62,7 +62,7 @@ def lab(lab_for_module: Callable[[labs.Shape, str], Lab]) -> Iterator[Lab]:
 
 
 def inventory(lab: Lab, *names: str) -> None:
-    """Have the inventory name these nodes, as the full one writes them."""
+    """Write an inventory with only these nodes, copied from the full one."""
     lines = (lab.state / "all.yaml").read_text("utf-8").splitlines()
     kept = [line for line in lines if not (found := re.match(r"  (n\d): ", line)) or found[1] in names]
     lab.inventory.write_text("\n".join(kept) + "\n", "utf-8")
@@ -89,7 +89,7 @@ def _serves(node: LabNode) -> bool:
 
 
 def are(lab: Lab, *names: str) -> None:
-    """Assert that these are the voters by every one of them, that they hold the same, and nothing is left to do."""
+    """Assert that every member lists exactly these voters, that all have the same data, and that nothing is left to do."""
     nodes = [lab.node(name) for name in names]
     for node in nodes:
         assert invariants.member_list(node) == {each.name: f"https://{each.address}:2380" for each in nodes}
@@ -171,7 +171,7 @@ def test_bad_input_changes_nothing(lab: Lab) -> None:
 
 
 def near_of(lab: Lab, name: str) -> str:
-    """Return the address by which a node of the module's lab is a member."""
+    """Return the address that a node of the module's lab has in the member list."""
     return lab.node(name).address
 
 
@@ -214,7 +214,7 @@ def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path)
 
 GHOST = """n=0; until etcdctl.sh member add ghost --peer-urls=https://192.0.2.9:2380 >/dev/null
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
-"""etcd takes nobody in until all have had their links for five seconds."""
+"""Retries, because etcd adds no member until all have been connected for five seconds."""
 
 
 def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
@@ -255,7 +255,7 @@ def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp
 
 
 def corrupt(lab: Lab, folder: Path, member: str) -> None:
-    """Have etcd believe that a member (0: nobody knows which) holds other data: no etcdctl raises an alarm."""
+    """Raise a CORRUPT alarm for a member, or for an unknown one with 0. This uses the API, because etcdctl cannot do it."""
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (folder / name).write_text(execute(lab.node("n2"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
@@ -314,7 +314,7 @@ head -c 1000000 /dev/urandom | base64 -w0 | head -c 1300000 | etcdctl.sh put "bi
 
 
 def test_add_node_reports_the_database_transfer_progress(lab: Lab) -> None:
-    """etcd is silent until it has caught up: bytes, how fast they come, and how long yet, are seen on its disk."""
+    """The learner does not answer until it has caught up, so size, speed and remaining time are read from its disk."""
     ensure(lab, "n1", "n3", "n5")
     execute(lab.node("n1"), BIG)
     inventory(lab, "n1", "n3", "n4", "n5")

@@ -17,7 +17,7 @@ WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 
 @pytest.fixture(scope="module")
 def lab(lab_for_module):
-    """Three members, and a host that is none yet."""
+    """Return a cluster of three members, and a spare host."""
     lab = lab_for_module(Shape(4), NEWEST)
     drive.name_only(lab, "n1", "n2", "n3")
     drive.deploy(lab)

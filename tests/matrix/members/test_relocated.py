@@ -1,4 +1,4 @@
-"""All nodes got new addresses, or one became three: the first refusal names the way, and that way ends well."""
+"""All nodes got new addresses, or one became three. The first refusal names the right task, and that task succeeds."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ WRITE = "for n in 1 2 3 4 5 6 7 8 9; do etcdctl.sh put kept/$n $n >/dev/null; do
 
 @pytest.fixture
 def moving(lab3: Lab) -> Iterator[Lab]:
-    """Three nodes that get their addresses back at the end: others use them afterwards."""
+    """Yield three nodes, and restore their addresses afterwards, because other tests reuse them."""
     had = {node.name: execute(node, HAS).split() for node in lab3.nodes}
     yield lab3
     for node in lab3.nodes:
@@ -30,7 +30,7 @@ def moving(lab3: Lab) -> Iterator[Lab]:
 
 
 def at(lab: Lab, last: int) -> dict[str, str]:
-    """Return an address for each node; the last number of the first one is given."""
+    """Return consecutive addresses for the nodes. `last` is the last octet of the first one."""
     return {
         node.name: f"{node.address.rpartition('.')[0]}.{last + number}"
         for number, node in enumerate(lab.nodes)
@@ -38,7 +38,7 @@ def at(lab: Lab, last: int) -> dict[str, str]:
 
 
 def inventory(lab: Lab, nodes: Mapping[str, str]) -> None:
-    """Have the inventory name these nodes, and SSH take their host keys as new."""
+    """Write these nodes into the inventory, and have SSH accept their new host keys."""
     text = re.sub(r"^  n\d: .*\n", "", lab.inventory.read_text("utf-8"), flags=re.M)
     text = text.replace("ssh: {user", "ssh: {host_keys: accept-new, user")
     lines = "".join(f"  {name}: {value}\n" for name, value in nodes.items())
@@ -54,13 +54,13 @@ def advised(lab: Lab, task: str) -> tuple[str, ...]:
 
 
 def obey(lab: Lab, *way: str) -> None:
-    """Do what was advised: a busy machine takes its time over three restarts, one after the other."""
+    """Run the advised task with a long timeout, because three restarts are slow on a busy machine."""
     done = drive.finish(drive.start(lab, *way), 500)
     assert done.code == 0, done
 
 
 def are(lab: Lab, nodes: Mapping[str, str]) -> int:
-    """Assert that these are the members, that they have all keys, and nothing is left to do; return the revision."""
+    """Assert that these are the members, that they have all keys, and that nothing is left to do. Return the revision."""
     for node in lab.nodes:
         assert invariants.member_list(node) == {
             name: f"https://{address}:2380" for name, address in nodes.items()

@@ -1,4 +1,4 @@
-"""Members that joined as learners on an old 3.5 come to 3.6 as what they are. Real etcd on loopback; no nodes."""
+"""Members that joined as learners on an old 3.5 are still voters on 3.6. Real etcd on loopback; no nodes."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Trio:
         return done.stdout
 
     def patiently(self, *words: str) -> str:
-        """Ask until etcd agrees: fresh links and learners take some seconds."""
+        """Retry etcdctl until it succeeds. New connections and learners need some seconds."""
         end = time.monotonic() + SECONDS
         while True:
             try:
@@ -57,7 +57,7 @@ class Trio:
             time.sleep(0.3)
 
     def start(self, node: str, version: str) -> None:
-        """Start a member with its data; a new one where it has none."""
+        """Start a member on its data, or as a new member if it has none."""
         client = self.clients.setdefault(node, f"http://127.0.0.1:{free_port()}")
         peer = self.peers.setdefault(node, f"http://127.0.0.1:{free_port()}")
         words = [
@@ -78,7 +78,7 @@ class Trio:
         return self.place / f"{node}.log"
 
     def serves(self, node: str) -> bool:
-        """Wait until a member serves, or has ended."""
+        """Wait until a member serves or exits, and return whether it serves."""
         end = time.monotonic() + SECONDS
         while self.running[node].poll() is None and time.monotonic() < end:
             try:
@@ -107,7 +107,7 @@ class Trio:
 
 @pytest.fixture
 def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
-    """Two that joined one on 3.5.16, all brought to 3.5.37, the oldest last."""
+    """Yield three members of which two joined on 3.5.16. All were upgraded to 3.5.37, the founder last."""
     found = Trio(tmp_path, programs)
     try:
         found.start("n1", "3.5.16")
@@ -126,7 +126,7 @@ def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
 
 
 def test_3_6_starts_only_after_the_member_list_is_rewritten(trio: Trio) -> None:
-    """Without that it ends on the database of who restarted last; the list of 3.5 shows nothing of it."""
+    """Otherwise 3.6 exits on the database of the member that restarted last. The member list of 3.5 does not show that."""
     trio.stop("n1")
     trio.start("n1", "3.6.18")
     assert not trio.serves("n1")

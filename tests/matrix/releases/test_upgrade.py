@@ -55,7 +55,7 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
 
 
 def back(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
-    """One line at a time, and never two, nor to 3.4; killed in between, the same command goes on."""
+    """Downgrade one minor version at a time, and never to 3.4. After a kill, the same command continues."""
     refused(lab, 4, "one minor version at a time", "downgrade", "--to", "3.5")
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         killed(lab, "restart etcd", "downgrade", "--to", "3.6")
@@ -73,7 +73,8 @@ def back(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
     drive.assert_converged(lab)
 
 
-# A release that takes its settings, and ends on real data. Were it newer than `.complete`, it would be unpacked anew.
+# A release that accepts its settings, but exits on real data. If it were newer than `.complete`, it would be unpacked
+# again.
 BROKEN = r"""
 cd /opt/etcd/v3.6.18 && mv etcd etcd.real && cat >etcd <<'EOF' && chmod 755 etcd
 #!/bin/sh
@@ -89,13 +90,14 @@ touch .complete
 """
 
 
-@pytest.mark.timeout(900)  # eleven runs of the program, most with all that comes before an upgrade
+@pytest.mark.timeout(900)  # eleven runs of the program, most with all checks before an upgrade
 def test_failed_upgrade_is_rolled_back_and_can_be_finished(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
-    """From a release that is too old for 3.6: stopped over, paused, killed, refused, put back, and brought to its end.
+    """An upgrade from a release that is too old for 3.6 is paused, killed, refused, rolled back and finished.
 
-    3.5.16 keeps whom it removed and promoted badly (etcd-io/etcd#19557, #20793): nobody is back afterwards.
+    It first goes to a newer 3.5. 3.5.16 stores removed and promoted members wrongly (etcd-io/etcd#19557, #20793), and no
+    removed member may come back.
     """
     for version in ("3.5.37", "3.6.18"):
         release(version)
@@ -140,7 +142,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
 def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
-    """On the way up it is replaced. On the way down etcd takes no new member, so the next run puts it back."""
+    """During an upgrade it is replaced. During a downgrade etcd accepts no new member, so the next run rolls it back."""
     release("3.6.18")
     lab = lab_factory(3, version="3.5.37", disks=DATA_IN_MEMORY)
     drive.deploy(lab)
@@ -186,7 +188,7 @@ def left_down(lab: Lab, version: str, *words: str) -> LabNode:
 
 
 def killed(lab: Lab, step: str, *words: str) -> None:
-    """Run a task, and die the moment the first step of this title is done."""
+    """Run a task, and kill it as soon as the first step with this title is done."""
     plan = drive.document(lab, *words, "--dry-run")
     titles = [each["step"] for stage in plan["stages"] for each in stage["steps"]]
     done = drive.run(lab, "any", str(titles.index(step)), "after", *words, "-y", program=CUT)
@@ -194,7 +196,7 @@ def killed(lab: Lab, step: str, *words: str) -> None:
 
 
 def refused(lab: Lab, code: int, said: str, *words: str) -> None:
-    """A task ends with this exit code and says that; nothing changes."""
+    """Assert that a task ends with this exit code and message, and changes nothing."""
     before = lab.inventory.read_bytes(), drive.pids(lab)
     done = drive.run(lab, *words, "-y")
     assert done.code == code, done

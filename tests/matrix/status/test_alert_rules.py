@@ -23,7 +23,7 @@ OURS = "etcdctl_remote_"
 
 
 def within(histogram, low, high):
-    """All observations are between two bounds."""
+    """Return the series of a histogram whose observations all lie between two bounds."""
     return {
         f'{histogram} le="{low}"': 0,
         f'{histogram} le="{high}"': "0+60",
@@ -35,7 +35,7 @@ def members(metric, *values):
     return {f'{metric} node="n{number}"': value for number, value in enumerate(values, 1)}
 
 
-# Series that fire it, then series that do not. A value is a constant, or `START+STEP` a minute.
+# For each alert: series that fire it, then series that do not. A value is a constant, or `START+STEP` a minute.
 CASES = {
     "MemberDown": ({"up": 0}, {"up": 1}),
     "NoQuorum": (

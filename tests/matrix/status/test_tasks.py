@@ -1,4 +1,4 @@
-"""Every other task on real nodes: what it does, what it says."""
+"""The remaining tasks on real nodes: their effect and their output."""
 
 from __future__ import annotations
 
@@ -137,7 +137,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
 
 
 def pause(lab: Lab, process: subprocess.Popen[str]) -> None:
-    """Suspend a run while it writes nothing to the journal: another run would wait for that."""
+    """Suspend a run at a moment when it does not hold the journal's lock, which would block other runs."""
     while True:
         process.send_signal(signal.SIGSTOP)
         os.waitpid(process.pid, os.WUNTRACED)

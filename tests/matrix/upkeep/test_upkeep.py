@@ -1,7 +1,7 @@
-"""Databases that grow, fill and go bad on real nodes: what gives the room back, and the writes.
+"""Databases grow, fill up and get corrupted on real nodes. The tasks free the space, and make writes work again.
 
-One cluster for all, whose quota is small, and whose members compare their data every second; each test fills it with what
-it needs, and leaves it well.
+All tests share one cluster with a small quota, whose members compare their data every second. Each test fills it as
+needed, and leaves it healthy.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ COPIES = "ls /var/lib/etcd/member/snap/ | grep -c db.tmp || true"
 
 @dataclass(frozen=True)
 class UpkeepCluster:
-    """A cluster, and what applications ask it with."""
+    """A cluster, and a TLS context for its clients."""
 
     lab: Lab
     context: ssl.SSLContext
@@ -44,7 +44,7 @@ class UpkeepCluster:
 
 
 CHECKS = {"3.4": "experimental-corrupt-check-time", "3.5": "experimental-compact-hash-check-time"}
-"""What has the members compare their data, where it is not called `compact-hash-check-time`."""
+"""The flag for the corruption check's interval, in versions where it is not `compact-hash-check-time`."""
 
 
 @pytest.fixture(scope="module", params=FOR_TESTS)
@@ -53,7 +53,7 @@ def upkeep(
     lab_for_module: Callable[[labs.Shape, str], Lab],
     tmp_path_factory: pytest.TempPathFactory,
 ) -> UpkeepCluster:
-    """Three nodes with a cluster."""
+    """Deploy three members with a small quota, and a corruption check every second."""
     lab = lab_for_module(labs.Shape(3), request.param)
     check = CHECKS.get(request.param[:3], "compact-hash-check-time")
     drive.edit(lab, settings=f"{{quota-backend-bytes: {full_database.QUOTA * MB}, {check}: 1s}}")
@@ -66,14 +66,14 @@ def revision(lab: Lab) -> int:
 
 
 def ragged(lab: Lab, ask: GatewayClient, megabytes: int, keep: int) -> None:
-    """Have databases of that size in which little is left."""
+    """Grow the databases to `megabytes`, and then delete and compact all but `keep` megabytes."""
     database_load.fill(ask, megabytes)
     database_load.delete(ask, "fill", f"{megabytes - keep:05}")
     drive.must(lab, "compact", "-y", "--revision", str(revision(lab)))
 
 
 def in_time(lab: Lab, silent: Mapping[str, float]) -> str:
-    """Assert that nobody was silent for longer than the plan said; say for how long each was."""
+    """Assert that no member was unresponsive for longer than the plan predicted. Return each one's time, for the summary."""
     (first, *_) = (entry for entry in last_run(lab) if entry["event"] == "plan")
     steps = [step for stage in first["stages"] for step in stage["steps"]]
     said = {
@@ -118,7 +118,7 @@ def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
 
 SPOIL = """db=/var/lib/etcd/member/snap/db
 for at in $(grep -abo "$1" $db | cut -d: -f1); do printf X | dd of=$db bs=1 seek="$at" conv=notrunc status=none; done"""
-"""Change a byte of a value under a member that runs, also in free pages: it reads its file through the same memory."""
+"""Changes one byte of a value in a running member's file, also in free pages. etcd maps the file, so it sees the change."""
 PRECIOUS = "precious-precious-precious"
 
 
@@ -134,7 +134,7 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     while not (found := drive.document(lab, "alarms")["alarms"]):
         assert time.monotonic() < end, "etcd has not found it"
     assert [alarm["alarm"] for alarm in found] == ["CORRUPT"]
-    if found[0]["node"]:  # etcd before 3.6 names nobody
+    if found[0]["node"]:  # before 3.6, the alarm names no member
         assert found[0]["node"] == "n3"
         _nobodys(upkeep.ask(), str(int(found[0]["id"], 16)))
     done = drive.run(lab, "alarms.resolve", "-y")
@@ -146,12 +146,12 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     assert {drive.get(each, "gold") for each in lab.nodes} == {PRECIOUS}
     drive.put(
         lab.nodes[1], "after", "all"
-    )  # who was there at a compaction tells another hash of that very revision
+    )  # a member that took part in a compaction reports another hash for that revision
     invariants.assert_consistent(lab.nodes)
 
 
 def _nobodys(ask: GatewayClient, member: str) -> None:
-    """Have the alarm name nobody."""
+    """Replace a member's CORRUPT alarm with one that names no member."""
     for action, id in (("ACTIVATE", "0"), ("DEACTIVATE", member)):
         ask("/v3/maintenance/alarm", {"action": action, "memberID": id, "alarm": "CORRUPT"})
 
@@ -162,7 +162,7 @@ KILLED_IN_IT = f"""etcdctl.sh --command-timeout=60s defrag >/dev/null 2>&1 & sle
 ls /var/lib/etcd/member/snap/db.tmp.* >/dev/null && systemctl kill -s KILL etcd && sleep {LEFT_OVER}
 until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done
 {COPIES}"""
-"""End an etcd in the middle of its copy, and wait until systemd has brought it back; how many copies lie there then."""
+"""Kills etcd during a defragmentation, waits until systemd has restarted it, and prints the number of leftover copies."""
 
 
 @pytest.mark.parametrize("version", BUILT_WITH_GO)
