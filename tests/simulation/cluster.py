@@ -69,7 +69,7 @@ class ClusterWorld:
     links: set[frozenset[str]] = field(default_factory=set)
     """The pairs of members that are connected. A connection survives a change of certificates, but not a restart."""
     strangers: list[str] = field(default_factory=list)
-    """Each time that a member served a certificate that a running peer would refuse in a new handshake."""
+    """One line for each pair of running members that could not have made a new connection after a step."""
 
     clings: bool = False
     """Whether etcd ignores requests to transfer the leadership."""
