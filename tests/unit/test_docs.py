@@ -22,7 +22,7 @@ OWN_NAMES = {name: own for own, aliases in namespace.task_names.items() for name
 
 
 def documents() -> tuple[Path, ...]:
-    """List the Markdown files of the sources: those git knows, or would take."""
+    """List the Markdown files that git tracks or does not ignore."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"],
         cwd=ROOT,
@@ -59,7 +59,7 @@ def anchors(path: Path) -> set[str]:
 
 
 def links(path: Path) -> Iterator[str]:
-    """Yield the targets of a file's relative links; code is no prose."""
+    """Yield the targets of a file's relative links, except those in code."""
     prose = re.sub(r"^```.*?^```", "", path.read_text("utf-8"), flags=re.M | re.S)
     for target in re.findall(r"\[[^\]]*\]\(([^)\s]+)\)", re.sub(r"`[^`\n]*`", "", prose)):
         if not re.match(r"[a-z]+:", target):

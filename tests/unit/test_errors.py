@@ -1,4 +1,4 @@
-"""Errors say where, what was seen and what helps; several of them become one, and none is lost."""
+"""Errors name the host, the fault and the remedy. Several are merged into one without losing any."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ RANKS: tuple[tuple[type[Problem], ...], ...] = (
     (Failed, TimedOut),
     (UsageError,),
 )
-"""From the gravest on."""
+"""In order of severity, the most severe first."""
 
 
 @pytest.mark.parametrize(

@@ -91,7 +91,7 @@ def test_a_wheel_has_every_script(wheel: ZipFile) -> None:
 
 
 def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
-    """By `page`: an installed package has them elsewhere."""
+    """An installed package has the pages in another place."""
     for path in (ROOT / "etcdctl_remote").rglob("*.py"):
         if "docs/" not in (text := path.read_text("utf-8")):
             continue

@@ -73,7 +73,7 @@ def test_words_after_a_task_can_reach_other_subjects(
 
 
 def test_unreadable_invoke_config_in_home_is_ignored(tmp_path: Path) -> None:
-    """`sudo -u` often keeps it: what cannot be read there is not needed."""
+    """`sudo -u` often keeps HOME. The file is not needed, so it does not matter that it is unreadable."""
     (tmp_path / ".invoke.yaml").mkdir()  # root may read everything but this
     done = run("audit", *MISSING, folder=tmp_path, env={"HOME": str(tmp_path)})
     assert (done.returncode, "no such file" in done.stderr) == (2, True), done.stderr
@@ -87,7 +87,7 @@ def test_list_and_version_flags_print_tasks_and_version(tmp_path: Path) -> None:
 
 
 def test_only_effective_invoke_core_options_are_offered(tmp_path: Path) -> None:
-    """What Invoke offers for local shell commands would be ignored; completion does not offer it either."""
+    """Invoke's options for local shell commands would have no effect, so completion does not offer them either."""
     kept = "complete print-completion-script write-pyc debug list-depth list-format help list dry version"
     done = run("--complete", "--", "etcdctl-remote", "--", folder=tmp_path)
     assert {f"--{name}" for name in kept.split()} == set(done.stdout.split())
@@ -215,7 +215,7 @@ def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("output", ["text", "json"])
 def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
-    """Ctrl-C while the inventory is read (a pipe nobody writes to): no traceback, and nothing to go on with."""
+    """Ctrl-C comes while the inventory is read from a silent pipe. There is no traceback, and no advice to continue."""
     pipe = tmp_path / "inventory.yaml"
     os.mkfifo(pipe)
     process = start("plan", "-o", output, folder=tmp_path)
@@ -230,7 +230,7 @@ def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
 
 
 def opened(pipe: Path) -> bool:
-    """Whether somebody opens the pipe for reading; if so he is left waiting there."""
+    """Whether a process has the pipe open for reading. If so, it is left blocked in its read."""
     with suppress(OSError):
         return os.open(pipe, os.O_WRONLY | os.O_NONBLOCK) > 0
     return False

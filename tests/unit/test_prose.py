@@ -17,7 +17,7 @@ ALLOWED = {
     ("errors.py", "_hints"): "folds hints that differ only in an `ssh` or `mkdir` command for their host",
     ("console/run/stage_numbers.py", "_name"): "finds a running stage in the shown plan, to number it",
 }
-"""They only change what is shown: if a text is reworded, it is shown in full, or without its number."""
+"""These places only affect the display: a reworded text is shown in full, or without its number."""
 
 
 def test_no_text_is_compared_searched_or_cut() -> None:
@@ -73,5 +73,5 @@ def test_a_planted_use_is_found(planted: str) -> None:
     ],
 )
 def test_comparing_facts_or_output_of_other_programs_is_allowed(harmless: str) -> None:
-    """etcd, systemd and ssh often say things in words alone."""
+    """etcd, systemd and ssh often report a fact only as text."""
     assert uses({"harmless": harmless}) == []

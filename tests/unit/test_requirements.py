@@ -22,7 +22,7 @@ def test_the_lock_holds_no_index_address() -> None:
 
 
 def test_every_pin_is_exact_and_has_a_hash() -> None:
-    """`pip install --require-hashes` takes it as a whole."""
+    """`pip install --require-hashes` demands that of every line."""
     pins = LOCK.replace("\\\n", " ").splitlines()
     assert len(pins) > 40
     for pin in pins:

@@ -1,4 +1,4 @@
-"""The search for private keys after every test on nodes: it finds each form of one, and nothing else."""
+"""The search for private keys that follows every test on nodes finds a key in every form, and nothing else."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def forms(key: Path) -> dict[str, bytes]:
-    """Write a key in each form in which it may get somewhere."""
+    """Return a key in each form in which it could leak."""
     pem = key.read_bytes()
     pkcs8 = ser.PrivateFormat.PKCS8, ser.NoEncryption()
     der = ser.load_pem_private_key(pem, None).private_bytes(ser.Encoding.DER, *pkcs8)
@@ -260,7 +260,7 @@ def test_the_arguments_in_an_audit_record_are_read() -> None:
 
 
 class Audit:
-    """A kernel's side: how it is set, and whether it takes rules."""
+    """A fake of the kernel's audit, which has a fixed status and refuses every rule."""
 
     def __init__(self, enabled: int = 0, pid: int = 0) -> None:
         self.state = (0, enabled, 0, pid, 0, 64, 0, 0)

@@ -33,7 +33,7 @@ nodes:
 
 @pytest.fixture
 def silent() -> Iterator[socket.socket]:
-    """A host that takes the connection and never says a word."""
+    """Yield a server that accepts connections and never answers."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(PATIENCE)
         yield listener
@@ -74,7 +74,7 @@ def test_terminated_task_exits_130_and_is_journaled(
 
 @needs_ssh
 def test_double_sigterm_from_timeout_gives_one_json_document(silent: socket.socket, folder: Path) -> None:
-    """It sends the signal twice in one breath, to the process and to its group."""
+    """`timeout` sends the signal twice in quick succession: to the process and to its group."""
     process = start("check", "-o", "json", folder=folder)
     with silent.accept()[0]:
         process.send_signal(signal.SIGTERM)
@@ -132,7 +132,7 @@ def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
 
 
 def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:
-    """A shell lets what it starts in the background ignore Ctrl-C: SIGTERM is meant for it all the same."""
+    """A shell starts background jobs with SIGINT ignored, but SIGTERM must still interrupt them."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
         with pytest.raises(KeyboardInterrupt), interrupt_on_sigterm():

@@ -12,7 +12,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 TEST_MODULE = re.compile(r"(?:^|\.)(?:test_\w+|conftest)(?:\.|$)")
 IMPORT_IN_TEXT = re.compile(r"\b(?:from|import) (tests\.[\w.]+)")
-"""In the text of a program that a test starts."""
+"""Matches an import in the source text of a program that a test starts."""
 
 
 def imported_names(source: str) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Object stores that refuse, and credentials: found where the clouds' own tools keep them, or missed at once."""
+"""Object stores that refuse requests, and credentials: found where each cloud's tools keep them, or missed at once."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ PAGE = Path(__file__).parents[3] / "docs" / "backups.md"
 
 @pytest.fixture(autouse=True)
 def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The tester's own clouds are left alone."""
+    """Hide the tester's own cloud credentials."""
     for name in [each for each in os.environ if each.startswith(("AWS_", "AZURE_", "GOOGLE_"))]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -39,7 +39,7 @@ def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
 def test_missing_credentials_are_a_usage_error_before_any_request(
     url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Exit 2 and what to export, before any library could ask a metadata server."""
+    """The error says which variables to export, and comes before any library could ask a metadata server."""
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_NAME", "account")
     asked: list[object] = []
     monkeypatch.setattr(Bucket, "_new_client", lambda *words: asked.append(words))
@@ -129,7 +129,7 @@ def test_unusable_credentials_are_refused_by_name(kind, variables, file, expecte
 
 
 def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> None:
-    """It is about another service, or the advised variable overrides it. The profile's keys beat a container's."""
+    """The section is about another service, or the advised variable overrides it. A profile's keys beat a container's."""
     path = tmp_path / "config"
     environ = {
         "HOME": str(tmp_path),
@@ -153,7 +153,7 @@ def test_missing_obstore_library_gives_the_install_command(monkeypatch: pytest.M
 
 
 class Grudging(BaseHTTPRequestHandler):
-    """Answers as real stores do where they refuse: by method, a status and a code of S3's."""
+    """Refuses requests as real stores do. `answers` has an HTTP status and an S3 error code for each method."""
 
     answers: dict[str, tuple[int, str]]
     held: dict[str, bytes]
@@ -190,7 +190,7 @@ class Grudging(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def keys(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Credentials that any store here takes."""
+    """Set credentials that the fake stores accept."""
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "test")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "test")
 
@@ -300,7 +300,7 @@ def test_the_address_wins_over_a_variable(scripted_store: Bucket, variable, tmp_
 
 
 def test_missing_permission_to_list_versions_is_not_an_error(scripted_store: Bucket) -> None:
-    """That is no error: listing versions is an optional permission."""
+    """Listing versions is an optional permission."""
     Grudging.answers = {"GET": (403, "AccessDenied")}
     assert hidden_backups(scripted_store, "demo") == ()
     assert not keeps_deleted(scripted_store, "one")
@@ -320,7 +320,7 @@ def test_store_with_object_lock_accepts_uploads_and_refuses_deletes(
 def test_store_without_conditional_put_still_refuses_to_overwrite(
     scripted_store: Bucket, tmp_path: Path
 ) -> None:
-    """It was looked whether the name is free; its tag is no sum, so the content is read back."""
+    """The name is checked before the upload. This store's ETag is no checksum, so the content is read back."""
     (tmp_path / "one").write_bytes(b"one")
     (tmp_path / "two").write_bytes(b"two")
     Grudging.answers = {"PUT": (501, "NotImplemented")}

@@ -1,4 +1,4 @@
-"""What a drill on a node says."""
+"""The result of a test restore on a node."""
 
 from __future__ import annotations
 
@@ -36,14 +36,14 @@ KEYS = '{"header":{"revision":%d},"kvs":[{"key":"YQ=="}],"more":true,"count":5}\
 
 
 def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> DrillResult:
-    """Restore on a node where the script ends so."""
+    """Run a test restore on a node whose script gives this output and exit code."""
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result(text, errors, exit)})
     return drill_on_node(host, "/opt/etcd/v3.6.14", tmp_path / "x.db")
 
 
 def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -> None:
-    """Leases run out in the copy, too: it has gone on by the time it is asked for its keys."""
+    """Leases also expire in the copy, so its revision may have risen by the time that its keys are counted."""
     found = drilled(tmp_path, "6\n" + HASH % 6 + KEYS % 9)
     assert found.content == Content(revision=6, compacted=3, keys=5, hash=7)
     assert (found.alarms, found.auth, found.where) == ((), False, "n1")
@@ -54,7 +54,7 @@ ODD = (
     HASH % 6 + (KEYS % 6).replace(":5}", ':"many"}'), (HASH % 6).replace(":7,", ":-7,") + KEYS % 6, "[" * 99999,
     (HASH % 6).replace(":7,", ":4294967296,") + KEYS % 6,
 )  # fmt: skip
-"""Answers that say of no content what it is."""
+"""Answers that do not describe a snapshot's content."""
 
 
 @pytest.mark.parametrize("text", ODD, ids=range(len(ODD)))
@@ -75,14 +75,14 @@ def test_drill_reports_alarms_and_enabled_auth(tmp_path: Path) -> None:
 
 
 def stub(folder: Path, name: str, text: str) -> None:
-    """Have a program."""
+    """Create a fake program."""
     folder.mkdir(exist_ok=True)
     (folder / name).write_text(f"#!/bin/sh\n{text}\n")
     (folder / name).chmod(0o755)
 
 
 def on_node(tmp_path: Path) -> DrillResult:
-    """Run the script, with the programs in `bin` before all others."""
+    """Run the script with `bin` first in PATH."""
     (tmp_path / "x.db").write_text("a snapshot")
     host: Any = LocalHost(
         "n1", path=f"{tmp_path}/bin:{LocalHost.path}", rename=lambda arg: places.get(arg, arg)
@@ -143,7 +143,7 @@ def test_system_failure_does_not_mark_the_snapshot_unrestorable(tmp_path: Path, 
 
 
 def test_drill_on_a_node_reserves_disk_space_for_the_member(tmp_path: Path) -> None:
-    """One disk may have both, and etcd ends where it has no room for the next piece of its log."""
+    """The member may use the same disk, and etcd exits if it has no room for its next log segment."""
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result("6\n" + HASH % 6 + KEYS % 6)})
     drill_on_node(host, "/opt/etcd/v3.6.14", tmp_path / "x.db")
@@ -177,7 +177,7 @@ def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
 
 @runs("etcdctl/hash")
 def test_hashkv_gets_a_ten_minute_timeout(tmp_path: Path) -> None:
-    """860 MB of small values took 12 s: etcdctl gives up after 5 unless it is told."""
+    """Hashing 860 MB of small values took 12 s, and etcdctl's default timeout is 5 s."""
     tool = tmp_path / "etcdctl"
     tool.write_text(
         f"""#!/bin/sh

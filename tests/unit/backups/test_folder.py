@@ -1,4 +1,4 @@
-"""A folder of backups: whole files or none, never one over another, and nothing of strangers touched."""
+"""A backup folder writes files atomically, never overwrites one, and leaves foreign files alone."""
 
 from __future__ import annotations
 
@@ -112,7 +112,7 @@ def test_second_concurrent_writer_of_a_name_is_refused(folder: Folder, source: P
 
 
 def test_a_folder_we_make_in_a_repository_is_ignored_by_git(tmp_path: Path, source: Path) -> None:
-    """A backup holds all secrets of a cluster. A folder that was there is left as it is."""
+    """A backup holds all secrets of a cluster. A folder that existed before is not changed."""
     subprocess.run(["git", "init", "-q", str(tmp_path / "repository")], check=True)
     ours, theirs = (Folder(tmp_path / "repository" / name) for name in ("ours", "theirs"))
     theirs.path.mkdir()
@@ -128,7 +128,7 @@ def test_a_folder_we_make_in_a_repository_is_ignored_by_git(tmp_path: Path, sour
 
 
 def test_missing_parent_folder_is_not_created(tmp_path: Path, source: Path) -> None:
-    """A disk that is not mounted is no reason to fill another one."""
+    """The parent may be missing because its disk is not mounted, and the backups would then fill another disk."""
     folder = Folder(tmp_path / "disk" / "backups")
     with pytest.raises(Failed, match="No such file or directory; the file was not created"):
         folder.put(NAME, source, nothing)
@@ -160,7 +160,7 @@ def test_full_disk_is_reported_and_leaves_no_file(small_disk: Path, source: Path
 def test_disk_without_hard_links_works_and_still_refuses_to_overwrite(
     folder: Folder, source: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A stick has none: the file is renamed then, and still not over another."""
+    """A USB stick has no hard links, so the file is renamed instead."""
 
     def link(*_: object) -> None:
         raise PermissionError(1, "Operation not permitted")

@@ -1,4 +1,4 @@
-"""What of one cluster lies in a store, and what does not count."""
+"""Which files in a store count as a cluster's backups."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_updated_manifest_replaces_the_previous_manifest(folder: Folder) -> None
 
 
 class Locked(Folder):
-    """A store that keeps what it has."""
+    """A store that refuses to delete."""
 
     def remove(self, name: str) -> None:
         raise Refused(f"{name} cannot be deleted")
@@ -79,7 +79,7 @@ def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder
 
 
 class Busy(Folder):
-    """A store where others are at work: a manifest is replaced between the list and the look."""
+    """A store in which another run replaces a manifest between the listing and the download."""
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         if name == f"{manifest().name}.json":
@@ -88,7 +88,7 @@ class Busy(Folder):
 
 
 class Silent(Folder):
-    """A store that lists its files and gives none."""
+    """A store that lists its files, but fails every download."""
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         raise Failed(f"{name} cannot be fetched")
@@ -107,7 +107,7 @@ def test_backup_whose_manifest_changes_during_listing_is_skipped(folder: Folder)
 
 
 def test_manifest_without_its_backup_is_ignored(folder: Folder) -> None:
-    """A run died between the two: there is nothing to restore."""
+    """A run was killed between the two files, so there is nothing to restore."""
     store(folder, manifest())
     (folder.path / manifest().name).unlink()
     found = read_listing(folder, "demo")

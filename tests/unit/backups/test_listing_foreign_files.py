@@ -1,4 +1,4 @@
-"""A store into which others write: whatever they lay there, what is ours is found, and nothing of theirs is for it."""
+"""Others write into the store. Our backups are still found, and no foreign file is mistaken for one."""
 
 from __future__ import annotations
 
@@ -112,7 +112,7 @@ def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, by: Pr
 
 
 class Grudging(Folder):
-    """A store with a file that it does not give."""
+    """A store that refuses the download of one file."""
 
     kind: type[Problem] = Refused
 

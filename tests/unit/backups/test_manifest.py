@@ -1,4 +1,4 @@
-"""What is known of a backup comes back as it was written, or is refused: never half."""
+"""A manifest is read back exactly as it was written, or refused as a whole."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_manifest_round_trips_signed_and_unsigned(found: Manifest) -> None:
 
 
 def test_ids_are_written_as_etcdctl_writes_them() -> None:
-    """In hex, for whoever compares them by eye, or by a tool that has no whole numbers of 64 bits."""
+    """They are in hex, for people who compare them and for tools without 64-bit integers."""
     document = json.loads(manifest().encode())
     assert (document["cluster_id"], document["content"]["hash"]) == ("5a88630fadc6c8b7", "abcdef01")
     assert document["taken_at"] == "2026-12-20T10:15:00+00:00"
@@ -101,7 +101,7 @@ PLAINEST = st.none() | st.booleans() | st.integers() | st.floats() | st.text()
 ANYTHING = st.recursive(
     PLAINEST, lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner), max_leaves=5
 )
-"""Whatever JSON can say: quotes, `%`, `$`, control characters, what is no number."""
+"""Any JSON value: quotes, `%`, `$`, control characters, NaN."""
 KEYS = tuple(json.loads(manifest().encode()))
 
 

@@ -1,4 +1,4 @@
-"""What nodes tell of their backups: data, of which one node's nonsense hides nothing of the others."""
+"""What nodes report about their backups is untrusted data. One node's garbage does not hide the others' backups."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ FILE = "demo-20261121T060000Z.db.json"
 
 
 def manifest(at: datetime = NOW, **changed: object) -> str:
-    """A manifest on one line, with what is changed of it."""
+    """Return a manifest on one line, with these fields changed."""
     found = Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, SUM, 9, SUM).encode()
     return json.dumps(json.loads(found) | changed)
 
 
 def answer(*manifests: str, script: str = "", **sections: str) -> str:
-    """What a node answers; a section can be anything."""
+    """Return a node's output, in which any section can be replaced."""
     sound = {
         "schedule": script or schedule.files(cluster_spec(), HAS, "n1")[0].data.decode(),
         "timer": "active\nenabled",
@@ -77,7 +77,7 @@ def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
     ],
 )
 def test_invalid_or_future_manifest_is_counted_and_skipped(odd: str) -> None:
-    """One from the future would be the newest for ever, and nobody would hear that there are no more backups."""
+    """A manifest from the future would stay the newest, and would hide that backups have stopped."""
     found = parsed(answer(odd, manifest()))
     assert ([each.taken_at for each in found.backups], found.invalid) == ([NOW], 1)
     assert found.skipped_manifests[0].startswith(
@@ -121,7 +121,7 @@ def test_failing_node_does_not_hide_the_other_nodes() -> None:
 
 @pytest.fixture
 def place() -> Iterator[Path]:
-    """A folder to which any user has a way."""
+    """Yield a folder that every user can reach."""
     path = Path(mkdtemp())
     path.chmod(0o755)
     yield path
@@ -129,7 +129,7 @@ def place() -> Iterator[Path]:
 
 
 def looked(place: Path, folder: Path) -> OnNode:
-    """Look at a folder on this machine, which has no schedule."""
+    """Read a backup folder on this machine, which has no schedule."""
     for name in ("systemctl", "journalctl"):
         (place / name).write_text("#!/bin/sh\n")
         (place / name).chmod(0o755)
@@ -140,7 +140,7 @@ def looked(place: Path, folder: Path) -> OnNode:
 
 
 def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None:
-    """A pipe would keep us waiting; and a backup goes with its manifest."""
+    """A named pipe would block the read, and a manifest without its backup is useless."""
     folder = place / "backups"
     folder.mkdir()
     for name in ("a", "b", "c"):
@@ -160,7 +160,7 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
 @runs("backups/list", "backups/list.owner")
 def test_symlinked_manifest_is_read_with_the_rights_of_the_folder_owner(place: Path) -> None:
-    """Who owns the folder could have root read him any file."""
+    """Otherwise the folder's owner could make root read any file for them."""
     folder = place / "backups"
     secret = place / "secret"
     folder.mkdir()

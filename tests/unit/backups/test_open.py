@@ -1,4 +1,4 @@
-"""From the inventory to its stores."""
+"""Open the backup stores that an inventory names."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1}\nbackup: {to: [%
 
 @pytest.fixture(autouse=True)
 def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The tester's own clouds are left alone."""
+    """Hide the tester's own cloud credentials."""
     for name in [each for each in os.environ if each.startswith(("AWS_", "GOOGLE_"))]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))

@@ -17,13 +17,13 @@ OTHER = 0xABC
 
 
 def taken(at: datetime, revision: int | None, cluster_id: int = 1) -> Manifest:
-    """A backup of a revision; None: nobody has opened it."""
+    """Return a backup with this revision; None if its content is unknown."""
     content = None if revision is None else Content(revision, 1, 5, 7)
     return replace(manifest(at), cluster_id=cluster_id, content=content)
 
 
 def test_journal_order_wins_over_backup_dates() -> None:
-    """A clock was two hours ahead, then a year behind; then somebody restored by hand, which took revisions back."""
+    """A clock was two hours ahead, then a year behind. Then a manual restore lowered the revision."""
     before = taken(NOW - 5 * HOUR, 100)
     ahead = taken(NOW - HOUR, 200)
     after = taken(NOW - 2 * HOUR, 300)
@@ -59,7 +59,7 @@ def test_backups_with_different_cluster_ids_sort_by_date() -> None:
 
 
 def test_unverified_backup_does_not_reorder_verified_backups() -> None:
-    """A forged one of today, with our cluster's id and a low revision, would bring an old cluster before the one of now."""
+    """A forged backup of today, with our cluster ID and a low revision, would rank an old cluster above the current one."""
     old = taken(NOW - 9 * HOUR, 100)
     now = taken(NOW - 5 * HOUR, 10, OTHER)
     forged = taken(NOW, 1)

@@ -1,4 +1,4 @@
-"""etcd's programs on this computer: all of them, or none."""
+"""etcd's programs are unpacked on this computer either completely or not at all."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_drill_programs_are_unpacked_only_once(tmp_path: Path, version: Version,
 
 
 def test_unpacked_without_extraction_filters(tmp_path, monkeypatch):
-    """Debian 12's Python 3.11.2 has none, and every backup and restore unpacks."""
+    """Debian 12's Python 3.11.2 has no extraction filters, and every backup and restore unpacks a release."""
     extract = tarfile.TarFile.extract
     monkeypatch.setattr(tarfile.TarFile, "extract", lambda tar, member, path="": extract(tar, member, path))
     folder = unpack_local_programs(release(tmp_path / "etcd.tar.gz"), NEW, tmp_path / "cache")

@@ -1,4 +1,4 @@
-"""Who speaks for a backup: a signature covers all that is said of it, for ever; the journal does the same here."""
+"""What proves a backup's origin: a signature over its whole manifest, or this computer's journal."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, 
 
 
 def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -> None:
-    """`backup.verify` notes a colleague's backup, too: that is not when it was made."""
+    """`backup.verify` also records a colleague's backup, but that entry does not say when it was made."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     for task, name in (
         ("backup", "one"),

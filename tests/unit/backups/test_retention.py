@@ -1,4 +1,4 @@
-"""Which backups stay: whatever was stored, and whatever the policy."""
+"""Which backups are kept, for any history and any policy."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ POLICIES = st.builds(KeepSpec, COUNTS, COUNTS, COUNTS, COUNTS, COUNTS)
 
 @st.composite
 def histories(draw: st.DrawFn) -> list[Manifest]:
-    """Up to thirty backups within some months: several in an hour, failed ones, of a former cluster, with certificates."""
+    """Draw up to thirty backups within some months, including failed ones, a former cluster's, and several in an hour."""
     minutes = st.one_of(st.integers(0, 600), st.integers(0, 60 * 24 * 200))
     ages = draw(st.lists(minutes, max_size=30, unique=True))
     found = [
@@ -139,7 +139,7 @@ def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
 
 
 def test_daily_retention_uses_utc_days() -> None:
-    """Wherever the laptop is: its zone may change between two runs."""
+    """The laptop's time zone may change between two runs."""
     east = timezone(timedelta(hours=2))
     late = datetime(2026, 12, 21, 1, 30, tzinfo=east)
     found = [manifest(at) for at in (late, late - timedelta(hours=12), late - timedelta(days=1))]

@@ -1,4 +1,4 @@
-"""Encrypted backups: opened by whom they were meant for, also by plain age, and never half open."""
+"""An encrypted backup is decrypted by its recipients, also with plain age, and never only in part."""
 
 from __future__ import annotations
 

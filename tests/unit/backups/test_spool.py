@@ -1,4 +1,4 @@
-"""Room for a run's snapshot: its own, for its owner only, and gone afterwards, however the run ends."""
+"""A run's spool folder is private, and is removed however the run ends."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_each_run_gets_a_private_spool_that_is_removed_afterwards(tmp_path: Path
 
 
 def test_next_run_removes_the_spool_of_a_killed_run(tmp_path: Path) -> None:
-    """A snapshot in the clear: the next run removes it."""
+    """The spool may hold an unencrypted snapshot."""
     done = subprocess.run([sys.executable, "-c", KILLED, str(tmp_path)], capture_output=True, text=True)
     left = tmp_path / done.stdout.strip()
     assert (left / "demo.db").exists()
@@ -50,7 +50,7 @@ def test_next_run_removes_the_spool_of_a_killed_run(tmp_path: Path) -> None:
 def test_cleanup_spares_the_spool_of_a_run_that_is_just_starting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One sweeps while the other has a folder, and no lock yet: it leaves that alone."""
+    """One run cleans up while another has created its folder, but not yet locked it."""
     lock = fcntl.flock
 
     def late(file: IO[str], how: int) -> None:

@@ -242,7 +242,7 @@ def calls(draw):
 
 
 def is_doubtful(chain):
-    """The rule again, over what was generated instead of what was parsed."""
+    """Restate the rule on the generated calls instead of the parsed ones."""
 
     def changes(name, flags):
         return name not in READERS and "dry_run" not in flags

@@ -1,4 +1,4 @@
-"""Remote text made safe."""
+"""Text from hosts is sanitised before it is shown."""
 
 import json
 

@@ -22,7 +22,7 @@ COMMON = ("status", "members", "certs", "backup.list", "audit", "usage", "versio
 
 @pytest.fixture
 def made(monkeypatch):
-    """Each table that the test makes, with the file and line of its `Table(`."""
+    """Record each table that the test creates, with the file and line of its `Table(`."""
     tables = {}
     construct = Table.__init__
 

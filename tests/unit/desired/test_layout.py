@@ -1,4 +1,4 @@
-"""`Layout` alone says where things lie on a host."""
+"""Only `Layout` defines the paths on a host."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ PATHS = re.compile(
 
 
 def spelled_in(pattern: re.Pattern[str]) -> set[str]:
-    """Name the files of the package and the templates that have this, but for the lab's and the layout itself."""
+    """List the package's files and templates that match, except the lab's and the layout itself."""
     files = [*PACKAGE.rglob("*.py"), *PACKAGE.rglob("*.sh"), *render.templates().iterdir()]
     others = (file for file in files if file != Path(layout.__file__) and PACKAGE / "lab" not in file.parents)
     return {f"{file.parent.name}/{file.name}" for file in others if pattern.search(file.read_text("utf-8"))}

@@ -14,7 +14,7 @@ from etcdctl_remote.etcd_api import gateway
 def test_one_slow_handshake_does_not_inflate_the_timeout(
     monkeypatch: pytest.MonkeyPatch, answers: float, patience: list[float]
 ) -> None:
-    """A busy machine shook hands once in 0.7 s: a member that then stood still for 2.5 s was not missed."""
+    """On a busy machine one handshake took 0.7 s. A member that then stalled for 2.5 s went unnoticed."""
     clock = [0.0]
     given: list[float] = []
 

@@ -18,7 +18,7 @@ STOPPING = frame.GoAwayFrame(last_stream_id=2**31 - 1).serialize() + PING
 
 
 class Line:
-    """A tunnel on which each piece takes so many seconds, and its clock."""
+    """A tunnel with a fake clock, on which each piece takes this many seconds."""
 
     def __init__(self, pieces, seconds):
         self.pieces = iter(pieces)

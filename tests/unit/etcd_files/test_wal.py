@@ -1,4 +1,4 @@
-"""Where a member's log ends, whatever the last thing was that happened to it."""
+"""Find the end of a member's log, however its last write ended."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def tail(file: bytes, piece: int = 1 << 20) -> Tail:
 
 
 def filled(entries: int = 5) -> Log:
-    """A log that knows of its first entry only that it is committed."""
+    """Return a log in which only the first entry is marked as committed."""
     log = Log().entry(2, 1).state(2, 7, 1)
     for index in range(2, entries + 1):
         log.entry(2, index, b"written %d" % index * index)
@@ -98,7 +98,7 @@ def test_partly_written_last_record_is_ignored(kind: str) -> None:
 
 
 def test_records_after_a_torn_sector_are_ignored() -> None:
-    """The power went: a sector is empty, those behind it are not. What etcd would not read does not count."""
+    """After a power cut, one sector is empty and later ones are not. Records that etcd would not read do not count."""
     log = filled(3)
     whole = copy(log)
     log.entry(2, 4, b"w" * 2000).entry(2, 5).entry(2, 6)
@@ -133,7 +133,7 @@ def sent(data: Path, back: int) -> list[bytes]:
 
 @runs("restore/send_log", "restore/send_log.owner")
 def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> None:
-    """What it holds counts, not the file, which etcd makes larger; the file's size where that is no database."""
+    """etcd preallocates the file. Its size is used only if it is no valid database."""
     for folder in ("wal", "snap"):
         (tmp_path / "member" / folder).mkdir(parents=True)
     (tmp_path / "member/wal/0.wal").touch()

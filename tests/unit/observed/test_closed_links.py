@@ -1,4 +1,4 @@
-"""Links that members claim: of those whose port is closed by now none counts."""
+"""A link that a member reports does not count if the peer's port is closed by now."""
 
 from dataclasses import dataclass, field, replace
 
@@ -28,7 +28,7 @@ class Tunnel:
 
 @dataclass
 class Dials:
-    """A host from which each address answers as it is told; the others let it in."""
+    """A host on which the addresses in `answers` behave as given, and all others accept the connection."""
 
     name: str
     answers: dict = field(default_factory=dict)
@@ -70,7 +70,7 @@ def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
 
 @dataclass
 class Passing(Dials):
-    """A host behind whose firewall time passes."""
+    """A host whose connection attempts advance a fake clock."""
 
     now: float = 0.0
 

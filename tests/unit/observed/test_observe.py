@@ -1,4 +1,4 @@
-"""One round trip to a host: what real hosts said, and what torn or hostile answers become.
+"""Parse the observation of a host: answers of real hosts, and truncated or hostile ones.
 
 The files in `data/` are what the script printed on Debian 12 with etcd 3.6.14: on a fresh
 host, after a deploy, with the two other members stopped, on a stopped member, and where the
@@ -146,7 +146,7 @@ def test_member_without_a_quorum_is_not_serving() -> None:
 
 
 def test_etcd_3_4_without_a_quorum_is_not_serving_despite_its_list() -> None:
-    """3.4 still names a leader and gives the list, and has no quorum: only a read tells that."""
+    """Without a quorum, 3.4 still names a leader and returns the member list. Only a read shows the loss."""
     found = recorded_host("from-memory")
     assert found.endpoint
     assert found.endpoint.leader not in (0, found.endpoint.member_id)
@@ -173,7 +173,7 @@ def test_etcd_3_4_member_list_is_ignored_without_a_successful_read(was: str, is_
 
 
 def test_member_list_of_an_unknown_version_is_not_trusted() -> None:
-    """With a denied status only the program's path tells the version; any other path tells none."""
+    """If the status is denied, only the path of our release directory shows the version."""
     assert recorded_host("denied").health.serves_reads
     for program in ("/opt/etcd/v3.4.45/etcd", "/usr/bin/etcd", ""):
         found = parse("n1", ANSWERS["denied"].replace("/opt/etcd/v3.5.30/etcd", program))
@@ -260,7 +260,7 @@ def test_garbage_in_a_section_is_parsed_as_unknown(section: str) -> None:
 
 
 def test_unfinished_or_broken_directories_are_not_listed_as_releases() -> None:
-    """The power went before a directory got its name, or after it was found broken."""
+    """A power cut came before a directory was renamed, or a release was found broken and moved aside."""
     names = ("3.6.14", "3.6.14.new.4711", "3.6.13.broken.20260101T000000", "3.7.0-rc.1", "3.7")
     lines = "\n".join(f"/opt/etcd/v{name}/.complete" for name in names)
     assert parse("n1", f"@@releases\n{lines}\n").releases == frozenset({"3.6.14"})
@@ -329,7 +329,7 @@ def cluster(paths: Layout | None = None) -> ClusterSpec:
 
 
 class Canned:
-    """A host that answers what it was given."""
+    """A host with a fixed answer."""
 
     name = "n1"
 

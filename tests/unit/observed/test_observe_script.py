@@ -125,7 +125,7 @@ def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> No
 
 
 def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
-    """Of keys and certificates only the sum; of a big file too: a foreign binary would be 25 MB."""
+    """Keys, certificates and large files are sent only as checksums. A foreign binary would be 25 MB."""
     key = tmp_path / "server.key"
     big = tmp_path / "etcd"
     key.write_text("PRIVATE")
@@ -204,7 +204,7 @@ def test_the_script_finds_the_marker(tmp_path: Path) -> None:
 
 
 FORGED = "x\n@@installed\ndata=/etc\netcdctl=/tmp/x\n@@marker\n{}\n@@data\nabsent"
-"""Lines as the script itself says them."""
+"""A hostile text that imitates the script's own section lines."""
 
 
 def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> None:

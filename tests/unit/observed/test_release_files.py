@@ -1,4 +1,4 @@
-"""Whether a release on a host is as it was unpacked: what the shell says."""
+"""The script checks whether a release on a host has changed since it was unpacked."""
 
 from __future__ import annotations
 

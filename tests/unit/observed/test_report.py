@@ -48,7 +48,7 @@ def test_a_healthy_cluster_needs_no_advice() -> None:
 
 
 def test_an_unreachable_host_is_not_called_down() -> None:
-    """We know nothing of its member, which may well serve: the role says so, the id is the list's."""
+    """Its member may well serve. The role says that its state is unknown, and its ID comes from the member list."""
     hosts = healthy_hosts()
     del hosts["n3"]
     report = status_of(hosts, n3="10.0.0.13:22: timed out")
@@ -83,7 +83,7 @@ def test_a_stopped_member_is_down() -> None:
 
 
 def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
-    """`deploy` and `start` leave alone what runs: it is restarted by hand, where that costs no quorum."""
+    """`deploy` and `start` do not touch a running member, so a manual restart is advised if that cannot cost the quorum."""
     report = status_of({**healthy_hosts(), "n3": HANGING_HOST})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
     assert report.advice == (
@@ -135,7 +135,7 @@ def test_data_of_an_unknown_cluster_gets_advice_to_leave_it_untouched() -> None:
 
 
 def test_blank_hosts_of_a_former_cluster_get_no_advice_to_deploy() -> None:
-    """`deploy` would refuse; it is not advised."""
+    """`deploy` would refuse."""
     now = ClusterState({name: HostState(name) for name in NAMES})
     (advice,) = status(cluster_spec(), now, {}, "cluster abc, seen running on 2026-11-21").advice
     assert "cluster abc, seen running on 2026-11-21" in advice
@@ -210,7 +210,7 @@ def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
 
 @pytest.mark.parametrize("data", [Data.ABSENT, Data.EMPTY, Data.OTHER])
 def test_running_member_whose_data_was_removed_is_the_first_warning(data: Data) -> None:
-    """It serves from what it holds open, until it restarts: the gravest line, before all others."""
+    """It serves from its open files only until it restarts, which makes this the most urgent warning."""
     hosts = {
         **healthy_hosts(),
         "n1": replace(serving_host("n1"), installed=UNIT_CONFIG, data=data),
@@ -268,7 +268,7 @@ def test_alarm_is_shown_only_on_the_member_that_raised_it(space: str) -> None:
 
 
 def test_corrupt_alarm_gets_advice_to_compare_the_data() -> None:
-    """Disarming would hand out wrong data: who differs is found out first."""
+    """Disarming the alarm would serve wrong data, so the member that differs must be found first."""
     report = status_of(
         {name: serving_host(name, errors=(f"memberID:{0xA3} alarm:CORRUPT ",)) for name in NAMES}
     )
@@ -285,7 +285,7 @@ def test_alarm_without_a_member_is_reported_for_the_cluster() -> None:
 
 
 def test_alarm_of_a_removed_member_is_reported() -> None:
-    """etcd forgets nobody's when it removes one: writes are refused, and no row says why."""
+    """etcd keeps the alarm of a removed member. Writes are then refused, and no member's row shows why."""
     report = status_of({name: serving_host(name, errors=("memberID:255 alarm:CORRUPT ",)) for name in NAMES})
     (line,) = report.advice
     assert line.startswith("member ff raised CORRUPT: the member was removed, but its alarm is still active")
@@ -330,7 +330,7 @@ def test_node_outside_the_member_list_gets_advice_to_add_node() -> None:
 
 
 def test_former_member_with_a_marker_gets_advice_to_replace_node() -> None:
-    """A removal was cut off once it had moved the data aside: `add-node` would refuse the host."""
+    """A removal was interrupted after it had moved the data aside, so `add-node` would refuse the host."""
     was = HostState("n4", marker=Marker("demo", 1, 4, "n4"), data=Data.ABSENT)
     report = status_of({**healthy_hosts(), "n4": was}, want=cluster_spec(*NAMES, "n4"))
     assert (
@@ -414,7 +414,7 @@ def test_lag_is_measured_against_the_committed_index() -> None:
     [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "`compact --revision 5`, then run `defrag`")],
 )
 def test_nearly_full_database_is_reported_with_advice(in_use: int, fix: str) -> None:
-    """The quota is compared with the file: free pages inside it come back by defragmenting."""
+    """The quota applies to the file's size, and a defragmentation reclaims the free pages in it."""
     hosts = {**healthy_hosts(), "n1": serving_host("n1", db_size=1900 * 1024**2, db_in_use=in_use)}
     (advice,) = status_of(hosts).advice
     assert advice.startswith("the database of n1 fills 92 % of its quota")
@@ -431,7 +431,7 @@ def test_expiring_and_expired_certificates_are_reported() -> None:
 
 
 def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:
-    """They serve each other over old connections: a restart by hand would end the quorum."""
+    """The members still use their old connections, so a manual restart would lose the quorum."""
     silent = {
         name: replace(found, endpoint=None, members=None, endpoint_error="x509: certificate has expired")
         for name, found in healthy_hosts().items()
@@ -477,7 +477,7 @@ def test_no_further_node_is_asked_for_once_the_inventory_has_it():
 
 
 def test_a_member_between_two_crashes_is_not_called_activating():
-    """systemd's word for it reads as if it were coming up."""
+    """systemd's word suggests that it is starting normally."""
     crashed = HostState(
         "n3", unit=UnitState("activating", "auto-restart", result="exit-code"), data=Data.MEMBER
     )

@@ -81,7 +81,7 @@ LIE = 1 << 62
 
 
 def with_indexes(*indexes: int | None) -> ClusterState:
-    """Observe voters that know of so many committed entries; None does not answer."""
+    """Return the state of voters with these commit indexes. A voter with None does not answer."""
     now = observed([Voter() for _ in indexes])
     hosts = {}
     for (name, host), index in zip(now.hosts.items(), indexes, strict=True):
@@ -96,7 +96,7 @@ def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> 
     for indexes in itertools.product((COMMITTED, LATE, None), repeat=size):
         missing = size - quorum(size) - indexes.count(LATE)
         if missing < 0 or COMMITTED not in indexes:
-            continue  # fewer than a quorum can know it, or nobody tells
+            continue  # fewer than a quorum can know the index, or no member reports it
         assert with_indexes(*indexes).furthest == COMMITTED, indexes
         if size - indexes.count(None) > quorum(size):
             for liar in (number for number, index in enumerate(indexes) if index is not None):

@@ -1,4 +1,4 @@
-"""Whatever a host or a member says is read as what it is, or is unknown: nothing that comes out is more than a word."""
+"""Every answer of a host or member is validated or treated as unknown, so no parsed value is more than a word."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ ANSWERS: Mapping[Callable[[str], Any], str] = {
 
 
 def plain(member: Member) -> bool:
-    """Whether a member's words may stand anywhere."""
+    """Whether a member's name and URLs are safe to use anywhere."""
     names = not member.name or untrusted.MEMBER.fullmatch(member.name)
     return bool(names) and all(
         untrusted.URL.fullmatch(url) for url in (*member.peer_urls, *member.client_urls)
@@ -85,7 +85,7 @@ def test_oversized_or_too_deep_json_raises_value_error(parser: Callable[[str], A
 
 
 class Says:
-    """The gateway of a member that answers anything."""
+    """A member's gateway that returns the given texts."""
 
     def __init__(self, status: str, members: str) -> None:
         self.said = {"/v3/maintenance/status": status, "/v3/cluster/member/list": members}
@@ -100,7 +100,7 @@ class Says:
     untrusted_input.damaged_json(LIST),
 )
 def test_damaged_gateway_json_gives_only_safe_values(status: str, members: str) -> None:
-    """The same over etcd's JSON gateway, which writes numbers as texts."""
+    """etcd's JSON gateway writes numbers as strings."""
     try:
         found = answers.ask_status_and_members(cast(Gateway, Says(status, members)))
     except answers.ERRORS:
@@ -141,7 +141,7 @@ def test_a_member_that_never_started_has_no_name(name: str | None) -> None:
 # -- what a host says --------------------------------------------------------------------------
 
 RAW = {PathState: {"text", "content"}, UnitState: {"flags"}}
-"""The content of files, which goes back to the same host, and the words that a process runs with."""
+"""The fields that are not validated: file contents, which only go back to the same host, and a process's arguments."""
 
 
 @untrusted_input.few_examples

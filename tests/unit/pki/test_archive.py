@@ -1,4 +1,4 @@
-"""What lies beside a backup may be anybody's: an archive is a store of this shape, or an error, and never more."""
+"""The archive beside a backup is untrusted. It is either a store of the expected shape, or an error."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_entries_outside_the_store_are_refused(entries: list[tuple[str, bytes | 
 
 
 def sparse(size: int) -> Secret:
-    """A file of a few bytes that says it has so many, as GNU tar writes one with holes."""
+    """Return a tiny archive with a GNU sparse file that claims this size."""
     head = bytearray(tarfile.TarInfo("demo/ca/0001/ca.crt").tobuf(tarfile.GNU_FORMAT))
     head[156:157] = tarfile.GNUTYPE_SPARSE
     head[257:265] = b"ustar  \0"
@@ -94,7 +94,7 @@ def test_archive_with_too_many_files_is_refused(monkeypatch: pytest.MonkeyPatch)
 
 
 def headers(count: int) -> bytes:
-    """So many headers in a row that say how long the next name is."""
+    """Return this many consecutive GNU long-name headers."""
     entry = tarfile.TarInfo("././@LongLink")
     entry.type = tarfile.GNUTYPE_LONGNAME
     return entry.tobuf(tarfile.GNU_FORMAT) * count

@@ -1,4 +1,4 @@
-"""What each extension means to those who verify."""
+"""The effect of each certificate extension on a verifier."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
 
 @pytest.mark.parametrize(("key", "enciphers"), [("ecdsa-p256", False), ("rsa-2048", True)])
 def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType, enciphers: bool) -> None:
-    """Key encipherment is a word about RSA key exchange; a leaf never signs certificates."""
+    """Key encipherment applies only to RSA key exchange. A leaf never signs certificates."""
     usage = _parsed(ca.issue(replace(SERVER, key=key), NOW)).extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.value.digital_signature
     assert usage.value.key_encipherment is enciphers

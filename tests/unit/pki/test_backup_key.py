@@ -1,4 +1,4 @@
-"""The key that signs backups: made once, whole or not at all, and shared as the folder is that it lies in."""
+"""The key that signs backups is created once and atomically, and is shared together with its folder."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec,
     before = store.load()
     made = store.ensure_backup_signer().sign(TEXT)
     assert (store.root / backup_key.FILE).stat().st_mode & 0o777 == 0o600
-    with hold_lock(store.root / ".lock"):  # another run is at work there: whoever only signs need not wait
+    with hold_lock(store.root / ".lock"):  # another run holds the lock, but signing need not wait for it
         assert Store.beside(cluster).ensure_backup_signer().signed(TEXT, made)
     assert not store.ensure_backup_signer().signed(TEXT + b"!", made)
     assert store.load() == before
@@ -69,7 +69,7 @@ def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
     "content", [b"", b"no key", b"-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"]
 )
 def test_damaged_key_file_is_reported_and_not_replaced(store: Store, content: bytes) -> None:
-    """Is told, and never replaced: it may be all that knows the backups that there are."""
+    """It may be the only key that can verify the existing backups."""
     (store.root / backup_key.FILE).touch(0o600)
     (store.root / backup_key.FILE).write_bytes(content)
     with pytest.raises(UsageError, match=r"backups\.key (cannot be read|does not contain a valid key)"):

@@ -1,4 +1,4 @@
-"""What the store knows of its cluster: on which nodes it is, and that it was seen serving."""
+"""The store's record of its cluster: its nodes, and that it has been seen serving."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_old_addresses_are_refused_once_all_nodes_have_moved(store: Store, clust
 
 
 def test_advertised_addresses_are_compared_not_bind_addresses(store: Store, cluster: ClusterSpec) -> None:
-    """Behind two NATs the same private addresses are different hosts; an extra name is no address."""
+    """Behind two NATs, the same private address can be two hosts. An additional name does not count as an address."""
     behind = replace(nodes({"n1": "10.0.0.1"})[0], advertise="198.51.100.1", names=("n1",))
     with pytest.raises(Refused, match=r"It lists n1 \(198\.51\.100\.1\)"):
         store.prepare(replace(cluster, nodes=(behind,)), NOW)
@@ -111,7 +111,7 @@ def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterS
         store.prepare(cluster, NOW)
 
 
-# -- that it served --------------------------------------------------------------------------
+# -- the record that it has served -----------------------------------------------------------
 
 
 def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: ClusterSpec) -> None:
@@ -165,7 +165,7 @@ def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, clus
 
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"cluster_id": "xyz", "seen": "2030-05-17"}'])
 def test_damaged_cluster_record_is_a_usage_error(store: Store, content: str) -> None:
-    """It is not taken for none: that would make the cluster a new one."""
+    """Treating it as missing would make the cluster count as a new one."""
     store.record_formed(held(store).token, SERVED)
     path = store.root / "formed" / held(store).token / "cluster.json"
     path.write_text(content)

@@ -1,4 +1,4 @@
-"""Lists of revoked certificates: what is shipped can be read by etcd, and nothing is forgotten."""
+"""Revocation lists: etcd can read every list that is installed, and no revocation is forgotten."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_expired_certificates_leave_the_crl_but_stay_recorded(store: Store) -> N
 
 @pytest.mark.parametrize("damage", [b"", b"garbage", b"-----BEGIN X509 CRL-----\n"])
 def test_a_damaged_list_is_never_shipped(store: Store, damage: bytes) -> None:
-    """etcd would refuse everybody: the store is not read at all, and the file is named."""
+    """etcd would refuse every connection. So the store is not loaded at all, and the error names the file."""
     revoked(store, APP)
     (store.root / "current" / "ca.crl").write_bytes(damage)
     with pytest.raises(UsageError, match=r"ca\.crl is damaged"):
@@ -114,7 +114,7 @@ def test_a_list_that_is_gone_is_named(store: Store) -> None:
 
 
 def test_later_generations_keep_the_list(store: Store, cluster: ClusterSpec) -> None:
-    """New leaves, a new token after destroy, and going back: members need the file once they have the flag."""
+    """Members need the file once they have the flag, also after new leaves, a destroy or a rollback."""
     found = revoked(store, APP).revocations
     renewed = store.prepare(cluster, NOW, Due(force=True))
     assert renewed.revocations == found
@@ -147,7 +147,7 @@ def test_imported_crl_is_converted_to_der(store: Store, encoding: Encoding) -> N
 
 
 def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_path: Path) -> None:
-    """As it stands in docs/authorities.md, for `openssl ca`."""
+    """The configuration is taken from docs/authorities.md, and given to `openssl ca`."""
     program = shutil.which("openssl")
     assert program
     text = (Path(__file__).parents[3] / "docs" / "authorities.md").read_text("utf-8")
@@ -183,7 +183,7 @@ def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: C
 
 
 def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSpec) -> None:
-    """The first list restarts, for the flag is in the digest; a longer one does not."""
+    """The first list causes a restart, because the flag is in the digest. A longer list does not."""
     node = cluster.nodes[0]
     member = partial(Membership, "token", "existing")
     before = held(store).node_files("n1")

@@ -1,4 +1,4 @@
-"""CAs whose keys are elsewhere: a command signs; whom to trust; and how a CA is replaced by such a one."""
+"""External CAs: signing through a command, which roots are trusted, and replacing our CA with an external one."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
 def test_leaves_are_renewed_once_their_intermediate_has_expired(
     cluster: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Nobody takes such a leaf any more, whatever its own dates say; before that a new one would end as soon."""
+    """Such a leaf is rejected whatever its own dates say. Renewing earlier would not help, as a new one ends as soon."""
     signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=2)
     commands = (openssl.command(signer, tmp_path), openssl.command(peer_ca, tmp_path))
     spec = signed_by(cluster, signer, peer_ca, *commands)
@@ -230,7 +230,7 @@ def test_local_ca_is_replaced_by_an_external_ca(
 
 
 def test_placeholder_certificates_complete_a_tls_handshake(commanded: ClusterSpec) -> None:
-    """A preflight tries the network before anybody has signed anything."""
+    """The preflight tests the network before any certificate is signed."""
     roles = contexts(planned_generation(commanded), ["n1", "n2"])
     for kind in ("client", "peer"):
         connect_tls(roles["n1"].serve[kind], roles["n2"].dial[kind], "10.0.0.1")

@@ -1,4 +1,4 @@
-"""Requests in a folder: they wait there until somebody at the CA has signed them."""
+"""Signing requests wait in a folder until the CA's operator has signed them."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
 def test_used_certificate_is_not_reused_after_a_killed_run(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    """Killed after it was saved, before the request was removed: the next renewal asks anew."""
+    """The run was killed after it saved the certificate, and before it removed the request. The next renewal asks again."""
     refusal(folder, Refused)
     sign_requests(folder, ca, peer_ca)
     pending = Store.beside(folder).root / "pending"
@@ -151,7 +151,7 @@ def test_application_certificate_is_signed_by_the_external_ca(
 def test_used_application_certificate_is_not_reused_after_a_killed_run(
     folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    """Killed after it was registered, before the request was removed: the next one asks anew."""
+    """The run was killed after it registered the certificate, and before it removed the request. The next one asks again."""
     wanted = IssueOptions("app")
     now = datetime.now(UTC)
     deploy(commanded)

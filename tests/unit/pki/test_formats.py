@@ -1,4 +1,4 @@
-"""What somebody at a CA sends, in every form in which such people send it."""
+"""A signed certificate is accepted in every format in which CAs return one."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def pkcs7(pem: bytes, *words: str) -> bytes:
 
 
 def der(pem: bytes) -> bytes:
-    """Each certificate by itself, one behind the other."""
+    """Convert certificates to DER, and concatenate them."""
     return b"".join(
         openssl.openssl("x509", "-outform", "DER", stdin=chain.pem([one])) for one in chain.load(pem)
     )
@@ -88,7 +88,7 @@ def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> Non
 
 
 def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -> None:
-    """Where two roots have signed one intermediate, the certificate by the trusted one has to stand first."""
+    """If two roots have signed one intermediate, the certificate from the trusted root must come first."""
     old = openssl.root(tmp_path, "old")
     new = openssl.root(tmp_path, "new")
     signer = openssl.below(old, tmp_path, "signer")

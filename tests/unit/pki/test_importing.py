@@ -1,4 +1,4 @@
-"""CAs made by the distribution's openssl, in every form that others leave: taken, or refused with reasons."""
+"""Import CAs that openssl made, in every common format. Each is accepted, or refused with reasons."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def init(
 
 
 def deployed(cluster: ClusterSpec) -> Generation:
-    """What the next deploy would use."""
+    """Return the certificates that the next deploy would use."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
     found = store.load()
@@ -48,7 +48,7 @@ def deployed(cluster: ClusterSpec) -> Generation:
 
 
 def refused(cluster: ClusterSpec, given: str, peer: str = "", passphrase: str = "") -> str:
-    """The message of a refusal that changed nothing."""
+    """Assert that an import is refused and changes nothing, and return the message."""
     with pytest.raises(UsageError) as caught:
         init(cluster, given, peer, passphrase)
     assert not Store.beside(cluster).root.exists()
@@ -64,7 +64,7 @@ def meet(generation: Generation, folder: Path) -> tuple[str, str]:
     )
 
 
-# -- what is taken -------------------------------------------------------------------------------
+# -- what is accepted ----------------------------------------------------------------------------
 
 
 def encrypted(path: Path, *words: str) -> Path:
@@ -92,7 +92,7 @@ FORMS: dict[str, tuple[str, Callable[[Path], Path]]] = {
 
 @pytest.mark.parametrize("form", FORMS)
 def test_ca_keys_in_every_format_are_imported(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
-    """The CA signs from then on; its certificate stands behind openssl's text, as easy-rsa leaves it."""
+    """The certificate file begins with openssl's text, as easy-rsa leaves it. The imported CA signs from then on."""
     kind, written = FORMS[form]
     ca = openssl.root(tmp_path, "theirs", kind=kind)
     assert b"Certificate:" in ca.certificate.read_bytes()[:40]
@@ -239,7 +239,7 @@ def test_chains_are_checked(shared: ClusterSpec, tmp_path: Path) -> None:
 
 
 def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_path: Path) -> None:
-    """A root is trusted for what it is; whatever its own signature is."""
+    """A root is trusted as such, so its own signature does not matter."""
     root = openssl.root(tmp_path, "root", kind="rsa", options=("-sha1",))
     signer = openssl.below(root, tmp_path, "signer")
     init(shared, f"{root.certificate},{root.key}", dry_run=True)

@@ -1,4 +1,4 @@
-"""Why a certificate must be renewed, and what it says."""
+"""When a certificate must be renewed, and how its fields are read."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_leaf_is_due_when_expired_or_within_the_renewal_window() -> None:
 
 
 def test_leaf_that_expires_with_its_ca_is_not_renewed() -> None:
-    """The next one would end on the same day: every run would issue one more."""
+    """A new leaf would expire on the same day, so every run would issue another."""
     ca = Authority.create("short", "ecdsa-p256", 20, NOW)
     assert _reasons(_leaf(ca=ca), PROFILE, ca, NOW, timedelta(days=30)) == []
 
@@ -97,7 +97,7 @@ def test_all_reasons_to_renew_are_returned_together() -> None:
 
 @pytest.mark.parametrize("garbage", [b"", b"-----BEGIN CERTIFICATE-----\n", b"\0" * 100])
 def test_garbage_is_a_value_error(garbage: bytes) -> None:
-    """Callers turn one kind of exception into a message, whatever lies on the disk."""
+    """Callers catch only this exception, whatever the file contains."""
     with pytest.raises(ValueError, match=r".*"):
         read_leaf(garbage)
     with pytest.raises(ValueError, match=r".*"):

@@ -1,4 +1,4 @@
-"""What stands in each certificate, whatever the inventory says."""
+"""The content of each certificate, for any inventory."""
 
 from __future__ import annotations
 
@@ -42,14 +42,14 @@ def test_servers_and_peers_can_also_be_clients() -> None:
 
 
 def test_client_certificate_has_only_a_uri_name() -> None:
-    """A URI satisfies strict verifiers, and etcd holds no source address against it."""
+    """A URI satisfies strict verifiers, and etcd does not compare it with the source address."""
     client = _profiles(NODE)[Kind.CLIENT]
     assert (client.dns, client.addresses) == ((), ())
     assert client.uris == ("urn:etcdctl-remote:demo:kube-node1",)
 
 
 def test_no_node_can_be_the_root_user() -> None:
-    """etcd takes a CN for a user name: a node called root must not become one."""
+    """etcd takes the common name as a user name, so a node called root must not get that name."""
     profiles = _profiles(replace(NODE, name="root"))
     assert "root" not in {profile.common_name for profile in profiles.values()}
 
@@ -69,13 +69,13 @@ def test_names_of_the_inventory_go_to_servers_and_peers_only() -> None:
 
 
 def test_unresolved_interface_raises_an_error() -> None:
-    """Without its address a node's certificate would be wrong, so there is none."""
+    """Without its address, a node's certificate would be wrong, so none is issued."""
     with pytest.raises(ValueError, match="wg0"):
         _profiles(NodeSpec("n1", "n1", interface="wg0"))
 
 
 def test_wildcard_addresses_are_dropped_from_the_names() -> None:
-    """`0.0.0.0` is what one binds, never what one dials."""
+    """`0.0.0.0` is an address to bind, never one to connect to."""
     assert split_names(["0.0.0.0", "::", "10.0.0.1"])[1] == (ipaddress.ip_address("10.0.0.1"),)  # noqa: S104
 
 

@@ -1,4 +1,4 @@
-"""CAs are replaced in three states, each a generation like any other."""
+"""CAs are replaced in three phases, each of which is an ordinary generation."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def held(store: Store) -> Generation:
 
 
 def trusted(generation: Generation, of: Generation) -> bool:
-    """Whether members with the bundles of one take every leaf of another."""
+    """Whether members with the bundles of `generation` accept every leaf of `of`."""
     bundles = {
         kind: generation.peer_ca_bundle if kind is Kind.PEER else generation.ca_bundle for kind in Kind
     }
@@ -41,7 +41,7 @@ def trusted(generation: Generation, of: Generation) -> bool:
 
 
 def states(store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotation.BOTH) -> list[Generation]:
-    """Go the whole way on disk: before, trust both, leaves from the new, trust the new only."""
+    """Save each phase, and return the generations: the old one, trust in both, new leaves, trust in the new CA only."""
     found = [held(store)]
     store.save(renew_leaves(rotation.trust_both(found[0], cluster, NOW, which), cluster, NOW))
     found.append(held(store))
@@ -151,7 +151,7 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
 
 
 def aging(cluster: ClusterSpec, store: Store, which: Which) -> tuple[ClusterSpec, Store, datetime]:
-    """A store in whose replacement of one CA, begun on day 50, the first CAs end."""
+    """Return a store whose first CAs expire during the replacement of one of them, which began on day 50."""
     cluster = replace(cluster, pki=PkiSpec(ca_days=100, leaf_days=90))
     store = Store(store.root.parent / "aging")
     store.save(store.prepare(cluster, NOW))
@@ -271,7 +271,7 @@ def test_rollback_is_refused_after_another_run_changed_the_store(cluster: Cluste
 
 
 def _save_dying(store: Store, generation: Generation, change: int) -> int:
-    """Save in a process of its own that kills itself ahead of its `change`-th change; its wait status."""
+    """Save in a child that kills itself before disk change number `change`, and return its wait status."""
     return killed_at(change, lambda: store.save(generation))
 
 

@@ -1,4 +1,4 @@
-"""CA keys that lie encrypted: opened only to sign, asked for once, and never both ways for good."""
+"""Sealed CA keys are decrypted only to sign, need the passphrase once, and never remain both sealed and plain."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ from .stores import NOW, contents, killed_at
 
 
 def kept(cluster: ClusterSpec, spec: CaKeySpec, **pki: str) -> ClusterSpec:
-    """The same cluster, its CA keys kept so."""
+    """Return the cluster with this protection for its CA keys."""
     return replace(cluster, pki=replace(PkiSpec(), ca_key=spec, **pki))  # type: ignore[arg-type]
 
 
 def opened(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) -> Store:
-    """The store as one run sees it."""
+    """Open the store with a new keyring, as each run does."""
     return Store.beside(cluster, Keyring(cluster.pki.ca_key, person))
 
 
@@ -146,7 +146,7 @@ def test_passphrase_is_read_from_environment_or_file_descriptor(monkeypatch: pyt
 
 
 def test_file_descriptor_not_open_at_startup_is_never_read(tmp_path: Path) -> None:
-    """Whether it was given is seen at the start: later the number is a file or a socket of our own."""
+    """Inherited descriptors are noted at the start. Later, that number may be one of our own files or sockets."""
     ours = os.open(tmp_path / "ours", os.O_RDWR | os.O_CREAT)
     os.write(ours, b"no passphrase")
     os.lseek(ours, 0, os.SEEK_SET)

@@ -1,4 +1,4 @@
-"""What the store keeps, when it issues, and how it speaks of damage."""
+"""What the store keeps, when it issues certificates, and how it reports damage."""
 
 from __future__ import annotations
 
@@ -268,9 +268,9 @@ def test_node_name_that_is_unsafe_as_a_path_is_refused(cluster: ClusterSpec, nam
 
 
 def calls(act: Callable[[], object]) -> int:
-    """How many functions are called meanwhile: what an act costs, on any machine."""
+    """Count the function calls of an action, as a measure of its cost that does not depend on the machine."""
     kinds = Counter[str]()
-    act()  # whatever is made but once a process is there now
+    act()  # warm up whatever is done only once in a process
     sys.setprofile(lambda frame, kind, arg: kinds.update([kind]))
     try:
         act()
@@ -282,7 +282,7 @@ def calls(act: Callable[[], object]) -> int:
 def test_preparing_three_nodes_stays_within_the_call_budget(
     store: Store, cluster: ClusterSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Two CAs and nine leaves cost 7400 calls and as many quick keys, an unchanged store 3600 and none: 8 and 4 ms."""
+    """Two CAs and nine leaves take 7400 calls and one key each (8 ms). An unchanged store takes 3600 and no key (4 ms)."""
     made = list[str]()
     new_key = authority.new_key
     monkeypatch.setattr(authority, "new_key", lambda kind: (made.append(kind), new_key(kind))[1])

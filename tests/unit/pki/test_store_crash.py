@@ -1,4 +1,4 @@
-"""Killed at any moment, or run twice at once, the store loads and holds one whole state."""
+"""After a kill at any moment, or two concurrent runs, the store loads and holds one complete state."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def cluster(tmp_path: Path) -> ClusterSpec:
 
 
 def _save_dying(store: Store, cluster: ClusterSpec, change: int) -> int:
-    """Save in a process of its own that kills itself ahead of its `change`-th change; its wait status."""
+    """Save in a child that kills itself before disk change number `change`, and return its wait status."""
     generation = store.prepare(cluster, NOW)
     return killed_at(change, lambda: store.save(generation))
 
@@ -143,7 +143,7 @@ def test_second_writer_is_refused_during_a_save(cluster: ClusterSpec) -> None:
 
 
 def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
-    """Enter a certificate in a process of its own that kills itself; its wait status."""
+    """Register a certificate in a child that kills itself before that disk change, and return its wait status."""
     return killed_at(change, lambda: store.append(files))
 
 

@@ -1,4 +1,4 @@
-"""A store that was damaged, moved or cannot be written: it is named, and nothing is papered over."""
+"""A damaged, moved or unwritable store is reported, and never silently worked around."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_damage_is_named_with_file_and_fix_and_nothing_is_repaired(
 
 @pytest.mark.parametrize("file", ["ca/0001/ca.key", "ca/0001/peer-ca.key", "current/n1/server.key"])
 def test_a_key_open_to_others_is_refused(store: Store, cluster: ClusterSpec, file: str) -> None:
-    """As OpenSSH does; one command mends this key and all others that were copied the same way."""
+    """OpenSSH does the same. The advised command also fixes all other keys that were copied the same way."""
     before = store.prepare(cluster, NOW)
     (store.root / file).chmod(0o640)
     with pytest.raises(UsageError, match=r"accessible to other users \(mode 0640\)") as caught:
@@ -125,7 +125,7 @@ def test_a_lost_generation_is_issued_by_the_old_ca(store: Store, cluster: Cluste
 
 
 def test_a_store_copied_without_its_link_is_read(store: Store, cluster: ClusterSpec) -> None:
-    """With a single state there is no doubt; the next save makes the link again."""
+    """With a single generation, the current one is unambiguous. The next save creates the link again."""
     before = store.prepare(cluster, NOW)
     (store.root / "current").unlink()
     after = store.prepare(cluster, NOW)
@@ -152,7 +152,7 @@ def test_file_in_place_of_the_certs_folder_is_reported(cluster: ClusterSpec) -> 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become the other user of this test")
 def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, cluster: ClusterSpec) -> None:
-    """Run once with sudo and then without: the message says whose turn it is, with no traceback."""
+    """This happens after one run with sudo. The error advises `chown`, without a traceback."""
     read, write = os.pipe()
     child = os.fork()
     if child == 0:

@@ -1,4 +1,4 @@
-"""What a canary counts: gaps, stops, leaders; each at a time that the test says."""
+"""The canary's counts of gaps, stops and leaders, on a fake clock."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from etcdctl_remote.plan.canary import CanaryReport, Tally
 
 @dataclass
 class Clock:
-    """A clock that goes when it is told."""
+    """A clock that the test advances."""
 
     now: float = 100.0
 

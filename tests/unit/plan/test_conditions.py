@@ -1,4 +1,4 @@
-"""Gates: pure statements about one observation, tried on every state there is."""
+"""Gates are pure functions of one observation, and are tested on every possible state."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ KINDS = (
     Voter(alive=False, host=False),
     Voter(alive=False, started=False, host=False),
 )
-"""A voter serves, is down, never started, is a ghost of no inventory, or a ghost that never started."""
+"""The kinds of voter: serving, down, never started, not in the inventory, or both of the last two."""
 
 
 def states(voters: int) -> Iterator[tuple[Voter, ...]]:
@@ -33,14 +33,14 @@ def states(voters: int) -> Iterator[tuple[Voter, ...]]:
 
 
 def test_no_quorum_gate_needs_every_host_to_be_observed() -> None:
-    """Whoever was not seen may be the quorum."""
+    """The hosts that were not observed may form the quorum."""
     now = observed([Voter(alive=False)] * 3)
     assert conditions.no_quorum(now) is None
     assert conditions.no_quorum(lost(now, "n2")) == "n2: timed out"
 
 
 def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
-    """etcd answers it no linearizable read: once it follows a leader, nobody waits for more."""
+    """A learner answers no linearizable read, so following a leader is all that can be waited for."""
     now = observed([Voter()] * 3)
     endpoint = now.hosts["n3"].endpoint
     assert endpoint
@@ -55,7 +55,7 @@ def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
 
 
 def test_removal_waits_until_members_have_been_up_long_enough() -> None:
-    """etcd refuses it within five seconds of a start; who does not serve is not waited for, nor who never tells."""
+    """etcd refuses a removal within five seconds of a start. Members that are down or report no age are not waited for."""
     now = observed([Voter(), Voter(), Voter(alive=False)])
 
     def aged(**ages: float | None) -> ClusterState:
@@ -185,7 +185,7 @@ def test_restarted_says_what_is_missing() -> None:
 
 
 def leaf(name: str) -> tuple[bytes, str]:
-    """A certificate as far as a fingerprint goes: PEM, and the fingerprint of it."""
+    """Return a stand-in for a certificate in PEM, and its fingerprint."""
     pem = ssl.DER_cert_to_PEM_cert(name.encode()).encode()
     return pem, hashlib.sha256(name.encode()).hexdigest()
 
@@ -198,7 +198,7 @@ GOOD = Wire(Served(SERVER[0], True), Served(PEER[0], True), frozenset((2, 3)))
 
 
 def dialled(wire: Wire | None, *voters: Voter) -> ClusterState:
-    """Three members, or these, and n1 dialled anew."""
+    """Return the state of three voters, or of these, with this result of new connections to n1."""
     now = observed(voters or [Voter()] * 3)
     return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], wire=wire)})
 
@@ -267,7 +267,7 @@ def test_linked_ignores_links_to_members_that_are_down() -> None:
 
 @pytest.mark.parametrize("wire", [None, replace(GOOD, links=None)])
 def test_linked_holds_if_the_links_are_unknown(wire: Wire | None) -> None:
-    """Metrics may be switched off, or on another port: a gate cannot wait for what never comes."""
+    """Metrics may be off, or on another port. A gate must not wait for data that never comes."""
     assert conditions.linked("n1")(dialled(wire)) is None
     assert conditions.linked("n9")(dialled(wire)) is None
 

@@ -1,4 +1,4 @@
-"""Nothing but steps behind the gate stops, restarts, removes, promotes, defragments or moves a member, or its leadership."""
+"""Only gated steps may stop, restart, remove, promote, defragment or move a member, or transfer its leadership."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ HARMLESS = {
     "WriteFolder": "is about a client",
     "WriteFiles": "what runs has read them",
 }
-"""Steps that take no gate, and why nobody notices them."""
+"""The steps that need no gate, each with the reason why it is harmless."""
 
 ELSEWHERE = {
     "stay_stopped": "stops only the transient unit that would start a stopped member",
@@ -93,7 +93,7 @@ ELSEWHERE = {
     "FirstIdentity": "it only prints the command",
     "update_command": "the same",
 }
-"""Who else holds such a command, and why."""
+"""The other places that contain such a command, each with its reason."""
 
 DISTURBS = re.compile(
     r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.(stop|restart)_command\(
@@ -105,11 +105,11 @@ DISTURBS = re.compile(
     | \*\w+(\.\w+)*,\s+"move-leader" | \bmove-leader\ \W{0,2}\$""",
     re.VERBOSE,
 )
-"""As it stands in code: called, or in a script with a variable behind it. What messages advise has neither."""
+"""Matches such a command in code: as a call, or in a script before a variable. Advice in messages has neither form."""
 
 
 def step_classes() -> dict[str, type[Any]]:
-    """Find every class that has what a step has."""
+    """Find every class that has the attributes of a step."""
     found = {}
     for module in pkgutil.walk_packages(plan.__path__, f"{plan.__name__}."):
         for name, each in vars(importlib.import_module(module.name)).items():
@@ -120,7 +120,7 @@ def step_classes() -> dict[str, type[Any]]:
 
 
 def disturbing() -> set[str]:
-    """Name those that the executor takes behind a gate only."""
+    """Return the names of the step classes that the executor runs only behind a gate."""
     return {name for name, each in step_classes().items() if disturbance(_made(each))}
 
 
@@ -130,7 +130,7 @@ def _made(kind: type[Any]) -> Any:
 
 
 def test_every_step_is_gated_or_known_to_be_harmless() -> None:
-    """A new kind of step has to be put on one side."""
+    """A new kind of step must be classified as one or the other."""
     classes = step_classes()
     assert disturbing() | set(HARMLESS) == set(classes)
     assert not disturbing() & set(HARMLESS)
@@ -144,7 +144,7 @@ def test_only_gated_steps_contain_disruptive_commands() -> None:
 
 
 def _disturbers(path: Path) -> Iterator[str]:
-    """Name the definitions with such a command, or with a constant or a script that holds one."""
+    """Yield the definitions that contain such a command, directly or through a constant or a script."""
     source = path.read_text("utf-8")
     if not DISTURBS.search(_with_scripts(source)):
         return
@@ -159,7 +159,7 @@ def _disturbers(path: Path) -> Iterator[str]:
 
 
 def _with_scripts(line: str) -> str:
-    """Put the text of each script in the place of its name."""
+    """Replace each `scripts.load(…)` with the script's text."""
     return re.sub(r'scripts\.load\("([^"]+)"\)', lambda found: scripts.load(found[1]), line)
 
 

@@ -65,7 +65,7 @@ def test_hosts_run_a_stage_in_parallel() -> None:
 
 
 def void(_: object) -> None:
-    """Forget a value."""
+    """Discard a value."""
 
 
 def test_transfer_progress_is_reported() -> None:

@@ -1,4 +1,4 @@
-"""The gates of a stage: what opens it, and what ends it; how long either is asked, and how fresh an answer is."""
+"""A stage's gates: what opens it, what ends it, how long each is polled, and how fresh its observation must be."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def test_an_observation_of_two_seconds_is_fresh() -> None:
 
 @dataclass(frozen=True)
 class Asked(Permit):
-    """A permit that says what a test says, and notes when what it was asked about was seen."""
+    """A permit with scripted answers, which records the time of each observation that it judged."""
 
     seen: list[float] = field(default_factory=list)
     no: frozenset[float] = frozenset()
@@ -163,7 +163,7 @@ def test_fresh_planning_observation_is_reused_by_the_first_gate(
 
 @dataclass(frozen=True)
 class Moves(MoveLeader):
-    """Notes whom it asked for leadership."""
+    """A step that records each host on which it runs."""
 
     asked: list[str] = field(default_factory=list)
 
@@ -184,7 +184,7 @@ def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
 
 
 def slow_to_write(harness: ExecutorHarness) -> None:
-    """Have the journal keep us waiting when it is told that a step starts: once."""
+    """Make the journal slow, once, when it gets the start of a step."""
     tell = harness.events.append
 
     def listen(event: Event) -> None:
@@ -196,7 +196,7 @@ def slow_to_write(harness: ExecutorHarness) -> None:
 
 
 class Slow(list[Event]):
-    """A list whose `append` is somebody else's."""
+    """A list whose `append` is replaced with another function."""
 
     def __init__(self, append: Callable[[Event], None]) -> None:
         super().__init__()
@@ -222,7 +222,7 @@ def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
 
 
 def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
-    """A hand-over may take seconds; whoever restarts after it is judged by what is true then."""
+    """A leadership transfer may take seconds, so the restart after it needs a new observation."""
     harness = ExecutorHarness()
     ran = list[str]()
     gate: Gate = lambda now: None if now.taken_at < 1010 else "n2 has gone"  # noqa: E731
@@ -241,7 +241,7 @@ def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
 
 @pytest.mark.parametrize(("late", "looks"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
 def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, looks: int) -> None:
-    """The link stalled, and the host did nothing: what is true now decides. A link that always stalls ends the run."""
+    """The connection stalled, and the host did nothing, so the gate decides again. Endless stalls end the run."""
     harness = ExecutorHarness()
     came = itertools.count(1)
 
@@ -270,7 +270,7 @@ def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
 
 
 def test_briefly_closed_gate_is_retried_until_open() -> None:
-    """Moving the leader makes an election, in which nobody serves for a blink."""
+    """Moving the leader causes an election, during which no member serves for a moment."""
     harness = ExecutorHarness()
     harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=after(9)))
     assert harness.observations == 10
@@ -278,7 +278,7 @@ def test_briefly_closed_gate_is_retried_until_open() -> None:
 
 
 def passing(harness: ExecutorHarness, until: float) -> Gate:
-    """A gate whose reason goes away at a time."""
+    """Return a gate that stays closed until this time."""
 
     def gate(now: ClusterState) -> str | None:
         left = until - harness.time.now
@@ -297,7 +297,7 @@ def test_transient_refusal_is_waited_out(takes: float) -> None:
 
 
 def test_wait_for_a_transient_refusal_times_out() -> None:
-    """A host that boots again and again."""
+    """For example, a host keeps rebooting."""
     harness = ExecutorHarness(takes=1.0)
     with pytest.raises(Refused, match="came up a moment ago"):
         harness.run(
@@ -317,7 +317,7 @@ def test_closed_gates_reason_is_reported_even_if_observation_is_slow() -> None:
 
 
 def after(number: int) -> Gate:
-    """A gate that holds from the n-th time it is asked."""
+    """Return a gate that refuses this many times, and then opens."""
     asked = iter(range(number))
     return lambda now: "not yet" if next(asked, None) is not None else None
 
@@ -402,7 +402,7 @@ def test_a_running_member_is_waited_for_unless_it_is_a_silent_learner_on_a_full_
 
 
 def test_slow_exec_start_pre_is_waited_for() -> None:
-    """`ExecStartPre=` in a drop-in may take longer than a crash would: no process is there yet, and one will be."""
+    """`ExecStartPre=` in a drop-in may take longer than a crash would. There is no process yet, but there will be one."""
     now = down()
     first = replace(now.hosts["n1"], unit=UnitState("activating", "start-pre"))
     harness = ExecutorHarness(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))

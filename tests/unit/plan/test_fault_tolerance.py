@@ -1,4 +1,4 @@
-"""How many more voters a cluster bears to lose, by the links between those that serve."""
+"""How many more voters a cluster can lose, given the links between the serving ones."""
 
 from dataclasses import replace
 
@@ -10,7 +10,7 @@ from tests.unit.plan.clusters import Voter, observed
 
 
 def seen(size, *apart, down=(), halves=()):
-    """Members of which these pairs have no link, and of `halves` only the first tells so."""
+    """Return a state in which the pairs in `apart` have no link. Of a pair in `halves`, only the first reports that."""
     now = observed([Voter(alive=number not in down) for number in range(1, size + 1)])
     cut = {*apart, *((two, one) for one, two in apart), *halves}
     hosts = {}
@@ -21,7 +21,7 @@ def seen(size, *apart, down=(), halves=()):
 
 
 def test_quorum_with_two_silent_members_tolerates_no_failure():
-    """n2 is down, and n3 answers its peers alone, having lost its certificates: writes go on, and no more may be lost."""
+    """n2 is down, and n3 has lost its certificates and answers only its peers. Writes work, but no more may fail."""
     now = observed([Voter()] * 3)
     silent = {name: replace(now.hosts[name], endpoint=None, members=None) for name in ("n2", "n3")}
     now = replace(now, hosts={**now.hosts, **silent})

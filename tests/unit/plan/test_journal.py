@@ -1,4 +1,4 @@
-"""The journal: written before things happen, readable after any death, nobody else's to read."""
+"""The journal is written before each action, is readable after any kill, and is private to its owner."""
 
 from __future__ import annotations
 
@@ -207,7 +207,7 @@ def test_two_processes_do_not_tear_each_others_lines(tmp_path: Path) -> None:
 
 
 def test_a_torn_last_line_spoils_no_other(tmp_path: Path) -> None:
-    """A disk that was full in the middle of a line: what is written next has a line of its own."""
+    """The disk was full in the middle of a line. The next entry starts on a new line."""
     path = tmp_path / "j.jsonl"
     Journal(path).end(0)
     with path.open("ab") as file:

@@ -1,4 +1,4 @@
-"""What stands in a journal is checked where it is read: nothing in it stops a task."""
+"""Journal entries are validated when they are read, so no content can stop a task."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ SOUND: list[Entry] = [
     {"run": "a", "event": "end", "exit": 1, "message": "x"},
 ]  # fmt: skip
 OTHERS = (None, 7, "x", [1], {"a": {}}, [{"steps": 3}], ["x"])
-"""What may stand where something else belongs."""
+"""Values of the wrong type for any field."""
 
 
 def damaged() -> list[str]:
-    """Every entry with each of its fields gone, or of every other kind."""
+    """List every entry with each of its fields removed, or replaced with a value of another type."""
     lines = [json.dumps(other) for other in OTHERS] + [
         "",
         "{}",
@@ -54,7 +54,7 @@ def test_valid_entries_are_read_unchanged() -> None:
 
 
 def test_journal_readers_survive_any_damaged_entry() -> None:
-    """`defrag`, `compact` and backups go by the journal: each reads the sound entries on both sides of the damage."""
+    """`defrag`, `compact` and backups rely on the journal. Each reads the sound entries before and after the damage."""
     measurement = defrag_time.Measurement("n1", 4, 1.0)
     mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), 5, "the run a")
     sound = [json.dumps(entry) for entry in SOUND]
@@ -86,7 +86,7 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
 
 
 def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
-    """Root's since a run with sudo, say: who only looks is told."""
+    """For example, it belongs to root after a run with sudo. A read-only task only warns."""
     messages: list[str] = []
     path = tmp_path / "inventory.yaml"
     beside(path).mkdir()

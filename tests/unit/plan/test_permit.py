@@ -1,4 +1,4 @@
-"""What a plan's gates accept when it is made, and what they say when its turn comes."""
+"""What a plan's gates accept when it is planned, and what they answer when it runs."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ RESTART = Intent(Act.RESTART, "n2")
 
 
 def with_host(now: ClusterState, name: str, **facts: object) -> ClusterState:
-    """The same, with other facts of one host."""
+    """Return the state with changed fields for one host."""
     return replace(now, hosts={**now.hosts, name: replace(now.hosts[name], **facts)})  # type: ignore[arg-type]
 
 
@@ -42,7 +42,7 @@ def test_pending_shutdown_or_package_update_is_not_an_accepted_risk() -> None:
 
 
 class Restart(RestartEtcd):
-    """A restart of nothing."""
+    """A restart step that does nothing."""
 
     def run(self, host: Host, progress: Progress) -> None:
         """Do nothing."""

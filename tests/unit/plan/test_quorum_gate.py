@@ -1,4 +1,4 @@
-"""The gate, tried on every state of one to five members. `tests/matrix/gate` has more, and changes it."""
+"""The gate on every state of one to five members. `tests/matrix/gate` has more states, and mutation tests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Desired minus observed: each difference alone leads to the one step that mends it."""
+"""Each single difference between the desired and the observed state gives the one step that fixes it."""
 
 from __future__ import annotations
 
@@ -39,13 +39,13 @@ def as_it_should_be() -> HostState:
 
 
 def but(path: str, **changes: object) -> HostState:
-    """As it should be, but for one path."""
+    """Return the desired host with one path changed."""
     now = as_it_should_be()
     return replace(now, paths={**now.paths, path: replace(now.paths[path], **changes)})  # type: ignore[arg-type]
 
 
 def without(path: str) -> HostState:
-    """As it should be, but one path is not there."""
+    """Return the desired host with one path missing."""
     now = as_it_should_be()
     return replace(now, paths={name: state for name, state in now.paths.items() if name != path})
 
@@ -83,7 +83,7 @@ def test_shared_directory_keeps_its_rights_only_if_safe_and_in_use(
 
 
 def written(now: HostState) -> WriteFiles:
-    """The one step, which writes."""
+    """Assert that the only step is a `WriteFiles`, and return it."""
     (step,) = files(WANT, now)
     assert isinstance(step, WriteFiles)
     return step

@@ -44,7 +44,7 @@ def spellings(secret: bytes) -> set[str]:
 
 
 def assert_hidden(secret: bytes, *texts: str) -> None:
-    """None of the texts shows the secret, whole or by a good part of it."""
+    """Assert that no text contains the secret, or its first half, in any encoding."""
     for text in texts:
         for spelling in spellings(secret) | spellings(secret[: max(8, len(secret) // 2)]):
             assert len(spelling) < 6 or not spelling.strip(" \0.-_/") or spelling not in text
@@ -63,7 +63,7 @@ def spec(secret: bytes) -> HostSpec:
 
 
 def hosts(secret: bytes) -> list[HostState]:
-    """Hosts that lack the file, have another, and have it with other rights, its text seen or not."""
+    """List hosts on which the file is missing, differs, or has other permissions, with or without its text observed."""
     sums = [file.sha256 for file in spec(secret).files]
     path = "/etc/etcd/password"
     return [
@@ -97,7 +97,7 @@ def test_secret_is_hidden_in_every_string_format(drawn: bytes) -> None:
 
 
 class Refusing:
-    """A host on which every command that writes fails, and that says what it was asked."""
+    """A host on which every writing command fails, with an error that quotes the command."""
 
     name = "n1"
 
@@ -113,7 +113,7 @@ class Refusing:
         raise CommandFailed("n1", command.about, 1, "tar: cannot write")
 
     def refuse_recorded(self) -> None:
-        """Its sudo records nothing."""
+        """Never refuse, because this host's sudo records nothing."""
 
 
 @pytest.fixture(scope="module")

@@ -23,7 +23,7 @@ from .host_facts import NOW, OUTPUT, certificates, cluster
 
 @dataclass
 class Printing:
-    """A host that prints what a running member of ours printed; all else is an error."""
+    """A host that prints the recorded output of a running member of ours. Any other command is an error."""
 
     text: str
     name: str = "n1"
@@ -35,7 +35,7 @@ class Printing:
 
 
 def member() -> str:
-    """The output with the certificates' time."""
+    """Return the recorded output, with its clock set to the time of the certificates."""
     text = OUTPUT.read_text(encoding="utf-8")
     return re.sub(r"(?<=@@clock\n)[0-9.]+", str(NOW.timestamp()), text)
 

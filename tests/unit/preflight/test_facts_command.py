@@ -1,4 +1,4 @@
-"""What the script that looks at a host finds on this machine."""
+"""What the script that collects a host's facts finds on this machine."""
 
 from __future__ import annotations
 

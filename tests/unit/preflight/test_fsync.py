@@ -1,4 +1,4 @@
-"""The fsync probe: what dd prints, what it means, and that nothing of it stays."""
+"""The fsync probe: parsing dd's output, judging it, and cleaning up."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What facts mean: each check lets a good host pass and names the value or the fix otherwise."""
+"""Each host check passes a good host, and otherwise names the bad value or the fix."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ DATA = "/var/lib/etcd"
 
 
 def findings(facts: Facts, wish: ClusterSpec | None = None) -> dict[str, list[Finding]]:
-    """Judge one host beside two good ones; by check."""
+    """Check one host beside two good ones, and return its findings by check."""
     good = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
     found: dict[str, list[Finding]] = {}
     for finding in host_checks.check_hosts(wish or cluster(), certificates(), {**good, facts.node: facts}):
@@ -88,7 +88,7 @@ def test_member_without_local_certificates_fails_the_check() -> None:
 
 
 def place(path: str, **changes: object) -> Mapping[str, FileSystem]:
-    """Give the places of a host with one changed."""
+    """Return a host's file systems, with one of them changed."""
     places = fresh_facts().places
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
 
@@ -293,7 +293,7 @@ def test_existing_problems_of_a_running_member_do_not_block_deploy(check: str, c
 
 @pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
 def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, change: Change) -> None:
-    """What it ran with until it was stopped keeps nobody from starting it: the cluster may need it."""
+    """The conditions that it ran under before must not block its start, because the cluster may need it."""
     down = replace(deployed_facts(), unit=UnitState(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     assert Grade.FAIL not in {finding.result for finding in findings(change(down))[check]}
 
@@ -326,7 +326,7 @@ def test_unit_with_another_data_directory_is_reported(
 
 
 def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
-    """It would end half-way through a rolling change."""
+    """Otherwise the rolling change would fail halfway."""
     facts = replace(deployed_facts(), places=place("/opt/etcd", free=MIB))
     assert only(facts, "disk").result is Grade.FAIL
 
@@ -364,7 +364,7 @@ def test_the_wal_directory_is_judged_like_the_data() -> None:
 
 
 def test_one_wrong_clock_does_not_spoil_the_others() -> None:
-    """Offsets are against the median: of three clocks the odd one is named, not its fellows."""
+    """Offsets are measured against the median, so only the wrong one of three clocks is named."""
     hosts = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
     hosts["n2"] = replace(hosts["n2"], clock=hosts["n2"].clock + 10)
     clocks = {
@@ -398,6 +398,6 @@ def test_large_clock_offset_names_the_clock_to_fix() -> None:
 
 
 def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Finding]:
-    """Judge these hosts; what one check says of one."""
+    """Check these hosts, and return one check's findings for one node."""
     found = host_checks.check_hosts(cluster(), certificates(), hosts)
     return [each for each in found if (each.node, each.check) == (node, check)]

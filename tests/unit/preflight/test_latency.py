@@ -30,7 +30,7 @@ def found(ms: float, **settings: str) -> list[Finding]:
 
 
 def test_fastest_round_trip_is_read_per_address() -> None:
-    """The quickest counts: on quiet connections the average holds what the other end waited."""
+    """The minimum counts, because on an idle connection the average includes the other end's delays."""
     assert round_trips(SAID.splitlines()) == {ip_address("10.0.0.12"): 150.2, ip_address("10.0.0.13"): 0.311}
     assert round_trips(["sh: 1: ss: not found", "rtt:12"]) == {}
 

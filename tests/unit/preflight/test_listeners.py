@@ -1,4 +1,4 @@
-"""Which ports are opened before etcd does, and which are left to it."""
+"""Which ports the preflight opens before etcd does, and which it leaves to etcd."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Door:
     first_line: str = "listeners||"
 
     def close(self, patience: float = 2.0) -> None:
-        """Nothing is held."""
+        """Do nothing, because no port is open."""
 
 
 @dataclass
@@ -48,7 +48,7 @@ def opened(host: Any, facts: Facts, spec=None) -> tuple[dict[str, str], dict[str
 
 
 def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
-    """It takes ports, so a connection that only reads must refuse it."""
+    """The command occupies ports, so a read-only connection must refuse it."""
     host = Listening()
     assert opened(host, fresh_facts()) == ({"client": "plain", "peer": "plain"}, {})
     (command,) = host.asked
@@ -59,7 +59,7 @@ def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
     "unit", [UnitState(enabled="enabled"), UnitState("activating"), UnitState("deactivating")]
 )
 def test_ports_are_left_to_an_etcd_that_may_start(unit: UnitState) -> None:
-    """Held for the probe they would be taken just when systemd starts the member again."""
+    """If the probe held the ports, they could be in use just when systemd restarts the member."""
     host = Listening()
     open, why = opened(host, replace(fresh_facts(), unit=unit))
     assert open == {}

@@ -1,4 +1,4 @@
-"""Host names that members advertise, as each host takes them."""
+"""How each host resolves the names that members advertise."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def judged(
     hosts: Mapping[str, Mapping[str, tuple[str, ...]]],
     lines: tuple[tuple[int, str], ...] = (),
 ) -> list[Finding]:
-    """Judge three hosts that know all names; `hosts` says where one takes a name for something else."""
+    """Check three hosts that resolve all names. `hosts` has the names that a host resolves differently."""
     facts = {
         name: replace(fresh_facts(name), names={**OWN, **hosts.get(name, {})}, hosts=lines)
         for name in ("n1", "n2", "n3")
@@ -50,7 +50,7 @@ def test_a_name_that_cannot_be_resolved_fails() -> None:
 
 
 def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
-    """Debian's installer writes it: the cluster serves, and whoever dials the member by name on its own host fails."""
+    """Debian's installer writes that line. The cluster serves, but a client on that host cannot reach it by name."""
     (one,) = odd({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
     assert (one.node, one.result) == ("n1", Grade.WARN)
     assert (
@@ -77,7 +77,7 @@ def test_name_of_another_member_resolving_to_loopback_fails() -> None:
 
 
 def test_name_resolving_differently_on_one_host_is_shown_and_passes() -> None:
-    """The network probe judges it: it dials the name."""
+    """The network probe connects to the name, and decides whether that works."""
     found = judged({"n3": {"n1.example": ("10.0.0.9",)}})[-1]
     assert (found.node, found.result) == ("n3", Grade.PASS)
     assert "n1.example resolves to 10.0.0.9" in found.message

@@ -1,4 +1,4 @@
-"""Which connections are tried, who is seen as whom, and what the outcome means."""
+"""Which connections the probe tries, which source address each peer sees, and what the outcome means."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def end(address: str, port: int) -> End:
 
 
 def findings(trials: Sequence[Trial], **more: object) -> list[Finding]:
-    """Judge a probe in which every way but those given went well."""
+    """Judge a probe in which all connections succeeded, except the given ones."""
     tried = {trial.conn: trial for trial in trials}
     probe = Probe(tuple(tried.get(way, Trial(way, "tls")) for way in ALL))
     return network_findings(cluster(), certificates(), FACTS, replace(probe, **more))  # type: ignore[arg-type]
@@ -49,7 +49,7 @@ def test_probe_covers_every_pair_on_both_ports_and_each_node_itself() -> None:
 
 
 def test_peers_use_the_advertised_address_and_the_node_its_bind_address() -> None:
-    """Behind NAT nobody need reach his own outer address."""
+    """Behind NAT, a node need not reach its own public address."""
     one, two, three = cluster().nodes
     wish = replace(cluster(), nodes=(one, replace(two, advertise="192.0.2.2"), three))
     dialled = {(w.source, w.host) for w in among(wish, FACTS) if w.target == "n2"}
@@ -120,7 +120,7 @@ def test_source_address_is_derived_from_both_socket_tables() -> None:
 
 
 def test_connection_of_a_running_member_is_not_taken_for_another_nodes() -> None:
-    """Only n1's way was opened; n3's etcd is connected to n2 as well."""
+    """Only n1's probe is connected, but n3's etcd has a connection to n2 as well."""
     misrouted = tables("10.226.82.11")
     misrouted["n2"] = misrouted["n2"][1:]
     assert sources(2380, [way("n1", "n2", "peer")], misrouted, addresses) == {}
@@ -143,7 +143,7 @@ def test_blocked_port_is_one_finding_that_lists_all_sources() -> None:
 
 
 def test_source_address_missing_from_the_certificate_fails_with_the_fix() -> None:
-    """etcd would turn it away; the inventory line that mends it is in the message."""
+    """etcd would reject the connection. The message has the inventory line that fixes it."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
     (bad,) = [f for f in findings([], sources=seen) if f.result is Grade.FAIL]
     assert bad.node == "n1"
@@ -153,7 +153,7 @@ def test_source_address_missing_from_the_certificate_fails_with_the_fix() -> Non
 
 
 def test_certificate_name_that_resolves_to_the_source_address_passes() -> None:
-    """etcd looks DNS names up on the acceptor, and so do we."""
+    """etcd resolves DNS names on the accepting host, and so do we."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
     resolved = {"n2": frozenset({ip_address("192.0.2.7")})}
     assert {f.result for f in findings([], sources=seen, resolved=resolved)} == {Grade.PASS}
@@ -227,7 +227,7 @@ def test_single_node_probes_only_its_own_client_port() -> None:
 
 
 class Broken:
-    """A host on which nothing can be opened, dialled or read; each fails in its own way."""
+    """A host on which listening, connecting and reading each fail with a different error."""
 
     def __init__(self, name: str) -> None:
         self.name = name

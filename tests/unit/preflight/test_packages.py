@@ -1,4 +1,4 @@
-"""Packages that take etcd on a host for theirs: found by their scripts, with a cure that harms nobody."""
+"""Packages that would take over etcd on a host are found by their scripts, and the advised removal is safe."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ fi
 
 
 def said(folder: Path, **files: str) -> list[str]:
-    """What the shell finds among a host's packages."""
+    """Return what the script finds among these package files."""
     others = {"cron.postinst": "systemctl restart cron\n", "etcd-client.list": "/usr/bin/etcdctl\n"}
     for name, text in (others | files).items():
         (folder / name.replace("_", ".")).write_text(text)
@@ -78,7 +78,7 @@ def test_purge_counts_only_for_the_paths_and_user_of_the_inventory(
 
 
 def test_rpm_package_is_detected_with_a_safe_removal_command() -> None:
-    """Its scripts as `rpm -q --scripts` shows Fedora's, and older ones; rpm has an option for the cure."""
+    """These are Fedora's scripts and older ones, as `rpm -q --scripts` shows them. rpm has an option to skip them."""
     helper = "/usr/lib/systemd/systemd-update-helper mark-restart-system-units etcd.service || :"
     for line in (helper, "systemctl try-restart etcd.service >/dev/null 2>&1 || :"):
         (found,) = read_packages(

@@ -1,4 +1,4 @@
-"""Whether the wanted release can be had: one finding, of the laptop."""
+"""Whether the wanted release is available is one finding, for this computer."""
 
 from __future__ import annotations
 

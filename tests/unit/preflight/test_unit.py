@@ -1,4 +1,4 @@
-"""The unit is linted on its host before a deploy: on which nodes, and what its words mean."""
+"""The unit is linted on its host before a deploy: on which nodes, and how the output is read."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ MISSING = "etcd.service: Command {program} is not executable: No such file or di
 
 
 def plain() -> ClusterSpec:
-    """A cluster of which the operator said nothing but the nodes."""
+    """Return a cluster of two with only the default settings."""
     wish = cluster(2)
     ours = settings.resolve(wish.version)
     return replace(wish, nodes=tuple(replace(node, settings=ours) for node in wish.nodes))
@@ -47,7 +47,7 @@ def test_deploy_lints_only_customised_units() -> None:
 
 @dataclass
 class Linting:
-    """A host whose systemd says something."""
+    """A host on which the unit's lint gives a fixed answer."""
 
     said: str = ""
     status: int = 0

@@ -1,4 +1,4 @@
-"""A host that says anything costs its own check, at most: the others are judged, and what is shown is one line."""
+"""A host that answers garbage fails only its own check. The others are still checked, and its error is one line."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SECTIONS = [line[2:] for line in GOOD.split("\n") if line.startswith("@@")]
 
 
 def seen(text: str) -> Facts | None:
-    """Return the facts of n1, or None where it says so in the one way that its caller knows."""
+    """Return the facts of n1, or None if they are rejected with a ValueError, which is all that the caller handles."""
     try:
         return facts.read(cluster(), "n1", text)
     except ValueError as error:
@@ -32,10 +32,10 @@ def seen(text: str) -> Facts | None:
 
 
 def judged(found: Facts) -> None:
-    """Judge it beside a host in good order, which stays so."""
+    """Check these facts beside a good host, and assert that the good host's findings do not change."""
     findings = check_hosts(cluster(), certificates(), {"n1": found, "n2": deployed_facts("n2")})
     alone = check_hosts(cluster(), certificates(), {"n2": deployed_facts("n2")})
-    off = {"clock"}  # by the median of all
+    off = {"clock"}  # clocks are compared with the median of all
     assert [one for one in findings if one.node == "n2" and one.check not in off] == [
         one for one in alone if one.check not in off
     ]

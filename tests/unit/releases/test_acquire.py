@@ -1,4 +1,4 @@
-"""Archives over a loopback server: cut short, damaged, cached, and never unverified."""
+"""Download archives from a loopback server: truncated, damaged, cached, and never unverified."""
 
 from __future__ import annotations
 
@@ -226,7 +226,7 @@ def test_cut_checksums_are_fetched_again(secure: Mirror, get: Get, pauses) -> No
 def test_truncated_checksums_are_not_reported_as_an_unknown_version(
     secure: Mirror, get: Get, text, measures
 ) -> None:
-    """Cut on the mirror, cut without a length, or the page of a proxy: exit 1, not 2."""
+    """The file is truncated on the mirror or in transit, or is a proxy's page. That exits 1, not 2."""
     secure.files["/v3.6.14/SHA256SUMS"] = text.encode()
     secure.measures = measures
     with pytest.raises(Failed, match="cut off") as caught:
@@ -271,7 +271,7 @@ def test_download_that_always_ends_early_fails_and_caches_nothing(
 def test_http_error_is_reported_and_only_server_errors_are_retried(
     mirror: Mirror, get: Get, status: int, code: int
 ) -> None:
-    """Only a server error is retried. A release that is not there is bad input, exit 2; all else may pass, exit 1."""
+    """A missing release is bad input, and exits 2. Any other error may be temporary, and exits 1."""
     mirror.status = status
     with pytest.raises(Problem, match=f"the server answered {status}") as caught:
         get(pinned(mirror))
@@ -306,7 +306,7 @@ def test_refused_connection_names_the_url_and_gives_a_hint(get: Get) -> None:
 
 
 def test_plain_http_needs_the_pinned_sum(mirror: Mirror, get: Get) -> None:
-    """A sum over the same forgeable way proves nothing; nothing is fetched."""
+    """A checksum from the same insecure connection proves nothing, so nothing is downloaded."""
     with pytest.raises(UsageError, match="plain http can be forged"):
         get(ReleaseSpec(mirror.url))
     assert mirror.asked == []

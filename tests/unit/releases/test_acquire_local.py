@@ -1,4 +1,4 @@
-"""An archive that lies on the laptop already: used where it is, and never unverified."""
+"""An archive that is on this computer already is used in place, and never unverified."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A mirror that wants a login gets it, and nobody else does: no other host, no screen, no file."""
+"""A mirror's login goes only to that mirror: to no other host, no screen and no file."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
 
 
 def got(url: str, folder: Path) -> bytes:
-    """Acquire the archive, told to nobody."""
+    """Download the archive, and return its content."""
     return acquire(
         ReleaseSpec(url, sha256=PINNED), VERSION, "amd64", folder / "cache", print
     ).path.read_bytes()

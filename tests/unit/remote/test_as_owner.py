@@ -1,4 +1,4 @@
-"""What scripts do in a directory of another user's: as he, and no more than he may. Two users, so it runs as root only."""
+"""In another user's directory, scripts run as that user, with no more rights. This needs two users, and so root."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ def test_command_runs_with_the_primary_group_of_the_owner(data: Path) -> None:
 
 
 def test_root_directory_inside_a_user_directory_runs_as_that_user(data: Path) -> None:
-    """He could put a link to another one in its place."""
+    """That user could replace the directory with a link to another one."""
     (data / "root").mkdir()
     (data / "link").symlink_to(data.parent)
     for name in ("root", "link"):

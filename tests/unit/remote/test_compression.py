@@ -1,4 +1,4 @@
-"""Snapshots are compressed on their way only where that is faster, and arrive as they were."""
+"""Snapshots are compressed in transit only if that is faster, and arrive unchanged."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ DATA = {
 }
 SLOW = 1e3
 FAST = 1e9
-"""Bytes a second. No machine is so busy that gzip is slower than the first."""
+"""Speeds in bytes a second. Even on a busy machine, gzip is faster than `SLOW`."""
 
 
 @dataclass

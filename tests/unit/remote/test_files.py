@@ -88,7 +88,7 @@ def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
 
 
 def test_leftovers_of_a_power_cut_are_swept(tmp_path: Path) -> None:
-    """After an hour: what is younger may be somebody's work under way."""
+    """They are removed only after an hour, because a newer one may belong to a running task."""
     for name in (".etcdctl-remote.0123456789ab", ".etcdctl-remote.ab0123456789", "other"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "peer.key").touch()

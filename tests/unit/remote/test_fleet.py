@@ -118,7 +118,7 @@ finally:
 
 
 def test_an_interrupt_at_a_password_leaves_the_terminal_as_it_was() -> None:
-    """The thread that switched the echo off never comes to switch it on."""
+    """The thread that turned the echo off never gets to turn it on again."""
     child, terminal = pty.fork()
     if child == 0:
         os.execv(sys.executable, [sys.executable, "-c", PROMPT])  # noqa: S606 (our own program)
@@ -126,7 +126,7 @@ def test_an_interrupt_at_a_password_leaves_the_terminal_as_it_was() -> None:
     while b"asked" not in said:
         said += os.read(terminal, 1000)
     os.kill(child, signal.SIGINT)
-    with contextlib.suppress(OSError):  # the other end is closed: all was said
+    with contextlib.suppress(OSError):  # the other end is closed, so the output is complete
         while True:
             said += os.read(terminal, 1000)
     os.waitpid(child, 0)

@@ -1,4 +1,4 @@
-"""A lock on most hosts: who is left out, and that of two runs one at most is at work."""
+"""A lock on a majority of hosts: which hosts are left out, and that at most one of two runs proceeds."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Node:
 
 @dataclass
 class Side:
-    """One run's connection to a node; `sick` is all it ever hears from there."""
+    """One run's connection to a node. If `sick` is set, every request fails with it."""
 
     node: Node
     sick: Exception | None = None
@@ -68,7 +68,7 @@ class Side:
 
 @dataclass
 class Given:
-    """A node's lock in our hands."""
+    """A node's lock while a run holds it."""
 
     node: Node
     first_line: str
@@ -88,7 +88,7 @@ def nodes(size: int) -> list[Node]:
 
 
 def seen(them: list[Node], **unhealthy: Exception) -> Fleet:
-    """What one run is connected to."""
+    """Return one run's fleet, in which the `unhealthy` nodes fail with the given errors."""
     return Fleet({node.name: Side(node, unhealthy.get(node.name)) for node in them})  # type: ignore[misc]
 
 
@@ -119,7 +119,7 @@ def test_host_that_cannot_be_locked_is_left_out(
 
 
 def test_every_locked_host_gets_heartbeats(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else they free their locks."""
+    """Otherwise their locks would expire."""
     monkeypatch.setattr(locks, "BEAT", 0.001)
     them = nodes(3)
     with hold_most(seen(them, n2=HUNG), {}, "ann", "start"):
@@ -134,7 +134,7 @@ def test_an_unreachable_host_is_left_out() -> None:
 
 
 def test_two_nodes_on_one_host_are_a_mistake() -> None:
-    """Neither is left out as sick: it would be advised to replace a member that is well."""
+    """Neither may be left out as unhealthy, because the advice would then be to replace a healthy member."""
     first, second = nodes(2)
     fleet = Fleet({"n1": Side(first), "n2": Side(second), "n3": Side(second)})  # type: ignore[dict-item]
     with pytest.raises(UsageError, match="two nodes in the inventory are one host"):
@@ -160,7 +160,7 @@ def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...
 
 
 def test_locking_stops_once_a_majority_is_impossible() -> None:
-    """One by one until somebody has given the lock: a wrong password is not tried everywhere."""
+    """Hosts are tried one at a time until one grants the lock, so that a wrong password is not tried on all of them."""
     them = nodes(5)
     with pytest.raises(Failed, match="3 of 5 hosts"):
         hold_most(seen(them, n1=HUNG, n2=HUNG, n3=HUNG), {}, "ann", "start").__enter__()
@@ -188,7 +188,7 @@ def test_unexpected_exception_ends_the_run() -> None:
 
 
 def choices(size: int) -> Iterator[tuple[str, ...]]:
-    """Any nodes of a cluster."""
+    """Yield every subset of a cluster's nodes."""
     names = [node.name for node in nodes(size)]
     return chain.from_iterable(combinations(names, count) for count in range(size + 1))
 
@@ -203,7 +203,7 @@ def test_at_most_one_of_two_runs_gets_the_lock(size: int) -> None:
 
 
 def both(them: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
-    """Two runs that begin together, and last until both have tried; who got through."""
+    """Start two runs together, and keep them until both have tried to lock. Return those that succeeded."""
     tried = threading.Barrier(len(unhealthy), timeout=PATIENCE)
     through = list[str]()
 

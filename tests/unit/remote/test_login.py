@@ -1,4 +1,4 @@
-"""Logging in by key: what a host says of a key, and what is no word about it."""
+"""Logging in with a key: which errors mean that the host rejected the key, and which do not."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from etcdctl_remote.remote.ssh_config import Server
 
 
 class Answering:
-    """A transport whose host answers every key with this."""
+    """A transport that raises this error for every key."""
 
     def __init__(self, error: Exception) -> None:
         self.error = error
@@ -30,7 +30,7 @@ class Answering:
 
 
 def offered(error: Exception) -> bool:
-    """Offer one key; whether it was taken."""
+    """Offer one key, and return whether it was accepted."""
     transport: Any = Answering(error)
     login = KeyLogin(Server("10.0.0.1", 22, "ops"), "n1", None)  # type: ignore[arg-type]
     return login.try_key(transport, paramiko.ECDSAKey.generate(), [])
@@ -67,7 +67,7 @@ def test_pkcs8_key_is_read_with_and_without_a_passphrase(
 
 
 def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As sshd does while many log in at once; another word of it is the last."""
+    """sshd drops connections while many clients log in at once. Any other error is final."""
     said = ["kex_exchange_identification: Connection closed by remote host", "Permission denied (publickey)."]
     monkeypatch.setattr(opening, "log_in_with_ssh", lambda *_: said.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)

@@ -84,7 +84,7 @@ def test_inventory_overrides_the_ssh_config(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def test_jump_hosts_keep_their_own_user_and_also_try_our_key(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As in OpenSSH the node's user is not the hop's; the inventory's key is tried there first."""
+    """As in OpenSSH, the node's user does not apply to a jump host. The inventory's key is tried there first."""
     monkeypatch.setattr(ssh_config, "ask_openssh", lambda *_: {"user": ["me"], "identityfile": ["/own"]})
     way = route(SshSpec(user="ops", key=Path("/k"), jump=("gate", "ann@inner:7")), "n1")
     assert [str(hop) for hop in way.hops] == ["me@gate:22", "ann@inner:7"]

@@ -1,4 +1,4 @@
-"""What is said of a way to a host that gave no connection."""
+"""The error messages for a failed connection to a host."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def server(proxy: str | None = None) -> Server:
 
 @pytest.mark.parametrize("error", [EOFError(), ConnectionResetError(104, "Connection reset by peer")])
 def test_failed_proxy_command_is_not_blamed_on_sshd(error: Exception) -> None:
-    """What to try by hand does not repeat its line, which may have a password; without one it is sshd that closed."""
+    """The hint does not repeat the ProxyCommand, which may contain a password. Without a proxy, sshd is blamed."""
     message = connection_error(error, server("nc -x gate %h %p"), "n1")
     assert "ProxyCommand did not connect" in message.message
     assert message.hint == "run `ssh -p 22 ops@10.0.0.1` to see why"

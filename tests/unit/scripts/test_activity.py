@@ -1,4 +1,4 @@
-"""The short look at a host that was read a few seconds ago."""
+"""The quick observation of a host that was fully read a few seconds ago."""
 
 from types import SimpleNamespace
 

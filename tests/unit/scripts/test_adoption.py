@@ -1,4 +1,4 @@
-"""The scripts of an adoption and of a distribution's package, with a systemd and an apt that answer as they are told."""
+"""The scripts of an adoption and of a distribution's package, with a fake systemd and a fake apt."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ ETCD = "#!/bin/sh\necho 'etcd Version: 3.5.16'\n"
 
 @pytest.fixture
 def same_user(host):
-    """A setpriv that changes nobody, so that these tests need no root."""
+    """Add a fake setpriv that does not change the user, so that these tests need no root."""
     host.add("setpriv", 'while case $1 in --*) ;; *) false ;; esac; do shift; done; exec "$@"')
 
 

@@ -26,7 +26,7 @@ as_root = pytest.mark.skipif(os.geteuid() != 0, reason="it needs a directory tha
 
 @pytest.fixture
 def roots_folder():
-    """Not below /tmp, where everyone can write."""
+    """Yield a folder that only root can write to, which rules out /tmp."""
     folder = Path(tempfile.mkdtemp(dir="/run"))
     folder.chmod(0o755)
     yield folder

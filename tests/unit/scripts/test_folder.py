@@ -1,4 +1,4 @@
-"""The folder `scripts` is all that runs on hosts: these tests hold what docs/architecture.md tells an auditor."""
+"""The folder `scripts` has all that runs on hosts. These tests check what docs/architecture.md promises an auditor."""
 
 from __future__ import annotations
 
@@ -198,7 +198,7 @@ def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
 
 
 def test_no_comment_is_sent_and_each_script_fits_in_an_argument() -> None:
-    """Linux takes 128 KiB in one; a streamed script is one, together with its arguments."""
+    """Linux allows 128 KiB for one argument, and a streamed script is passed as one, together with its own arguments."""
     for name in PROGRAMS:
         assert not re.search(r"^ *(#|\. lib/)|\(cat \S+\.sh\)", scripts.load(name), re.M), name
         assert len(scripts.load(name)) < 32 << 10, name

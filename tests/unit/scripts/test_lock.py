@@ -17,7 +17,7 @@ from .programs import Programs
 
 @contextmanager
 def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen[str]]:
-    """Have a run hold the lock."""
+    """Hold the lock during the block, as a run does."""
     with host.start("lock/hold", folder / "lock", folder / "busy", holder, 600) as process:
         assert process.stdout.readline() == "held\n"
         yield process
@@ -32,7 +32,7 @@ def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp
 
 @runs("lock/hold")
 def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Programs, tmp_path: Path) -> None:
-    """It counts on from the third line. A rest of a longer text there, such as 089, would end its shell."""
+    """That release reads a counter from the third line. Leftover text there, such as 089, would abort its shell."""
     (tmp_path / "lock").write_text("ann\n" + "089" * 9 + "\n")
     with held(host, tmp_path, "bob") as process:
         assert (tmp_path / "lock").read_text().split("\n")[:3] == ["bob", str(process.pid), ""]

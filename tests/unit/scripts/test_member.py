@@ -1,4 +1,4 @@
-"""Scripts that work on a member's files or ask its etcdctl, where the tests of their steps run none."""
+"""The scripts that work on a member's files or run its etcdctl, if the tests of their steps do not run them."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_database_file_arrives_with_its_checksum(tmp_path):
 def test_etcdctl_uses_the_address_that_the_member_listens_on(
     host: Programs, flag: str, asked: str, of_clients: str
 ) -> None:
-    """Never without TLS. If its host has lost its address, `etcdctl` takes the loopback; `health` must fail."""
+    """TLS is always used. If the host has lost its address, `etcdctl` uses the loopback, but `health` must fail."""
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
     words = (host.add("etcdctl", 'echo "$1"'), "--endpoints=https://inventory:1")
     with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:

@@ -1,4 +1,4 @@
-"""The first question to a host: whose is it?"""
+"""The first script that runs on a host, which finds out which cluster it belongs to."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The scripts that write units, and the trial start, with a systemd that answers as it is told."""
+"""The scripts that write units, and the trial start, with a fake systemd."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_journalctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
 
 
 def trial(host: Programs, folder: Path, says: str) -> dict[str, object]:
-    """Make a systemd whose trial unit says this and keeps a copy of the unit; the paths to swap for it."""
+    """Fake a systemd whose trial unit prints `says`, and that keeps a copy of the unit. Return the paths to swap."""
     for name in ("mount", "umount", "journalctl"):
         host.add(name)
     started = f"cp {folder}/system/t.service {folder}/started; printf '{says}' >{folder}/trial/said"

@@ -119,7 +119,7 @@ def test_export_asks_the_hosts_for_addresses_that_only_they_know(
 def test_printed_etcdctl_command_unsets_the_inventory_variable(
     path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """etcdctl warns of a variable with its prefix that it does not know: ours is kept from it."""
+    """etcdctl warns about unknown variables with its prefix, and ours has that prefix."""
     monkeypatch.delenv("ETCDCTL_REMOTE_INVENTORY", raising=False)
     certs_issue(Context(), kind="apiserver", inventory=str(path))
     certs_export(Context(), name="apiserver", out=str(path.parent / "one"), inventory=str(path))

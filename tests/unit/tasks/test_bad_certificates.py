@@ -1,6 +1,6 @@
-"""Bad input about certificates, as an operator types it: exit 2, what, where and what to do; nothing changed.
+"""Bad input about certificates exits 2, says what is wrong, where, and what to do, and changes nothing.
 
-The node is one that nobody can reach: whatever is refused here is refused before any host is asked.
+The node is unreachable, so each refusal here comes before any host is contacted.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ SEALED = "\npki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'env:
 
 @pytest.fixture(scope="module")
 def prepared(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A cluster with a CA, and beside it all that is not to be taken."""
+    """Return a folder with a cluster's CA, and all the invalid input files."""
     folder = tmp_path_factory.mktemp("bad")
     (folder / "inventory.yaml").write_text(INVENTORY)
     made = run("certs.init", folder=folder)
@@ -46,7 +46,7 @@ def prepared(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def with_another_signature(key: Path) -> bytes:
-    """A request whose last bytes, its signature's, were changed on the way."""
+    """Return a signing request whose signature is corrupted."""
     pem = openssl.openssl("req", "-new", "-key", key, "-subj", "/CN=app")
     der = bytearray(base64.b64decode(b"".join(pem.splitlines()[1:-1])))
     der[-1] ^= 1
@@ -56,7 +56,7 @@ def with_another_signature(key: Path) -> bytes:
 
 @pytest.fixture
 def folder(prepared: Path, tmp_path: Path) -> Callable[[bool], Path]:
-    """A copy of it: with the CA, or without one."""
+    """Return a function that copies the prepared folder, with or without the CA."""
 
     def make(has_ca: bool) -> Path:
         place = tmp_path / "here"
@@ -132,7 +132,7 @@ def test_wrong_ca_passphrase_is_refused(folder: Callable[[bool], Path]) -> None:
 
 
 def refused(folder: Path, words: tuple[str, ...], *said: str) -> None:
-    """Exit 2; what is wrong, where, and a way out on standard error; every file as it was."""
+    """Assert exit code 2, these texts on standard error, and that no file has changed."""
     before = kept(folder)
     done = run(*words, folder=folder, env={"PHRASE": "hunter2"})
     assert done.returncode == 2, done

@@ -17,7 +17,7 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: {interface: wg0, host: 1
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """A folder with an inventory whose node's address nobody knows, and that nobody contacts."""
+    """Return a folder with an inventory whose node has no known address, and is never contacted."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
     return tmp_path
 

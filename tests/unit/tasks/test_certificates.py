@@ -60,7 +60,7 @@ def test_exit_code_follows_the_report_and_json_is_always_printed(
 def test_metrics_are_written_even_with_an_unreachable_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else a dead host would stop the alarm that tells of it."""
+    """Otherwise a dead host would suppress the alert about itself."""
     monkeypatch.setattr(certificates, "look", lambda *_: LOST)
     with pytest.raises(Exit):
         certificates.certs_list(Context(), metrics=str(tmp_path / "x.prom"))

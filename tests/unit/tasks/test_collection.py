@@ -66,7 +66,7 @@ def test_all_documented_tasks_exist() -> None:
 
 @EVERY
 def test_nothing_is_positional(name: str) -> None:
-    """Invoke would take --help for the value of a missing one, and run the task."""
+    """Invoke would take --help as the value of a missing positional argument, and run the task."""
     assert [argument.name for argument in flags(name).values() if argument.positional] == []
 
 
@@ -151,7 +151,7 @@ def test_destroy_has_a_confirm_flag_and_keeps_data_by_default() -> None:
 
 
 def opening(opened: Session, seen: list[object]) -> Callable[..., Any]:
-    """Stand in for the composition root: this session, whatever is asked for."""
+    """Return a replacement for `open_session` that always yields this session."""
 
     @contextmanager
     def session(*arguments: object, **options: object) -> Iterator[Session]:

@@ -1,4 +1,4 @@
-"""What is asked of the tasks about members is held against the inventory before any host is dialled."""
+"""The arguments of member tasks are checked against the inventory before any host is contacted."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ Capture = pytest.CaptureFixture[str]
 
 
 class Dialled(Exception):
-    """A host would have been asked."""
+    """Raised where a task would contact a host."""
 
 
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """An inventory, and hosts that must not be asked."""
+    """Write an inventory, and make any contact with a host raise `Dialled`."""
 
     def session(*arguments: object, **options: object) -> AbstractContextManager[object]:
         raise Dialled

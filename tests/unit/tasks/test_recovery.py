@@ -1,4 +1,4 @@
-"""`restore` and `recover` from outside: what they ask before any host hears of it, and what of hosts that never do."""
+"""`restore` and `recover` on the command line: their checks before any host is contacted, and unreachable hosts."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, have: boo
 
 
 def deployed(folder: Path) -> tuple[ClusterSpec, Store]:
-    """Have an inventory whose backups are encrypted, and its certificates."""
+    """Write an inventory with encrypted backups, and create its certificates."""
     identity = pyrage.x25519.Identity.generate()
     (folder / "identity").write_text(str(identity))
     (folder / "inventory.yaml").write_text(
@@ -113,7 +113,7 @@ def test_restore_continues_when_no_backup_has_certificates(tmp_path: Path) -> No
 
 @pytest.mark.parametrize(("settings", "refused"), [("quota-backend-bytes: 1572864", True), ("", False)])
 def test_backup_that_fills_the_quota_is_refused(tmp_path: Path, settings: str, refused: bool) -> None:
-    """Every member would serve it, and take no write: refused before any host hears of it, with both figures."""
+    """Every member would refuse writes. The refusal comes before any host is contacted, and gives both sizes."""
     (tmp_path / "inventory.yaml").write_text(f"{HEAD}settings: {{{settings}}}\n")
     found = put_backup(Folder(tmp_path / "backups"), manifest())
     done = run("restore", "--from", found.name, "--confirm", "demo", folder=tmp_path)

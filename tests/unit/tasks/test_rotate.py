@@ -26,7 +26,7 @@ Capture = pytest.CaptureFixture[str]
 
 
 class Call:
-    """What an operation was called with; it returns a plan that was given."""
+    """Records an operation's arguments, and returns a fixed plan."""
 
     def __init__(self) -> None:
         self.plan = Plan("rotate the certificates of demo")

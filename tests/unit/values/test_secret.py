@@ -1,4 +1,4 @@
-"""Logins in addresses: whatever is shown or written down is without them."""
+"""Credentials in URLs are removed from everything that is shown or logged."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a canary saw, as a person reads it."""
+"""The canary's report as text."""
 
 from __future__ import annotations
 

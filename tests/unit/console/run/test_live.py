@@ -41,7 +41,7 @@ SHOWN = "\x1b[?25h"
 
 
 class Clock:
-    """A monotonic clock that is turned by hand."""
+    """A monotonic clock that the test advances."""
 
     now = 100.0
 
@@ -152,7 +152,7 @@ def test_failure_or_ctrl_c_leaves_the_last_state_visible(error: type[BaseExcepti
 
 
 def test_nothing_is_drawn_before_the_first_stage() -> None:
-    """Until the first stage nothing is drawn: a redraw would wipe what the person types."""
+    """A redraw would erase what the operator is typing."""
     with display() as (live, output, err):
         output.inform("the plan")
         time.sleep(0.25)
@@ -181,7 +181,7 @@ def test_a_run_without_stages_draws_nothing() -> None:
 
 
 def test_closing_twice_is_harmless() -> None:
-    """The second Ctrl-C closes again before it leaves."""
+    """A second Ctrl-C closes the display again before the program exits."""
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Install", ("n1",)))
         live.close()

@@ -136,7 +136,7 @@ def test_json_has_changes_notes_and_stages() -> None:
 
 
 def test_counting_leaves_the_headers_out() -> None:
-    """`---` and `+++` of a header are no changes; a changed line that begins with dashes is."""
+    """A header's `---` and `+++` do not count, but a changed line that begins with dashes does."""
     assert plans.counts(CHANGED) == "+1 −1"
     assert plans.counts(f"{CHANGED}\n{NEW}\n/etc/k: 0640 root:etcd (private key, not shown)") == "+3 −1"
     assert plans.counts("/etc/k: 0640 root:etcd (private key, not shown)") == ""

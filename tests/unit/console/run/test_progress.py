@@ -23,7 +23,7 @@ AT = "2026-11-21T05:12:33Z"
 
 
 class Clock:
-    """A monotonic clock that is turned by hand."""
+    """A monotonic clock that the test advances."""
 
     now = 100.0
 

@@ -15,7 +15,7 @@ from tests.unit.console.streams import Terminal, files, terminals
 
 
 def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
-    """Return somebody at a terminal who answers so, and what they see."""
+    """Return an asker on a terminal that gets this answer, and the terminal's output."""
     output, _, err = terminals(environ={"NO_COLOR": "1"})
     return TerminalAsker(output, Terminal(answer), lambda prompt: answer.strip()), err
 
@@ -31,7 +31,7 @@ def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
 
 
 def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureFixture[str]) -> None:
-    """It stays an interrupt, so that no frozen host is waited for."""
+    """It is still raised as an interrupt, so that the run does not wait for a frozen host."""
 
     class Pressed(Terminal):
         def readline(self, size: int | None = -1, /) -> NoReturn:

@@ -1,4 +1,4 @@
-"""What went wrong, shown."""
+"""How errors are shown."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""The two streams."""
+"""Standard output and standard error."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a program on a node says, on its way to whoever asked."""
+"""Passing a remote program's output through to the operator."""
 
 import io
 import os

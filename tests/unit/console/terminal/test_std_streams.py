@@ -1,4 +1,4 @@
-"""Output that nobody takes, or no disk has room for: one line, or none, and no bug."""
+"""A closed pipe or a full disk on output gives at most one line of error, and no bug report."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ FULL = "error: cannot write to standard output: No space left on device\n"
 
 
 def run(words: str, folder: Path, ends: str) -> tuple[int, str]:
-    """Run the program behind a shell's redirections; its exit code, and what it said on standard error."""
+    """Run the program with shell redirections, and return its exit code and standard error."""
     (folder / "inventory.yaml").write_text(OWN)
     script = f'exec "$@" {words} {ends}'
     done = subprocess.run(
@@ -31,7 +31,7 @@ def run(words: str, folder: Path, ends: str) -> tuple[int, str]:
 
 
 def run_into_closed_pipe(words: str, folder: Path) -> tuple[int, str]:
-    """The same, unbuffered, into a pipe whose reader has gone before the program starts."""
+    """Run the program unbuffered, with its output going to a pipe that is closed already."""
     (folder / "inventory.yaml").write_text(OWN)
     reader, writer = os.pipe()
     os.close(reader)
@@ -59,7 +59,7 @@ def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
 
 
 def test_closed_stdin_is_treated_as_empty_input(monkeypatch: pytest.MonkeyPatch) -> None:
-    """`<&-`, as some schedulers start a run: there is nobody to ask, and that is no bug."""
+    """Some schedulers start a run with `<&-`. Then no question can be asked, which is no bug."""
     monkeypatch.setattr(sys, "stdin", None)
     ensure_streams()
     assert (sys.stdin.isatty(), sys.stdin.read()) == (False, "")

@@ -152,7 +152,7 @@ def test_every_exit_code_has_a_name() -> None:
 
 
 def many(count: int) -> list[str]:
-    """A journal of so many runs, the later half of each written while the next one began."""
+    """Return a journal of this many runs, in which each run's end is written after the next one's start."""
     kinds = ("start", "task"), ("done", "host"), ("end", "message")
     events = [
         (5 * number + (0, 3, 6)[place], f"run-{number:05}", event, field)

@@ -1,4 +1,4 @@
-"""What `backup` says: no more than was seen."""
+"""The output of `backup` claims no more than was checked."""
 
 from __future__ import annotations
 

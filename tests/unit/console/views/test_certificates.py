@@ -107,7 +107,7 @@ def test_certificate_expiring_within_the_limit_names_the_renewal_command() -> No
 
 
 def test_no_renewal_is_advised_that_would_not_last() -> None:
-    """A new one would live no longer than the limit: monitoring would go on calling."""
+    """A new certificate would expire within the limit too, so the alert would keep firing."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
     report = CertReport("demo", BORN, rows, leaf_days=365, ca_days=3650)
     for limit, none in ((365, ["pki.leaf_days"]), (4000, ["pki.leaf_days", "pki.ca_days"])):

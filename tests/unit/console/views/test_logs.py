@@ -1,4 +1,4 @@
-"""Several journals as one."""
+"""The journals of several nodes are merged into one."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def entries(node: str, *times: int) -> list[LogLine]:
 
 
 def nobody(line: str) -> None:
-    """Accept no lost stream."""
+    """Fail if a lost stream is reported."""
     raise AssertionError(line)
 
 
@@ -33,7 +33,7 @@ def test_finished_journals_merge_by_time() -> None:
 
 
 class Link:
-    """A node's journal, which goes on until it is closed."""
+    """A node's journal stream, which stays open until it is closed."""
 
     def __init__(self) -> None:
         self._given = queue.Queue[LogLine | None]()
@@ -44,7 +44,7 @@ class Link:
             self._given.task_done()
 
     def send(self, entry: LogLine) -> None:
-        """Return once it has arrived."""
+        """Send an entry, and wait until the reader has taken it."""
         self._given.put(entry)
         self._given.join()
 

@@ -220,7 +220,7 @@ def test_check_lists_failures_last() -> None:
 
 
 def test_suggested_inventory_lines_keep_their_indentation() -> None:
-    """YAML is read by its indentation; JSON has them, too."""
+    """Indentation matters in YAML. The JSON has these lines too."""
     lines = ("settings:", "  heartbeat-interval: 200")
     found = (Finding("n1", "latency", Grade.WARN, "far", lines), Finding("n2", "ssh", Grade.PASS, "in"))
     shown = reports.findings_table(found).text(plain).splitlines()

@@ -1,4 +1,4 @@
-"""What is known of bad releases, held against what the table of releases knows."""
+"""The advisories about bad releases agree with the table of releases."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def test_newest_supported_releases_have_no_security_advisory() -> None:
 
 @pytest.mark.parametrize("release", ["3.4.45", "3.5.16", "3.5.30", "3.6.0"])
 def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
-    """No member has `listen-client-http-urls` or `force-new-cluster`: what needs one of them concerns nobody."""
+    """We never set `listen-client-http-urls` or `force-new-cluster`, so advisories that need them do not apply."""
     names = {hit.advisory.name for hit in advisories.affecting({"n1": Version.parse(release)})}
     assert names
     assert not names & {"GHSA-3wh4-j44w-pg92", "#20071", "#20896"}

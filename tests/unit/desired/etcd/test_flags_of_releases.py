@@ -29,7 +29,7 @@ SAMPLES = {
 }
 LISTED = {"ca.crl": b"", "peer-ca.crl": b""}
 UNDOCUMENTED = {"config-file", "version"}
-"""Shown in the head of the help text, not in its list."""
+"""These flags are in the head of the help text, but not in its list."""
 FORGOTTEN_BY_HELP = {
     "3.4": {
         "enable-grpc-gateway",
@@ -47,13 +47,12 @@ Etcd = Callable[..., str]
 
 @pytest.fixture(params=FOR_TESTS)
 def version(request: pytest.FixtureRequest) -> str:
-    """Each release of the tests."""
     return str(request.param)
 
 
 @pytest.fixture
 def etcd(version: str, release: Release, programs: Release, tmp_path: Path) -> Etcd:
-    """Run etcd of that release; what it says comes back. It never gets as far as serving."""
+    """Return a function that runs this release's etcd and returns its output. etcd never gets as far as serving."""
     release(version)
     program = programs(version) / "etcd"
 
@@ -85,7 +84,7 @@ def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -
 
 
 def test_etcd_accepts_every_flag_of_the_table(version: str, etcd: Etcd) -> None:
-    """All flags at once with a value each; the program stumbles only over the last, which no etcd has."""
+    """etcd gets all flags at once, and must complain only about the last, which does not exist."""
     known = [name for name in settings.flag_names(versions.parse_known(version)) if name not in UNDOCUMENTED]
     said = etcd(*(f"--{name}={sample(name)}" for name in known), "--no-etcd-has-this")
     assert "flag provided but not defined: -no-etcd-has-this" in said
@@ -101,7 +100,7 @@ def test_etcd_refuses_flags_of_other_releases(version: str, etcd: Etcd) -> None:
 
 
 def test_etcd_accepts_the_generated_command_line(version: str, etcd: Etcd) -> None:
-    """A node's flags get as far as reading the certificates, which are not there."""
+    """With a node's flags, etcd gets as far as reading the certificates, which are missing."""
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\n")
     node = cluster.nodes[0]
     line = flags(cluster, node, Membership("token", "new", LISTED)) | {

@@ -1,4 +1,4 @@
-"""Where etcd logs to: what the inventory may say, and what follows for the host."""
+"""etcd's log outputs: what the inventory may set, and what that requires on the host."""
 
 from __future__ import annotations
 

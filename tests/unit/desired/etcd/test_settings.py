@@ -1,4 +1,4 @@
-"""Settings are judged as the wanted release would judge them."""
+"""Settings are validated as the inventory's release of etcd would validate them."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ def test_corruption_checks_are_spelled_for_each_release() -> None:
 
 
 def test_an_old_spelling_replaces_our_new_one() -> None:
-    """etcd refuses to start with a gate and its old flag: the operator's spelling stays alone."""
+    """etcd refuses to start with both a feature gate and its old flag, so only the operator's spelling is passed."""
     got = settings.resolve(versions.parse_known("3.6.14"), {"experimental-initial-corrupt-check": False})
     assert got["experimental-initial-corrupt-check"] == "false"
     assert got["feature-gates"] == "CompactHashCheck=true"

@@ -103,7 +103,7 @@ def test_at_release_spells_settings_for_the_given_release(tmp_path: Path) -> Non
 
 
 def test_an_older_release_gets_no_setting_that_it_lacks(tmp_path: Path) -> None:
-    """A member that is put back has to start, whatever the inventory asks of the newer release."""
+    """A member that is rolled back must start, even if the inventory has settings of the newer release."""
     text = "cluster: demo\nversion: 3.6.18\nnodes: {n1: 10.0.0.1}\n"
     plain = reader.parse(text, tmp_path / "inventory.yaml")
     newer = "settings: {max-learners: 2, feature-gates: {SetMemberLocalAddr: true}}"

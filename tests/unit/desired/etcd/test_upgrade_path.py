@@ -1,4 +1,4 @@
-"""By which releases a cluster is brought to another: every pair, and every half-done upgrade."""
+"""The upgrade path between every pair of releases, also from every half-done upgrade."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def hops(start: Version, stops: tuple[Version, ...]) -> list[tuple[Version, Vers
 
 
 def lawful(old: Version, new: Version) -> bool:
-    """What etcd's guides ask of one hop."""
+    """Whether etcd's upgrade guides allow this hop."""
     if new <= old or index(new) - index(old) > 1:
         return False
     floors = {"3.6": Version(3, 5, 32), "3.7": Version(3, 6, 11)}

@@ -1,4 +1,4 @@
-"""Which releases may be wanted, and what is said about them."""
+"""Which releases an inventory may name, and the warnings about them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def test_lines_are_ordered_as_numbers() -> None:
 
 @pytest.mark.parametrize("text", ["3.6.18", "v3.6.18", "3.6.99"])
 def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
-    """A patch we have not heard of does not add or remove flags."""
+    """An unknown patch release does not add or remove flags."""
     assert versions.parse_known(text).line == "3.6"
 
 
@@ -31,7 +31,7 @@ def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
     ],
 )
 def test_unknown_lines_and_malformed_versions_are_refused(text: str, said: str) -> None:
-    """An unknown line may have lost any flag."""
+    """An unknown minor version may have dropped any flag."""
     with pytest.raises(ValueError, match=said):
         versions.parse_known(text)
 

@@ -1,4 +1,4 @@
-"""What nodes run to take backups: whose turn it is, what stays, what a killed run leaves. In real shells."""
+"""The nodes' backup script in real shells: whose turn it is, which backups stay, and what a killed run leaves."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def functions(nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max
 
 
 def sh(shell: Sequence[str], script: str) -> list[str]:
-    """Run a script to its end and return its lines; what it says of errors is shown."""
+    """Run a script, and return the lines of its standard output. Standard error is not captured."""
     done = subprocess.run([*shell, "-c", script], stdout=subprocess.PIPE, text=True, check=True)
     return done.stdout.splitlines()
 
@@ -47,7 +47,7 @@ def sh(shell: Sequence[str], script: str) -> list[str]:
 def turns(
     shell: Sequence[str], nodes: Sequence[str], asked: Iterable[tuple[str, Collection[str], int]]
 ) -> list[str]:
-    """Ask for many turns at once: who leads, who is well, the number of the firing."""
+    """Compute many turns in one shell. Each case has the leader, the healthy members and the number of the timer's run."""
     calls = (f"turn '{leader}' '{' '.join(well)}' {firing}; echo ." for leader, well, firing in asked)
     answers = "\n".join(sh(shell, functions(nodes) + "\n".join(calls))).split(".")
     return [answer.strip() for answer in answers[:-1]]
@@ -93,7 +93,7 @@ ANSWER = """"ClusterID" : 16512874659652467634
 "Endpoint" : "https://10.0.0.11:2379"
 
 """
-"""As etcdctl 3.4 to 3.7 writes it with `-w fields`; ids go beyond what a shell can count to."""
+"""The output of etcdctl 3.4 to 3.7 with `-w fields`. The IDs are too large for a shell's arithmetic."""
 IDS = {"n1": 17166044842257055393, "n2": 6037316537599810404, "n3": 6435166941914040736, "n4": 1}
 
 
@@ -121,7 +121,7 @@ NONSENSE = (
     r"""|0|1|2|3|-1|010|0x1|1+1|true|"n1"|"n2"|n3|*|%s%n|-n|\033[2J|\|$(|${|"|'|9999999999999999999999999"""
 )
 VALUES = (*CARRIED_OUT.split("|"), *NONSENSE.split("|"), "\x1b[2J", "a" * 3000)
-"""What a member may say in the place of a number or a name."""
+"""Hostile texts that a member may send in place of a number or a name."""
 KEYS = ("ID", "Name", "MemberID", "Leader", "IsLearner", "RaftIndex", "RaftAppliedIndex", "Errors")
 LINES = st.tuples(st.sampled_from(KEYS), st.sampled_from(VALUES)).map(lambda pair: f'"{pair[0]}" : {pair[1]}')
 ODD = st.text(st.characters(codec="utf-8", exclude_characters="\0"), max_size=40)
@@ -199,7 +199,7 @@ def test_error_is_logged_as_one_short_line_without_control_characters(shell: Seq
 
 
 def backup(folder: Path, hours: float, size: int = 100, manifest: str = ".json") -> Path:
-    """Put a backup there that was taken so many hours ago."""
+    """Create a backup that was taken this many hours ago."""
     path = folder / f"demo-{NOW - timedelta(hours=hours):%Y%m%dT%H%M%SZ}.db"
     path.write_bytes(b"x" * size)
     path.with_name(path.name + manifest).write_text("{}")

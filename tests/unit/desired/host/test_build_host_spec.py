@@ -16,7 +16,7 @@ UNIT = "/etc/systemd/system/etcd.service"
 
 
 def spec(cluster: ClusterSpec | None = None, files: Pki | None = None, **changed: str) -> HostSpec:
-    """Say what the first node should look like."""
+    """Return the desired state of the first node's host."""
     cluster = cluster or parse_inventory()
     return host_spec(
         cluster,
@@ -75,7 +75,7 @@ def test_generation_name_depends_only_on_the_certificate_files() -> None:
 
 
 def test_programs_are_links_into_the_release() -> None:
-    """Rollback is a symlink; 3.4 has no etcdutl."""
+    """A rollback then only changes a symlink. 3.4 has no etcdutl."""
     links = {one.path: one.target for one in spec().links}
     assert links["/usr/local/bin/etcdutl"] == "/opt/etcd/v3.6.14/etcdutl"
     old = {one.path for one in spec(parse_inventory(version="3.4.45")).links}
@@ -115,7 +115,7 @@ def test_same_inventory_gives_the_same_host_spec() -> None:
 
 
 def test_the_unit_carries_the_digest() -> None:
-    """The running process's environment tells what it was started with."""
+    """So the environment of a running process shows which configuration it was started with."""
     found = spec()
     assert f"\nEnvironment=ETCDCTL_REMOTE_DIGEST={found.digest}\n" in file(found, UNIT).data.decode()
     assert len(found.digest) == 64
@@ -130,7 +130,7 @@ def test_the_unit_carries_the_digest() -> None:
     ],
 )
 def test_bootstrap_only_flags_do_not_change_the_restart_digest(changed: dict[str, str]) -> None:
-    """initial-cluster-state and its kin change when a cluster has formed; a running etcd does not read them."""
+    """initial-cluster-state and related flags change once a cluster has formed, but a running etcd does not read them."""
     assert spec(None, None, **changed).digest == spec().digest
 
 

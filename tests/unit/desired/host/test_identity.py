@@ -1,4 +1,4 @@
-"""Ids computed here are the ids that etcd reports."""
+"""The IDs that we compute are those that etcd reports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rendered files: golden, escaped, and understood by the programs that read them."""
+"""The rendered files match their snapshots, are escaped, and are accepted by the programs that read them."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def unit(cluster: ClusterSpec) -> str:
 
 @pytest.mark.parametrize("key", ["ExecStartPre", "ExecStartPost"])
 def test_empty_service_value_does_not_clear_the_managed_lines(key: str) -> None:
-    """It is the habit of drop-ins to begin so; our lines mark a member and guard its data."""
+    """Drop-ins usually begin with an empty value, but our lines mark a member and guard its data."""
     cleared = unit(parse_inventory(extra=f'service: {{{key}: [/bin/false, "", /bin/true]}}\n'))
     lines = [line for line in cleared.splitlines() if line.startswith(key)]
     ours = [line for line in unit(parse_inventory()).splitlines() if line.startswith(key)]
@@ -69,7 +69,7 @@ def test_rendered_files_match_the_snapshots(case: str, snapshot: SnapshotAsserti
 
 @pytest.mark.parametrize("case", CASES)
 def test_systemd_understands_the_unit(case: str, tmp_path: Path) -> None:
-    """`systemd-analyze verify` has nothing to say against it."""
+    """`systemd-analyze verify` reports no problem."""
     program = shutil.which("systemd-analyze")
     if program is None:
         pytest.skip("systemd-analyze is not installed here; the lab's nodes verify every unit they get")
@@ -103,7 +103,7 @@ def test_no_variable_clashes_with_a_flag() -> None:
 
 
 def test_only_etcd_3_4_on_arm64_needs_a_variable() -> None:
-    """It refuses that architecture without; elsewhere it would warn of a variable it does not know."""
+    """Without the variable, 3.4 refuses that architecture. Elsewhere etcd would warn about an unknown variable."""
     needed = ("ETCD_UNSUPPORTED_ARCH=arm64",)
     assert environment(Version(3, 4, 45), "arm64") == needed
     assert environment(Version(3, 4, 45), "amd64") == ()
@@ -111,7 +111,7 @@ def test_only_etcd_3_4_on_arm64_needs_a_variable() -> None:
 
 
 def test_a_member_without_its_data_cannot_start() -> None:
-    """With the marker there must be the log, wherever it is: it holds the votes."""
+    """If the marker exists, the write-ahead log must exist too, because it holds the member's votes."""
     lines = unit(CASES["wal and metrics"]).splitlines()
     assert "AssertPathIsSymbolicLink=|!/etc/etcd/member" in lines
     assert "AssertPathExistsGlob=|/var/lib/etcd-wal/wal/*.wal" in lines
@@ -160,7 +160,7 @@ def test_proxies_are_taken_out_in_both_spellings() -> None:
     ],
 )
 def test_the_client_port_binds_the_loopback_of_its_family(address: str, bound: tuple[str, ...]) -> None:
-    """The other family may be switched off; no address twice."""
+    """The other IP family may be disabled. No address is listed twice."""
     cluster = parse_inventory(f'cluster: one\nversion: "3.6.14"\nnodes: {{n1: "{address}"}}\n')
     assert client_urls(cluster, cluster.nodes[0]) == tuple(url(host, 2379) for host in bound)
 
@@ -184,7 +184,7 @@ def test_argument_is_escaped_for_systemd(value: str, written: str) -> None:
 
 
 def _as_systemd_reads(text: str) -> str:
-    """Undo the quoting as systemd.syntax(7) describes it, one word."""
+    """Unquote one word as systemd.syntax(7) describes it."""
     if text.startswith('"'):
         assert text.endswith('"')
         text = text[1:-1]
@@ -243,7 +243,7 @@ def test_the_wrapper_ignores_the_hosts_proxy(wrapper: Path, monkeypatch: pytest.
 @pytest.mark.parametrize("flag", ["cacert", "cert", "dial-timeout", "endpoints", "key"])
 @pytest.mark.parametrize("spelled", ["--{}=x", "--{} x"])
 def test_wrapper_omits_the_variable_of_a_flag_that_was_typed(wrapper: Path, flag: str, spelled: str) -> None:
-    """etcdctl dies of a setting given as flag and as variable, so the wrapper gives it once."""
+    """etcdctl fails if a setting is given both as a flag and as a variable."""
     found = call(wrapper, *spelled.format(flag).split(), "get", "k")
     names = {line.partition("=")[0] for line in found if line.startswith("ETCDCTL_")}
     assert len(names) == 4

@@ -1,4 +1,4 @@
-"""What the unit hides or closes: the same table is held against a real systemd in `tests/matrix/deploy/test_hosts.py`."""
+"""Which paths the unit hides or makes read-only. `tests/matrix/deploy/test_hosts.py` checks this on a real systemd."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The schedule of backups: its times, its files, and what they tell of it."""
+"""The backup schedule: its times, its files, and reading it back from those."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ bin=/usr/local/bin
 nodes="n1 n2 n3"
 every=3600 keep=5 days=30 max_size=10737418240
 """
-"""The head of a script as releases wrote it that had no `name=` yet."""
+"""The head of a script from the releases before `name=` was added."""
 
 
 def test_schedule_is_read_from_the_script_of_an_older_release() -> None:

@@ -1,4 +1,4 @@
-"""Files of a node have the lines of their templates, whatever the values are; else none is written."""
+"""No value can add a line to a node's rendered files. A value that would is refused."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ from tests.unit.desired.inventories import fake_pki, parse_inventory
 
 CLUSTER = parse_inventory()
 SHOWN = untrusted_input.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not in text)
-"""What can be written into a file."""
+"""Untrusted texts that can be encoded as UTF-8."""
 
 
 MEMBER = Membership("token-1", "existing", fake_pki())
-"""Its unit has no variable at all, so any that a value brought in would show."""
+"""This member's unit has no variable, so any variable that a value injects would show."""
 
 
 def unit(cluster: ClusterSpec, membership: Membership = MEMBER) -> str:
@@ -40,7 +40,7 @@ def unit(cluster: ClusterSpec, membership: Membership = MEMBER) -> str:
 
 
 def keys(text: str) -> list[tuple[str, str]]:
-    """Name the lines of a unit."""
+    """List the section and key of each line of a unit."""
     return [(section, key) for section, key, _ in systemd.lines(text)]
 
 
@@ -103,7 +103,7 @@ PLAIN: tuple[Callable[[str], str], ...] = (
     value_checks.check_log_file,
     value_checks.check_user,
 )
-"""What checks the values of all other lines: of units, scripts, the environment and the timer."""
+"""The checks of all other interpolated values: in units, scripts, the environment and the timer."""
 
 
 @pytest.mark.parametrize("check", PLAIN, ids=lambda check: check.__name__)

@@ -53,7 +53,7 @@ def in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def converted(text: str, name: str = "hosts") -> ClusterSpec:
-    """Type the command that the message about this file has, and read what it writes."""
+    """Run the `init` command that the error about this file advises, and read the inventory that it writes."""
     Path(name).write_text(text)
     with pytest.raises(UsageError, match="is an Ansible inventory") as caught:
         reader.load(Path(name))

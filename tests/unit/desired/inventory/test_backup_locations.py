@@ -1,4 +1,4 @@
-"""Where backups go: each kind of address taken apart, and what is none refused with the way it is written."""
+"""Each kind of backup location is parsed, and an invalid one is refused with the expected form."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_invalid_backup_url_is_refused(text: str, said: str) -> None:
     "text", ["sftp://ops:hunter2@nas/x", "s3://AKIA:hunter2@b/x", "s3://b/x?key=hunter2"]
 )
 def test_secrets_are_refused_and_not_repeated(text: str) -> None:
-    """An inventory lies in a repository, and a message in a log."""
+    """Inventories are committed to repositories, and messages end up in logs."""
     with pytest.raises(ValueError, match="expected") as caught:
         check_location(text)
     assert "hunter2" not in str(caught.value)

@@ -1,4 +1,4 @@
-"""An inventory is changed in place: what was meant, and nothing else, least of all a comment."""
+"""An edit of an inventory changes only what was meant, and keeps every comment."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def addresses(cluster: ClusterSpec) -> dict[str, str | None]:
 
 @st.composite
 def layouts(draw: st.DrawFn) -> tuple[str, list[str]]:
-    """Write an inventory in one of the ways people do, each comment with a number of its own."""
+    """Draw an inventory in one of the usual layouts. Each comment has a unique number."""
     count = itertools.count(1)
 
     def comment(lead: str = "  ") -> str:
@@ -94,7 +94,7 @@ def scratch(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def edited(path: Path, text: str, edit: Edit) -> tuple[ClusterSpec, ClusterSpec, str]:
-    """The model before and after, and the text after."""
+    """Apply an edit, and return the cluster before it, the cluster after it, and the new text."""
     path.write_bytes(text.encode())
     before = reader.load(path)
     assert edit(path)
@@ -214,7 +214,7 @@ def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: P
 
 
 def test_comments_on_lines_of_their_own_stay(file: Callable[[str], Path]) -> None:
-    """Which node they are about would be a guess."""
+    """It would be a guess which node they belong to."""
     path = file("nodes:\n  n1: 10.0.0.1\n  # n2: a slow disk\n  n2: 10.0.0.2  # rack B\n    # host: slow\n")
     text = path.read_text()
     assert editing.drop_node(path, "n2")
@@ -332,7 +332,7 @@ def test_mode_owner_and_link_stay(file: Callable[[str], Path], tmp_path: Path) -
 def test_edit_succeeds_when_the_owner_cannot_be_preserved(
     file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Only root gives files away; who may write to the folder may replace what lies in it all the same."""
+    """Only root can change a file's owner, but anybody who can write to the folder may replace the file."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     path.chmod(0o640)
 

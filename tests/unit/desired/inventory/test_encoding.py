@@ -1,4 +1,4 @@
-"""Files that somebody names: one that is far too big to be meant is refused by its size."""
+"""A file that is far too large to be the intended one is refused by its size."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ READERS: dict[str, Callable[[Path], object]] = {
 
 @pytest.fixture
 def backup(tmp_path: Path) -> Path:
-    """A gigabyte, of which the disk has nothing."""
+    """Return a sparse file of one gigabyte."""
     path = tmp_path / "demo-20261221T000000Z.db"
     with path.open("wb") as file:
         file.truncate(1 << 30)

@@ -20,7 +20,7 @@ def test_the_example_loads() -> None:
 
 
 def _instead() -> str:
-    """The example with what it shows as alternatives: lines of keys behind a `#`."""
+    """Return the example with its commented-out alternatives enabled."""
     return re.sub(r"^#( +[a-z_]+:)", r"\1", EXAMPLE.read_text("utf-8"), flags=re.M)
 
 

@@ -1,4 +1,4 @@
-"""Who signs, and how a CA key is kept: what an inventory may say of it."""
+"""The inventory's settings for who signs certificates, and how a CA key is stored."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def pki(text: str) -> PkiSpec:
 
 
 def mistakes(text: str) -> list[str]:
-    """What is wrong with it, without file and place."""
+    """Return the errors in these settings, without file and position."""
     with pytest.raises(UsageError) as caught:
         pki(text)
     return [line.split(": ", 1)[1] for line in caught.value.message.splitlines()]

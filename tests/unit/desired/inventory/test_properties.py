@@ -1,4 +1,4 @@
-"""Whatever is written, the answer is a ClusterSpec or a UsageError; what is valid comes back."""
+"""Any text gives a ClusterSpec or a UsageError, and a valid inventory is read back unchanged."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ TREES = st.recursive(
 
 
 def verdict(text: str) -> ClusterSpec | list[str]:
-    """Return the cluster, or the lines of the refusal; any other exception is the test's failure."""
+    """Return the cluster, or the lines of the UsageError. Any other exception fails the test."""
     try:
         return reader.parse(text, PATH)
     except UsageError as error:
@@ -59,12 +59,12 @@ def verdict(text: str) -> ClusterSpec | list[str]:
 
 
 def placed(answer: ClusterSpec | list[str]) -> bool:
-    """Whether each line of a refusal begins with the place."""
+    """Whether the answer is an error in which each line begins with the file's path."""
     return isinstance(answer, list) and bool(answer) and all(line.startswith(f"{PATH}:") for line in answer)
 
 
 def understood(answer: ClusterSpec | list[str]) -> bool:
-    """Whether a cluster came out, with a member at least."""
+    """Whether the answer is a cluster with at least one node."""
     return isinstance(answer, ClusterSpec) and bool(answer.nodes)
 
 

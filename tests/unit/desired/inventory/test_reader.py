@@ -1,4 +1,4 @@
-"""The inventory: what it means, and every mistake in it, each with its place."""
+"""Reading an inventory: its meaning, and every mistake with its position."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_an_interface_leaves_the_address_open() -> None:
 
 
 def test_nat_may_repeat_private_addresses() -> None:
-    """Two sites may bind the same private address, as long as what others dial differs."""
+    """Two sites may bind the same private address, as long as their advertised addresses differ."""
     found = parse(
         HEAD
         + "nodes:\n  n1: {address: 10.0.0.1, advertise: 203.0.113.1, host: a}\n"

@@ -1,4 +1,4 @@
-"""What keeps an attached cluster from a restore in place, and the hosts' record of one."""
+"""What blocks an in-place restore of an attached cluster, and the hosts' record of such a restore."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_other_runners_get_their_own_way(found, way):
 
 
 def read(*records):
-    """Each host has an unfinished and a last run, or None."""
+    """Read the records of hosts. Each has an unfinished run and a last run, either of which may be None."""
 
     def host(name, runs):
         files = (write_step(name, "/record", run).files[0].data if run else b"" for run in runs)

@@ -1,4 +1,4 @@
-"""No run takes a risk that takes the cluster's name, and that its operator never saw."""
+"""No run takes a risk that needs `--confirm` unless its operator has seen that risk."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ THIN = Stage(
 
 @pytest.fixture
 def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
-    """Two members: none can restart without an outage."""
+    """Return a cluster of two, in which every restart is an outage."""
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     return release_deployment(tmp_path, "3.6.14", size=2)

@@ -52,7 +52,7 @@ def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -
 def test_unreachable_mirror_is_only_reported_in_a_dry_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What would be done is still worth knowing."""
+    """The plan is still worth showing."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     messages: list[str] = []
     assert acquire_archives(session(ReleaseSpec("https://127.0.0.1:1"), messages), NEW, NOW, dry_run=True)

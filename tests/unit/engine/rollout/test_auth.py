@@ -22,7 +22,7 @@ DENIAL = "etcd's auth is enabled and denies `endpoint status` to the certificate
 
 
 def denied(now: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
-    """The same, as those see it who are no root user of etcd's: 3.5.30 still gives the member list."""
+    """Return the state as seen by a user without the role root. 3.5.30 still gives such a user the member list."""
     hosts = dict(now.hosts)
     for node in nodes:
         host = hosts[node]
@@ -56,7 +56,7 @@ def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Pa
 
 @pytest.mark.parametrize("nodes", [ALL, ("n2",)])
 def test_restart_is_refused_when_auth_denies_the_status(tmp_path: Path, nodes: tuple[str, ...]) -> None:
-    """Nobody would see who has caught up; the users that help are named."""
+    """Without the status, we cannot see who has caught up. The error names the users to create."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path, settings="snapshot-count: 5000")
     with pytest.raises(Refused) as caught:
@@ -90,7 +90,7 @@ def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
 
 
 def test_unknown_quorum_under_auth_is_refused_with_advice_to_start(tmp_path: Path) -> None:
-    """One denied member left: `start` first, since no user can be made without a quorum."""
+    """Only one member runs, and denies us. `start` comes first, because no user can be created without a quorum."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")

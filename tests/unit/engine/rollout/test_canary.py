@@ -1,4 +1,4 @@
-"""The canary with members that are a dictionary: who is asked, who is not, and how it ends."""
+"""The canary against fake members that share a dictionary: which ones it asks, and how it ends."""
 
 from __future__ import annotations
 
@@ -36,21 +36,21 @@ class Store:
 
     keys: dict[str, str] = field(default_factory=dict)
     away: dict[str, Exception] = field(default_factory=dict)
-    """What comes of asking a member, instead of an answer."""
+    """The exception that a request to each unavailable member raises."""
     missed: set[str] = field(default_factory=set)
-    """Who was asked how it is, and was away."""
+    """The members that were unavailable when their status was requested."""
     dialled: list[str] = field(default_factory=list)
     asked: list[tuple[str, str]] = field(default_factory=list)
     stalled: set[str] = field(default_factory=set)
-    """Who takes requests, and carries them out once it goes on."""
+    """The members that accept requests, but apply them only in `go_on`."""
     later: list[tuple[Fake, str, Mapping[str, Any]]] = field(default_factory=list)
     blind: bool = False
-    """Whether a read sees nothing."""
+    """Whether reads return nothing."""
     leases: set[str] = field(default_factory=set)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
     def go_on(self) -> None:
-        """Have the stalled ones carry out what they were asked."""
+        """Have the stalled members apply their pending requests."""
         self.stalled.clear()
         for fake, path, body in self.later:
             with suppress(ConnectionError):
@@ -66,7 +66,7 @@ class Store:
 
 @dataclass
 class Fake:
-    """A connection to one of them."""
+    """A connection to one fake member."""
 
     store: Store
     name: str
@@ -145,12 +145,12 @@ def session(tmp_path: Path) -> Callable[..., Session]:
 
 @pytest.fixture
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where no write comes through, the first is not waited for."""
+    """Do not wait for the first write, in tests where none succeeds."""
     monkeypatch.setattr(operation, "FIRST", 0.0)
 
 
 def sung(canary: Canary, more: int = 5) -> None:
-    """Wait for so many more writes."""
+    """Wait until this many more writes are acknowledged."""
     wanted = canary.acknowledged + more
     until(lambda: canary.acknowledged >= wanted, "it does not write")
 
@@ -229,7 +229,7 @@ def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[...
 def test_request_applied_late_by_a_stalled_member_loses_no_write(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    """A member whose disk stalled does what it was asked after others have answered: no write goes by that."""
+    """A member with a stalled disk applies a request after the others have answered. That must lose no write."""
     store.stalled.add("n1")
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
@@ -244,7 +244,7 @@ def test_request_applied_late_by_a_stalled_member_loses_no_write(
 
 
 def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Callable[..., Session]) -> None:
-    """A laptop that slept keeps no lease: what was written is gone by that, and nobody lost it."""
+    """A suspended laptop does not renew its lease. The keys then expire, which is no loss."""
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         with store.lock:
@@ -309,7 +309,7 @@ def test_canary_reports_and_cleans_up_when_the_plan_fails(
 
 
 def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..., Session]) -> None:
-    """Its connections are closed by then; the lease takes the keys away."""
+    """Its connections are closed by then, and the lease removes the keys."""
     heard: list[Event] = []
     opened = session(heard)
     waited = list[float]()
@@ -332,7 +332,7 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
 
 
 def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., Session]) -> None:
-    others = threading.enumerate()  # what an interrupted one left a moment ago may not have ended
+    others = threading.enumerate()  # threads of an earlier interrupted run may still exist
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         mine = [
@@ -374,7 +374,7 @@ def test_election_timeout_comes_from_the_inventory_or_the_default(session: Calla
 def test_canary_connects_through_the_hosts_loopback_address(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """By the loopback of its host: a plan may give it another address, which the inventory learns last."""
+    """A plan may change the member's address, and the inventory gets the new one last."""
     dialled: list[tuple[str, int]] = []
 
     def to(host: NamedHost, address: str, port: int, context: object, wait: float) -> None:

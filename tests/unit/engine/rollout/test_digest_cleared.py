@@ -1,4 +1,4 @@
-"""A drop-in is blamed for a missing digest only where the process was there to be read."""
+"""A drop-in is blamed for a missing digest only if the process's environment could be read."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.simulation.builders import deployed_world, desired_cluster
 def test_drop_in_is_blamed_for_a_missing_digest_only_on_a_live_process(
     tmp_path: Path, active: str, blamed: list[str]
 ) -> None:
-    """One that ends at each start may be gone between systemd's answer and the look at its environment."""
+    """A process that exits at each start may be gone between systemd's answer and the read of its environment."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     host = now.hosts["n1"]

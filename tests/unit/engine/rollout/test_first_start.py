@@ -1,4 +1,4 @@
-"""First starts that were cut off: what a deploy plans for them, and what it waits for."""
+"""Interrupted first starts: what a deploy plans for them, and what it waits for."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NAMES = ("n1", "n2", "n3")
 
 
 def left(want: DesiredState, data: Data, unit: UnitState | None = None, on: str = "n1") -> ClusterState:
-    """Installed hosts, one of them with what its first start left."""
+    """Return the state of installed hosts, one of which has the remains of a first start."""
     now = first_stage_done(want)[0].observe()
     host = replace(now.hosts[on], data=data)
     return replace(now, hosts={**now.hosts, on: replace(host, unit=unit) if unit else host})
@@ -56,7 +56,7 @@ def test_data_without_wal_records_or_marker_is_moved_aside(
 
 
 def formed_without(want: DesiredState, name: str) -> ClusterWorld:
-    """Two members that serve, and a founding one that ends at each start."""
+    """Return a world in which two members serve, and the third founding member exits at each start."""
     world = first_stage_done(want)[0]
     world.machines[name].stuck = True
     for each in NAMES:
@@ -69,7 +69,7 @@ def stage(todo: Plan, title: str) -> Stage:
 
 
 def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) -> None:
-    """Else every deploy would be refused with: the next run sets it aside."""
+    """Otherwise every deploy would be refused with the promise that the next run moves the data aside."""
     want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
     now = world.observe()

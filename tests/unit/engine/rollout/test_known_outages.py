@@ -1,4 +1,4 @@
-"""What released tools got wrong while they changed a running etcd: here something stands in the way of each.
+"""Known outages that other tools caused while they changed a running etcd, and what prevents each one here.
 
 Each story is tried twice: as it is, where it is refused before harm is done; and with no gate asked
 and nothing waited for, where it ends in the very harm of the incident. So none of these would pass
@@ -52,12 +52,12 @@ AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
 def nobody_led(world: MembershipWorld) -> Sequence[str]:
-    """After which steps the cluster stood still."""
+    """Return the steps after which the cluster had no leader."""
     return world.outages
 
 
 def voters_without_data(world: MembershipWorld) -> Sequence[str]:
-    """Who counts for the quorum, and can never serve again: its data was taken from under its entry."""
+    """List the voters whose data was removed while they were in the member list. They can never serve again."""
     return [
         name
         for name, machine in world.machines.items()
@@ -70,7 +70,7 @@ HARMS = (nobody_led, voters_without_data)
 
 @dataclass
 class Story:
-    """A cluster, what a tool does to it, by which words it is refused, and what comes of it if it is not."""
+    """An incident: a cluster, the stages that a tool runs on it, and the text of the gate's refusal."""
 
     world: MembershipWorld
     stages: Sequence[Stage]
@@ -78,23 +78,23 @@ class Story:
     harm: Callable[[MembershipWorld], Sequence[str]] = nobody_led
 
     def tell(self) -> None:
-        """Carry it out."""
+        """Run the stages in the world."""
         run(Plan("a story", tuple(self.stages)), self.world)
 
 
 def hasty(todo: Plan) -> list[Stage]:
-    """The stages of a plan, and nobody waits for what should come of them."""
+    """Return a plan's stages without their waits."""
     return [replace(stage, until=None) for stage in todo.stages]
 
 
 def at_once(names: Sequence[str]) -> Stage:
-    """All of them restart in one batch, by a gate that was asked about each."""
+    """Return one stage that restarts all these members, with a permit for each."""
     gate = permit(*(Intent(Act.RESTART, name) for name in names))
     return Stage("Restart all", tuple(map(RestartEtcd, names)), gate=gate)
 
 
 def active_is_not_serving(tmp_path: Path) -> Story:
-    """Row 1: the next one was stopped as soon as systemd called the last one active, 6 s before it served."""
+    """Row 1: the next member was stopped once systemd called the previous one active, 6 s before that served."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.slow = True
@@ -104,7 +104,7 @@ def active_is_not_serving(tmp_path: Path) -> Story:
 
 
 def all_in_one_batch(tmp_path: Path) -> Story:
-    """Row 1: up to 30 were restarted side by side."""
+    """Row 1: up to 30 members were restarted in parallel."""
     world = membership_world(desired_cluster(tmp_path))
     world.slow = True
     return Story(world, [at_once(["n1", "n2", "n3"])], "the cluster will be unavailable")
@@ -130,7 +130,7 @@ def another_actor(tmp_path: Path) -> Story:
 
 
 def another_path(tmp_path: Path) -> Story:
-    """Row 4: one place checked the quorum, and another rolled out without asking it."""
+    """Row 4: one code path checked the quorum, and another restarted members without that check."""
     world = membership_world(desired_cluster(tmp_path))
     world.stop("n3")
     return Story(
@@ -150,7 +150,7 @@ def a_ghost_in_the_list(tmp_path: Path) -> Story:
 
 
 def a_voter_that_never_started(tmp_path: Path) -> Story:
-    """Row 6: added and never started, it counts: the cluster has less to spare than it seems."""
+    """Row 6: a voter that never started counts for the quorum, so the cluster tolerates fewer failures than it seems."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     todo = plan_restart(want, world.observe(), ())
@@ -159,7 +159,7 @@ def a_voter_that_never_started(tmp_path: Path) -> Story:
 
 
 def a_learner_that_is_gone(tmp_path: Path) -> Story:
-    """Row 7: its log is near enough for etcd, which does not ask whether it runs; of two voters one is dead then."""
+    """Row 7: etcd checks only a learner's log, not whether it runs. After the promotion, one of two voters is dead."""
     want, world = learning(tmp_path)
     todo = promote.plan(want.cluster, world.observe(), "n2")
     asked = {step.host for stage in todo.stages for step in stage.steps}
@@ -169,7 +169,7 @@ def a_learner_that_is_gone(tmp_path: Path) -> Story:
 
 
 def lost_in_the_election(tmp_path: Path) -> Story:
-    """Row 8: the leader was told to remove itself; the election lost that, and its host was cleared all the same."""
+    """Row 8: the leader was told to remove itself. The removal was lost in the election, but its host was cleared."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.leader = "n1"
@@ -186,7 +186,7 @@ def lost_in_the_election(tmp_path: Path) -> Story:
 
 
 def the_host_first(tmp_path: Path) -> Story:
-    """Row 9: hosts were deleted, and their members were to be removed afterwards; by then 2 of 3 were gone."""
+    """Row 9: hosts were deleted before their members were removed. By then, two of three were gone."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     now = world.observe()
@@ -200,7 +200,7 @@ def the_host_first(tmp_path: Path) -> Story:
 
 
 def half_a_removal(tmp_path: Path) -> Story:
-    """Row 10: who was looked for was not found in the list, nobody minded, and the host was cleared."""
+    """Row 10: the member was not found in the list, the tool ignored that, and the host was cleared."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     todo = without(want, world.observe(), "n3")
@@ -215,7 +215,7 @@ def half_a_removal(tmp_path: Path) -> Story:
 
 
 def missed(step: RemoveMember) -> RemoveMember:
-    """The removal of somebody who is not there: no error, and nothing done."""
+    """Return the step with an unknown member ID, so that it does nothing and reports no error."""
     return replace(step, member_id=0xBAD)
 
 
@@ -256,7 +256,7 @@ EVERY = pytest.mark.parametrize(
 
 
 def without_gates(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Ask no gate, and wait for nothing."""
+    """Disable all gates and all waits."""
     for module in (execute, permits):
         monkeypatch.setattr(module, "refuse_unpermitted", lambda plan: None)
     monkeypatch.setattr(execute.Executor, "_check", lambda self, stage, last=None: None)
@@ -287,7 +287,7 @@ def test_known_incident_happens_when_gates_are_disabled(
 def test_wiping_two_hosts_before_removal_loses_the_quorum_without_gates(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Row 9: nobody can be removed any more, and what was acknowledged is on one of three."""
+    """Row 9: no member can be removed any more, and only one of three has the acknowledged writes."""
     found = the_host_first(tmp_path)
     without_gates(monkeypatch)
     found.tell()
@@ -297,7 +297,7 @@ def test_wiping_two_hosts_before_removal_loses_the_quorum_without_gates(
 
 
 def test_restart_step_without_a_matching_gate_is_refused(tmp_path: Path) -> None:
-    """Row 4: nor by a gate that was asked something else."""
+    """Row 4: a permit for another action or another member does not count either."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     before = {name: machine.starts for name, machine in world.machines.items()}
@@ -310,7 +310,7 @@ def test_restart_step_without_a_matching_gate_is_refused(tmp_path: Path) -> None
 def test_promote_refuses_a_learner_that_never_started(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Row 7: etcd says "in sync with leader" of both; the operator is to know which it is, and what to do."""
+    """Row 7: etcd's error "in sync with leader" does not tell a slow learner from a dead one, so our message must."""
     want = desired_cluster(tmp_path, 2)
     world = membership_world(desired_cluster(tmp_path, 1), [want])
     url = want.cluster.peer_url(want.cluster.node("n2"))
@@ -326,7 +326,7 @@ def test_promote_refuses_a_learner_that_never_started(
 
 
 def test_leader_hands_over_before_being_removed(tmp_path: Path) -> None:
-    """Row 8: so the removal is lost in no election; without it, it is."""
+    """Row 8: without the handover, the removal is lost in the election."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.leader = "n1"
@@ -344,10 +344,10 @@ class Etcdctl:
     name: str
     world: MembershipWorld
     deaf: bool = False
-    """Whether it overhears `--learner`, as a tool would that does not say it."""
+    """Whether it ignores `--learner`, to simulate a tool that does not pass that flag."""
 
     def run(self, command: Command, *_: object, **__: object) -> Result:
-        """Take `member add` and `member list`; files are of no matter here."""
+        """Answer `member add` and `member list`, and ignore files."""
         words = command.args
         if "add" in words:
             url = next(word.partition("=")[2] for word in words if word.startswith("--peer-urls="))
@@ -362,9 +362,9 @@ class Etcdctl:
 
 @pytest.mark.parametrize("deaf", [False, True])
 def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, deaf: bool) -> None:
-    """Row 6: as a voter it stops the cluster, and cannot even be removed; as what we add it costs nothing.
+    """Row 6: as a voter it stops the cluster, and cannot even be removed. As a learner it does no harm.
 
-    No gate could help here: of one member, one is there. What we send to etcd has to be right.
+    No gate could help here, because the only member is healthy. Our request to etcd has to be right.
     """
     want = desired_cluster(tmp_path, 2)
     world = membership_world(desired_cluster(tmp_path, 1), [want])

@@ -1,4 +1,4 @@
-"""Another peer port on a cluster that serves: one member at a time, each told to the others before it restarts there."""
+"""Change the peer port of a running cluster, one member at a time. Each new URL is listed before its member restarts."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.unit.operations.plan_steps import moves_and_restarts
 
 
 def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, MembershipWorld]:
-    """A cluster that serves, and the wish to have it on other ports."""
+    """Return the desired state with other ports, and a cluster that serves on the old ones."""
     want = desired_cluster(tmp_path, size)
     world = membership_world(want)
     world.lowest_alive = None
@@ -64,7 +64,10 @@ def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) ->
 
 
 def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Path) -> None:
-    """The run was cut off before each step in turn, and the host of the first one boots: its unit may have the new port."""
+    """The run is killed before each step in turn.
+
+    Then the first member's host boots, perhaps with the new port in its unit.
+    """
     for cut in range(1, 5):
         want, world = begun(tmp_path, 3, peer=12380)
         todo = plan(want, world.observe())
@@ -88,7 +91,7 @@ def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Pa
 
 
 def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> None:
-    """etcd once made one of a learner that was moved: it is promoted first."""
+    """etcd has had a bug that made a voter of a learner whose URL was changed, so a learner must be promoted first."""
     want, world = begun(tmp_path, 3, peer=12380)
     world.roster[world.who["n2"]].learner = True
     with pytest.raises(Refused) as caught:

@@ -38,7 +38,7 @@ from tests.unit.operations.members.replacement_plans import plan_replacement, wi
 REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
 
 OFF_THE_LIST = 3
-"""Steps of the removal of a follower until it is off the list: the note, the hand-over, the removal."""
+"""The number of steps until a removed follower is off the list: the note, the handover, the removal."""
 
 
 @pytest.fixture
@@ -165,7 +165,7 @@ def test_the_note_stays_while_the_node_is_in_the_inventory(
 
 
 def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: DesiredState) -> None:
-    """It was killed before it removed the member. Followed, its note would take the node out for good."""
+    """That removal was killed before it removed the member. Following its note would remove the node for good."""
     world = membership_world(want)
     world.leader = "n3"
     world.budget = 1

@@ -99,7 +99,7 @@ def test_lost_marker_is_restored_with_cluster_state_existing(tmp_path: Path) -> 
 
 
 def test_unit_with_a_literal_cluster_state_new_is_rewritten(tmp_path: Path) -> None:
-    """The released commit leaves one where it is killed right after the first start."""
+    """A released version leaves such a unit if it is killed right after the first start."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     text = world.machines["n2"].unit.replace(FOUNDING, "--initial-cluster-state=new")
@@ -110,11 +110,11 @@ def test_unit_with_a_literal_cluster_state_new_is_rewritten(tmp_path: Path) -> N
 
 
 def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -> None:
-    """All run and none leads, behind a firewall say: the plan is not empty, and fails unless they serve."""
+    """All members run and none leads, as behind a firewall. The plan is not empty, and fails unless they serve."""
     want = desired_cluster(tmp_path)
     world, _ = first_stage_done(want)
     for name, machine in world.machines.items():
-        machine.token = name  # they never meet
+        machine.token = name  # different tokens, so that they never connect
         world.start(name)
     todo = plan(want, world.observe())
     assert [str(step) for stage in todo.stages for step in stage.steps] == ["start etcd"] * 3
@@ -153,7 +153,7 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
 def test_deploy_finishes_if_members_start_by_themselves_after_planning(
     tmp_path: Path, begun: tuple[str, ...]
 ) -> None:
-    """systemd tries again, or a killed run's start arrives late: before the gate, even up to an election."""
+    """systemd retries, or a killed run's start arrives late. That may happen before the gate, even with an election."""
     want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
     for name in begun:
@@ -188,7 +188,7 @@ def test_first_start_is_refused_if_running_peers_already_know_the_member(tmp_pat
 
 
 def test_bootstrap_restart_is_refused_once_a_leader_is_elected(tmp_path: Path) -> None:
-    """n1 ran with an old setting, alone, when the plan was made; the start of the others came late."""
+    """When the plan was made, only n1 ran, with an old setting. The other members started afterwards."""
     want = desired_cluster(tmp_path)
     world, _ = first_stage_done(want)
     world.start("n1")
@@ -244,7 +244,7 @@ def test_log_directory_is_created_before_any_restart(tmp_path: Path) -> None:
 
 
 def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path) -> None:
-    """Its own restart costs no quorum and may cure it; behind it the gate opens for the others."""
+    """Its restart cannot cost the quorum, and may cure it. The gate then opens for the others."""
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n2"
     now = world.observe()
@@ -314,7 +314,7 @@ def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Pa
 
 
 def test_a_file_written_before_a_crash_still_leads_to_the_restart(tmp_path: Path) -> None:
-    """Restart is observed, never remembered: the running process tells what it started with."""
+    """The need for a restart is observed, not remembered: the running process shows what it was started with."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     spec = want.spec(want.cluster.node("n3"), world.observe().hosts["n3"], formed=True)
@@ -323,7 +323,7 @@ def test_a_file_written_before_a_crash_still_leads_to_the_restart(tmp_path: Path
 
 
 def test_a_flag_that_was_edited_by_hand_is_undone(tmp_path: Path) -> None:
-    """The edited unit still carries our digest: the process's own command line tells."""
+    """The edited unit still has our digest, so only the process's command line shows the edit."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path)
     machine = world.machines["n2"]
@@ -387,7 +387,7 @@ def test_a_member_that_is_down_is_started(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("down", [("n3",), ("n2", "n3")])
 def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down: tuple[str, ...]) -> None:
-    """While the question stood somebody began to replace it: it would start empty, under its old id."""
+    """Somebody began to replace it while the question was open. It would start empty, under its old ID."""
     world = deployed_world(desired_cluster(tmp_path))
     for name in down:
         world.stop(name)
@@ -463,7 +463,7 @@ def retrying(want: DesiredState, wrong_dir: bool = False, **unit: object) -> Clu
     ],
 )
 def test_members_using_a_wrong_data_path_are_stopped_before_any_start(tmp_path: Path, seen: dict) -> None:
-    """A try that is under way when the others come back would join with an empty log."""
+    """A start attempt that is under way when the others come back would join with an empty log."""
     want = desired_cluster(tmp_path)
     first, *_, last = plan(want, retrying(want, **seen)).stages
     assert first.steps == (StopEtcd("n2"),)

@@ -1,4 +1,4 @@
-"""An inventory whose nodes bear other names than their members: who that is, and the edit that puts it right."""
+"""Nodes are named differently in the inventory than in the member list. The error names them, and the edit to make."""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
 
 @pytest.fixture
 def deployment(tmp_path: Path) -> Deployment:
-    """A cluster whose last restore was cut off."""
+    """Return a cluster whose last restore was interrupted."""
     cluster = new_deployment(tmp_path)
     for machine in cluster.world.machines.values():
         machine.paths[cluster.cluster.paths.restore_note] = PathState("file", text=f"{PAST.stamp}\n")
@@ -88,7 +88,7 @@ def test_an_undo_that_has_reached_one_host_is_switching_although_the_restore_was
 
 
 def noting(*texts: str | Exception) -> RestoreNote | None:
-    """The note of hosts that answer with these texts."""
+    """Return the restore note that is read from hosts with these answers."""
     hosts = {
         f"n{at}": HostRecord(restore_note=text) for at, text in enumerate(texts, 1) if isinstance(text, str)
     }
@@ -163,7 +163,7 @@ def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: D
 def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     deployment: Deployment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """After a reboot the majority serves. `status` names `start` alone, which ends it first and names the other host."""
+    """After a reboot the majority serves. `status` advises only `start`, which ends the restore and names the other host."""
     swapped(deployment, "n1", "n2")
     now = seen(deployment)
     other = now.hosts["n3"]

@@ -1,4 +1,4 @@
-"""What changes by itself is looked at again before anything is made of it."""
+"""A transient state is observed again before any decision is based on it."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def silent(now: ClusterState, *names: str) -> ClusterState:
 
 
 def looks(*states: ClusterState) -> tuple[ClusterState, int]:
-    """Return what is made of these, and how many of them were left."""
+    """Replay these states. Return the one that counts as stable, and how many were not used."""
     left: Iterator[ClusterState] = iter(states)
     found = stability.observe_stable(
         ReplaySession(cluster_spec(), Fleet({}), None, UserInterface(), states=left)
@@ -55,7 +55,7 @@ def test_an_answer_an_election_and_a_first_log_are_awaited(now: ClusterState) ->
 
 
 def test_a_first_start_that_systemd_repeats_is_awaited(now: ClusterState) -> None:
-    """Its disk has room again: a plan to stop it would be overtaken by its next try."""
+    """Its disk has room again, so systemd's next attempt would overtake a plan to stop it."""
     failed = changed(silent(now, "n3"), "n3", data=Data.NO_LOG, marker=None, unit=UnitState(active="failed"))
     again = changed(failed, "n3", unit=UnitState(active="activating", sub="auto-restart"))
     assert looks(again, now, now) == (now, 1)
@@ -70,7 +70,7 @@ def test_status_ignores_a_single_late_answer(now: ClusterState, monkeypatch: pyt
 
 
 def test_pending_restart_is_awaited(now: ClusterState) -> None:
-    """A run that was killed right after it asked for a restart: the next one does not ask for another."""
+    """A run was killed right after it requested a restart. The next run must not request another."""
     queued = changed(now, "n3", unit=replace(now.hosts["n3"].unit, job=77))
     ending = changed(silent(now, "n3"), "n3", unit=UnitState(active="deactivating", pid=5, job=77))
     for moving in (queued, ending):

@@ -1,4 +1,4 @@
-"""What is looked at on a host's disk before its leaves change, and how the change is said."""
+"""Which files on a host are checked before its leaves change, and how the plan describes the change."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.simulation.deployment import (
 def looked(
     deployment: Deployment, node: str = "n1", generation: Generation | None = None
 ) -> tuple[DesiredState, HostSpec, HostState]:
-    """What is wanted of a node, and what is seen of it."""
+    """Return the desired state, a node's host spec, and its observed state."""
     host = deployment.world.observe().hosts[node]
     want = DesiredState(deployment.cluster, generation or deployment.held, {})
     return want, want.spec(want.cluster.node(node), host, formed=True), host

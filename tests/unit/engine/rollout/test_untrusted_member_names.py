@@ -1,4 +1,4 @@
-"""A member may call itself anything: units of others get the lines that they should have, and it can be taken out."""
+"""A member's name is untrusted. It adds no line to other members' units, and the member can still be removed."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def listed(*more: dict[str, object]) -> tuple[Member, ...]:
 
 
 def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterState:
-    """All nodes serve, and give this list."""
+    """Return a state in which all nodes serve and report this member list."""
 
     def host(name: str) -> HostState:
         endpoint = Endpoint(1, IDS[name], "3.6.14", IDS["n1"], 2, 9, 9, 1, 1, False, 5)
@@ -107,7 +107,7 @@ def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls:
 
 
 def test_duplicate_member_name_is_replaced_by_the_id_in_initial_cluster() -> None:
-    """etcd makes one member of two entries with one name, and whoever joins would not start."""
+    """etcd merges two entries with the same name into one member, so a joining member would not start."""
     members = listed({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
     assert "bad=https://10.9.9.9:2380" in initial_cluster.value(CLUSTER, members).split(",")
 
@@ -120,7 +120,7 @@ def test_member_id_wins_over_another_members_identical_name() -> None:
         assert found.id == id
 
 
-# -- what else they say ------------------------------------------------------------------------
+# -- other answers of members ------------------------------------------------------------------
 
 
 @untrusted_input.few_examples
@@ -162,7 +162,7 @@ def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
     | untrusted_input.TEXT
 )
 def test_value_of_compact_rev_key_never_appears_in_messages(text: str) -> None:
-    """In it kube-apiservers agree on who compacts: nothing of its value is in what is said."""
+    """kube-apiservers use this key to agree on who compacts."""
     answer = command_result(text.encode("utf-8", "replace").decode())
     opened = fake_session(
         *(CannedHost(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes)
@@ -204,7 +204,7 @@ def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> No
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
 def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
-    """Its stamp becomes part of a path: it is one as we write it, or there is no note."""
+    """Its stamp becomes part of a path, so a note with any other format is ignored."""
     now = state(listed())
     host = now.hosts["n2"]
     paths = {**host.paths, CLUSTER.paths.restore_note: PathState("file", text=text)}
@@ -242,7 +242,7 @@ def test_any_lock_holder_text_gives_a_safe_one_line_message(holder: str, process
     )
 )
 def test_any_interface_output_gives_only_valid_addresses(text: str) -> None:
-    """They come to stand in certificates and in units of others: each is one that a member can have."""
+    """These addresses go into certificates and into other members' units."""
     for found in candidates(text):
         assert untrusted.url(f"https://[{found}]:1" if ":" in found else f"https://{found}:1")
 

@@ -1,4 +1,4 @@
-"""Who agrees to what: --yes to a plan, the cluster's name to a loss, nobody to a dry run."""
+"""Consent: a plan needs --yes, a loss needs the cluster's name, and a dry run needs none."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ DANGEROUS = replace(PLAN, dangers=("all is lost",))
 
 @dataclass
 class Somebody:
-    """Answers what it is told to, and remembers the questions."""
+    """Gives a fixed answer, and records the questions."""
 
     answer: bool = True
     asked: list[str] = field(default_factory=list)
@@ -84,7 +84,7 @@ def test_cluster_name_is_accepted_as_a_flag_or_at_the_prompt() -> None:
 
 @pytest.mark.parametrize("given", ["other", "Demo", "demo ", "yes"])
 def test_another_name_is_wrong_usage(given: str) -> None:
-    """The wrong inventory, most likely: not even asked."""
+    """The operator most likely has the wrong inventory, so no question is asked."""
     somebody = Somebody()
     with pytest.raises(UsageError, match="is not the cluster's name"):
         consent(somebody, [], yes=True, confirm=given).obtain(DANGEROUS)

@@ -1,4 +1,4 @@
-"""This computer's clock is wrong: said before anything is judged by it."""
+"""A wrong clock on this computer is reported before anything is decided by it."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_local_clock_that_disagrees_with_most_nodes_is_refused(
 def test_ca_expired_only_by_a_wrong_local_clock_is_not_replaced(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else all members would restart together, for nothing."""
+    """Otherwise all members would restart together without need."""
     deployment = make_deployment(born=days_ago(4000))
     set_node_clocks(deployment, monkeypatch, *(-4000 * 24 * HOUR,) * 3)
     with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):

@@ -1,4 +1,4 @@
-"""Whom a look asks how a member is: the member itself, or `etcdctl` on its host."""
+"""Whether an observation asks the member directly, or runs `etcdctl` on its host."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.waiting import until
 
 
 class Said(MemberConnections):
-    """Members that say what they are told to, or nothing."""
+    """Member connections that give fixed answers, or none."""
 
     def __init__(self, answers: Answers | None) -> None:
         super().__init__(lambda node: pytest.fail(f"{node} is dialled"))
@@ -39,7 +39,7 @@ class Said(MemberConnections):
 
 
 class Looked:
-    """A session with one host, and how it was looked at: with `etcdctl` or without."""
+    """A session with one host, which records whether each observation used `etcdctl`."""
 
     def __init__(self, folder: Path, patch: pytest.MonkeyPatch, *, says: bool = True) -> None:
         want = desired_cluster(folder)

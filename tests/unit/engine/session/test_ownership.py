@@ -1,4 +1,4 @@
-"""Whose a host's data is that nothing but its log tells."""
+"""Decide which cluster a host's data belongs to when only its log shows that."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.simulation.builders import deployed_world, desired_cluster
 
 
 def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
-    """The host with a new system, and a disk with somebody's data."""
+    """Return the host as reinstalled, with a data disk that these cluster and member IDs wrote."""
     return replace(
         host,
         installed=None,
@@ -83,7 +83,7 @@ def test_a_host_without_its_identity_file_does_not_vouch_for_itself(tmp_path: Pa
 
 
 def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Path) -> None:
-    """Its id is not the one that a first start would give, and nobody can ask it: its log tells."""
+    """Its ID is not the one that a first start would give, and it does not answer, so only its log identifies it."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     host = now.hosts["n3"]

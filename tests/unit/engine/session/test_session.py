@@ -1,4 +1,4 @@
-"""What operations work with: observing all hosts, whatever some of them do."""
+"""A session observes all hosts, even if some of them fail."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_each_host_is_asked_only_for_its_own_paths() -> None:
 
 
 def test_member_is_contacted_on_the_port_it_currently_listens_on() -> None:
-    """The inventory may want another port already; who does not tell is taken to have that."""
+    """The inventory may name another port already. That port is used only if the host reports none."""
     output = "@@installed\ndata=/var/lib/etcd\nendpoint=https://10.0.0.1:4001\n"
     opened = fake_session(
         CannedHost("n1", {"observe": command_result(f"{output}\n@@end\n")}),
@@ -76,7 +76,7 @@ def test_resolved_fails_if_a_node_address_is_unknown() -> None:
 
 
 def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
-    """Where etcd logs to a file alone, the error leads to `logs`, which names that file."""
+    """If etcd logs only to a file, the error advises `logs`, which names that file."""
     host = CannedHost("n1", {"read the journal": command_result(entry("Starting etcd...", systemd=True))})
     (node,) = cluster_spec(1).nodes
     spec = replace(

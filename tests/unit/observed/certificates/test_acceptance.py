@@ -1,4 +1,4 @@
-"""Whether a port takes a certificate: an answer, a refusal, and silence are three things."""
+"""Whether a port accepts a certificate: it may answer, refuse, or stay silent."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class Port:
-    """A host whose only port behaves as it is told once the handshake is made."""
+    """A host with one port, which calls `behave` after the handshake."""
 
     name = "n1"
 
@@ -72,7 +72,7 @@ def says(data: bytes) -> Behave:
 
 
 def closes(stream: Stream) -> None:
-    """As etcd does with what is revoked."""
+    """Close the connection, as etcd does for a revoked certificate."""
 
 
 @pytest.mark.parametrize(("protocol", "answer"), [("http/1.1", b"HTTP/1.1 200 OK\r\n\r\n"), ("h2", SETTINGS)])
@@ -82,7 +82,7 @@ def test_any_http_or_grpc_answer_counts_as_accepted(protocol: Protocol, answer: 
 
 @pytest.mark.parametrize("protocol", ["http/1.1", "h2"])
 def test_a_close_after_the_handshake_is_a_refusal(protocol: Protocol) -> None:
-    """etcd looks at the list only then."""
+    """etcd checks the revocation list only after the handshake."""
     assert asked(closes, protocol).accepted is False
 
 

@@ -1,4 +1,4 @@
-"""CAs between the root and the leaves are accounted for at every place, and judged as the others are."""
+"""Intermediate CAs are listed for every place, and checked like the other certificates."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ DAY = timedelta(days=1)
 
 
 def held(days: int = 1000, *, outside: bool = False) -> Generation:
-    """A cluster whose client CA signs through an intermediate; or whose keys are elsewhere."""
+    """Return a generation whose client CA signs through an intermediate. With `outside`, its keys are external."""
     root = generation().authorities.client
     inner, _ = intermediate(root, days)
     signed = replace(generation(), authorities=replace(generation().authorities, client=inner))
@@ -52,7 +52,7 @@ def held(days: int = 1000, *, outside: bool = False) -> Generation:
 
 
 def seen(kept: Generation, now: timedelta = timedelta()) -> Survey:
-    """As deployed, with what each port shows behind its leaf."""
+    """Return the survey after a deploy, with the chain that each port serves after its leaf."""
     sight = healthy_certificates(kept, BORN + now)
     for node in CLUSTER.nodes:
         wire = sight.nodes[node.name].wire

@@ -1,4 +1,4 @@
-"""What one round trip tells of a node's certificates: the script really runs, on files of this machine."""
+"""Read a node's certificates in one round trip. The real script runs on files of this machine."""
 
 from __future__ import annotations
 

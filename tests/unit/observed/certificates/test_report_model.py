@@ -1,4 +1,4 @@
-"""Every verdict on certificates: what leads to it, what it says, and what is advised."""
+"""Every verdict on certificates: its cause, its text and its advice."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
     assert "check the clocks" in row.faults[0].fix
 
 
-# -- what it says ----------------------------------------------------------------------------
+# -- content ---------------------------------------------------------------------------------
 
 
 def test_missing_names_are_reported_and_extra_names_ignored() -> None:
@@ -173,7 +173,7 @@ def test_leaf_of_the_previous_ca_gets_advice_to_rotate() -> None:
 
 
 def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
-    """What stands behind it in the file counts."""
+    """The certificates that follow the leaf in its file count for the chain."""
     sight = healthy_certificates()
     inner, chain = intermediate(generation().authorities.client)
     leaf = issue_leaf(Kind.SERVER, ca=inner)
@@ -247,7 +247,7 @@ def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
     assert fault_text(row) == "missing: it was never issued → `deploy` issues it"
 
 
-# -- the whole -------------------------------------------------------------------------------
+# -- the whole report ------------------------------------------------------------------------
 
 
 def test_faults_are_sorted_by_severity() -> None:

@@ -54,14 +54,14 @@ def test_server_certificate_for_another_address_is_rejected() -> None:
 
 
 def test_the_client_certificate_does_not_open_the_peer_port() -> None:
-    """Separate CAs: whoever may use the database may not speak raft."""
+    """The CAs are separate, so that a client of the database cannot speak Raft."""
     files = ROLES["n2"].dial
     with pytest.raises((ssl.SSLError, ConnectionError)):
         connect_tls(ROLES["n1"].serve["peer"], files["client"], "10.226.82.11")
 
 
 def test_another_clusters_client_is_rejected() -> None:
-    """In TLS 1.3 the client learns it only after its own handshake is done."""
+    """In TLS 1.3, the client learns of the rejection only after its own handshake is done."""
     other = Store(Path("/elsewhere")).prepare(cluster(), NOW)
     loose = contexts(other, ["n2"])["n2"].dial["peer"]
     loose.check_hostname = False

@@ -1,4 +1,4 @@
-"""What `certs` says of what differs: between the places, from the inventory, from what belongs together."""
+"""What `certs` reports if certificates differ between places, from the inventory, or from their keys."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from .certificate_states import DAY, OTHER_CA, fault_text
 
 
 def test_newer_certificate_on_a_node_suggests_an_outdated_store() -> None:
-    """Somebody else rotated: putting the older one back would be wrong."""
+    """Somebody else has rotated the certificates, so installing the older one would be wrong."""
     sight = with_leaf(
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
@@ -54,7 +54,7 @@ def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
 
 
 def test_served_certificate_that_differs_from_the_disk_is_reported() -> None:
-    """etcd reads them at each handshake: then it is another process, or another file."""
+    """etcd reads the files at each handshake, so another process or another file must be in use."""
     held = with_stored_leaf(Kind.SERVER, other := issue_leaf(Kind.SERVER))
     sight = healthy_certificates(held)
     old = Wire(Served(generation().credential("n1", Kind.SERVER).certificate_pem, True), Served())
@@ -67,7 +67,7 @@ def test_served_certificate_that_differs_from_the_disk_is_reported() -> None:
 
 
 def test_mismatched_key_on_a_node_is_reported() -> None:
-    """The certificate is the laptop's, its key is not: etcd fails at each handshake."""
+    """The certificate is the store's, but the key is not, so etcd fails at each handshake."""
     key = pki_file(issue_leaf(Kind.SERVER).key_pem)
     sight = with_files(healthy_certificates(), "n1", {"server.key": key})
     sight = with_node(
@@ -149,7 +149,7 @@ def test_leaf_in_a_ca_bundle_is_reported_as_wrong_usages() -> None:
 
 
 def test_cas_are_reported_as_not_loaded_if_the_process_is_stale() -> None:
-    """CA files are read once, at the start: what lies there now may not be what it trusts."""
+    """etcd reads CA files only at its start, so it may not trust what is on the disk now."""
     sight = with_node(healthy_certificates(), "n3", stale=True)
     assert bad_verdicts(sight) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
     assert (

@@ -1,4 +1,4 @@
-"""What members show on the wire: real TLS servers on this machine, with real certificates."""
+"""The certificates that members serve, tested with real TLS servers on this machine."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def dialled(
 def server(
     generation: Generation = OURS, *, port: str = "client", version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
 ) -> ssl.SSLContext:
-    """n1's side of one of its ports."""
+    """Return n1's TLS context for one of its ports."""
     context = contexts(generation, ["n1"])["n1"].serve[port]
     context.maximum_version = version
     return context
@@ -104,7 +104,7 @@ def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> Non
 
 @VERSIONS
 def test_refused_client_certificate_is_reported(version: ssl.TLSVersion) -> None:
-    """In TLS 1.3 the served one is seen all the same; in 1.2 the refusal is."""
+    """With TLS 1.3, the served certificate is seen too. With 1.2, only the refusal is."""
     served, text = dialled(server(version=version), http_response("hello"), OTHERS.client("n2"))
     assert (served.accepted, text) == (False, "")
     assert "alert" in served.error

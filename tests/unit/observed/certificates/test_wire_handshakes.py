@@ -1,4 +1,4 @@
-"""What a port shows to a new connection: real handshakes, over a pair of sockets."""
+"""The certificate that a port serves to a new connection, tested with real handshakes over a socket pair."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.unit.observed.certificates.certificate_states import CLUSTER
 
 @cache
 def generation() -> Generation:
-    """Certificates that are good today: both ends of a handshake look at their clocks."""
+    """Return certificates that are valid today, because both ends of a handshake check the real time."""
     now = datetime.now(UTC)
     return renew_leaves(first_generation(CLUSTER, now), CLUSTER, now)
 
@@ -79,7 +79,7 @@ def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
 
 
 def test_server_certificates_are_seen_without_a_client_certificate() -> None:
-    """TLS 1.3 shows the server's first: it is seen, and that we are turned away."""
+    """TLS 1.3 sends the server's certificate first, so we see both it and the refusal."""
     wire = probe_ports(CLUSTER, None, host(Serving("n1")))
     assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
     assert not wire.client.accepted
@@ -93,7 +93,7 @@ def test_mismatched_client_key_does_not_hide_the_server_certificate() -> None:
 
 
 def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
-    """There the handshake is not done before our certificate was judged: it says so."""
+    """In TLS 1.2, the handshake does not complete until the server has accepted our certificate."""
     wire = probe_ports(CLUSTER, None, host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2)))
     assert wire.client.certificate == b""
     assert wire.client.error

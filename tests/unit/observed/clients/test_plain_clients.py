@@ -1,4 +1,4 @@
-"""Clients without TLS are told from those with it by their packets; what is not known counts as plain."""
+"""Clients with and without TLS are distinguished by their packets. An unknown client counts as plain."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a data directory holds: the script in a real shell, and the judge."""
+"""Classify the content of a data directory, with the real script in a real shell."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ HEAD = log(4, 1, 5, size=64 << 10)
 
 
 ORDINARY: dict[str, Any] = {} if os.geteuid() else {"user": "nobody"}
-"""Whom modes hold back: root reads everything."""
+"""A user to whom file modes apply, because root can read everything."""
 
 
 def holds(data: Path, wal: Path | None = None, **who: Any) -> tuple[Data, Data]:
@@ -44,7 +44,7 @@ def open_folder() -> Iterator[Path]:
 
 
 def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
-    """Make files, and directories where there is no content."""
+    """Create these files. An entry without content becomes a directory."""
     folder.mkdir(exist_ok=True)
     for name, content in files.items():
         path = folder / name

@@ -1,4 +1,4 @@
-"""A member's data is found where it was put, wherever its unit sends etcd: by the script, in a real shell."""
+"""The real script finds a member's data where it was deployed, even if the unit now names another directory."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ OTHERS = (0xC2, 0xA1)
 
 
 def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
-    """Have a member's data there, and its log, perhaps elsewhere."""
+    """Create a member's data, optionally with its log in another directory."""
     (place / "member" / "snap").mkdir(parents=True)
     (place / "member" / "snap" / "db").write_bytes(b"something")
     log = log / "wal" if log else place / "member" / "wal"
@@ -45,7 +45,7 @@ def look(
     inventory: str = "",
     certificates: str = "",
 ) -> HostState:
-    """Look at a host whose data is to be in `data`, and whose unit names `sent`."""
+    """Observe a host whose data belongs in `data`, and whose unit names `sent`."""
     (tmp_path / "bin").mkdir()
     stub = tmp_path / "bin" / "systemctl"
     stub.write_text(SYSTEMCTL)

@@ -1,4 +1,4 @@
-"""How full a database is: by the quota that its member runs with."""
+"""A database's fullness is measured against the quota that its member runs with."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NODE = NodeSpec("n1", "h1", settings={"quota-backend-bytes": str(4 * GIB)})
 
 
 def test_quota_setting_maps_to_default_value_or_no_limit() -> None:
-    """0 and none are etcd's default, a negative one is no limit."""
+    """0 or no value means etcd's default, and a negative value means no limit."""
     assert [parse_quota("0"), parse_quota("8589934592"), parse_quota("-1"), parse_quota("?")] == [
         2 * GIB,
         8 * GIB,

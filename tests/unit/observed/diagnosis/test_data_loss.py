@@ -1,4 +1,4 @@
-"""Members that run and give no answer: who must be restarted by hand, and who must not."""
+"""Members that run but do not answer: which ones must be restarted by hand, and which must not."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Failed starts: what real journals say, what we say of them, and what helps."""
+"""Failed starts: the lines of real journals, our explanation, and the advice."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_known_systemd_errors_are_explained_with_a_fix(lines: Sequence[str], mea
 
 
 def test_oom_kill_advice_covers_memory_max_and_host_memory() -> None:
-    """systemd writes the same line for the host's memory and for MemoryMax: both ways out are told."""
+    """systemd logs the same line whether the host's memory or MemoryMax ran out."""
     line = "etcd.service: A process of this unit has been killed by the OOM killer."
     why, helps = explain_lines(entry(line, systemd=True))
     assert "its own MemoryMax" in why
@@ -98,7 +98,7 @@ def test_errors_of_older_starts_are_ignored() -> None:
 
 
 def test_start_without_output_yet_is_explained_by_the_previous_start() -> None:
-    """systemd starts again after five seconds: the newest start has said nothing yet."""
+    """systemd restarts etcd after five seconds, and the newest start may not have logged anything yet."""
     failed = [
         entry("flag provided but not defined: -x", "a"),
         entry("etcd.service: Main process exited, code=exited, status=2/INVALIDARGUMENT", "a", systemd=True),

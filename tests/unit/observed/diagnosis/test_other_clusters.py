@@ -1,4 +1,4 @@
-"""Which of two clusters that answer is the inventory's, and what to do with whoever is in the other."""
+"""Which of two responding clusters is the inventory's, and the advice for members of the other."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ OTHER = 0xBAD
 
 
 def apart(*names: str, serving: bool = True) -> ClusterState:
-    """These answer for another cluster; `serving`: whether anybody has a leader."""
+    """Return a state in which these nodes belong to another cluster. `serving` says whether any member has a leader."""
     hosts = {
         name: replace(
             host,
@@ -40,7 +40,7 @@ OWN = apart().hosts["n1"].cluster_id
 
 
 def marked(now: ClusterState, **ids: int | None) -> ClusterState:
-    """These hosts were deployed as members of these clusters."""
+    """Return the state with these cluster IDs in the hosts' markers."""
     hosts = {
         name: replace(now.hosts[name], marker=Marker("demo", id or 0, 1, name)) for name, id in ids.items()
     }
@@ -56,7 +56,7 @@ def marked(now: ClusterState, **ids: int | None) -> ClusterState:
         (
             marked(apart("n1", "n2"), n1=OWN, n2=OWN, n3=OWN),
             None,
-        ),  # most of them did: their keys have to tell
+        ),  # most of them did, so their keys must decide
         (marked(apart("n1"), n1=OTHER, n2=OWN, n3=OWN), None),  # recovered on n1, and the lost ones came back
         (marked(apart("n1", serving=False), n1=OTHER, n2=OWN, n3=OWN), None),
         (apart(), None),

@@ -1,4 +1,4 @@
-"""What keeps a member from starting: how the host's facts are read, and what every task makes of them."""
+"""What keeps a member from starting: how the host's facts are read, and how each task reports them."""
 
 import os
 import subprocess
@@ -237,7 +237,7 @@ def test_no_facts_are_no_obstacle():
     "closed", [None, "bin", "bin/etcd", "pki/peer.key", "data/member", "data/member/wal/0.wal"]
 )
 def test_the_path_that_keeps_the_user_out_is_printed(tmp_path, closed):
-    """A file that is absent, as the database is here, is no matter of permission."""
+    """A missing file, such as the database here, is no problem of permissions."""
     with in_memory(tmp_path) as place:
         for name in ("bin/etcd", "pki/peer.key", "data/member/wal/0.wal"):
             (place / name).parent.mkdir(parents=True)

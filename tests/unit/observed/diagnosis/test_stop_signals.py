@@ -18,7 +18,7 @@ def signals(*times):
 
 
 def restarts(*times):
-    """systemd may write its line after etcd's."""
+    """Return the events of restarts. systemd may log its line after etcd's."""
     return [*signals(*times), *(LogEvent(at + 0.1, EventKind.STOPPING) for at in times)]
 
 

@@ -1,4 +1,4 @@
-"""A member whose host is gone, and a node that is none yet: one command, the same from every task."""
+"""A member's host is gone, and a new node is in the inventory. Every task advises the same command."""
 
 from __future__ import annotations
 

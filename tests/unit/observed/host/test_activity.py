@@ -1,4 +1,4 @@
-"""What goes on around etcd on a host: its start, a pending end, a package manager at work."""
+"""Activity on a host: its boot time, a scheduled shutdown, and a running package manager."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def locked(path: Path) -> list[str]:
 
 
 def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
-    """By fcntl as dpkg and rpm do, alone: not by flock, not shared, not on another file, not by its mere presence."""
+    """Only an exclusive fcntl lock counts, as dpkg and rpm take it: no flock, no shared lock, and no mere file."""
     path = tmp_path / "lock"
     other = tmp_path / "other"
     path.touch()

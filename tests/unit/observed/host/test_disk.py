@@ -1,4 +1,4 @@
-"""A full disk is named before anything else is said of a member that ends at each start."""
+"""For a member that exits at each start, a full disk is reported before any other cause."""
 
 from __future__ import annotations
 

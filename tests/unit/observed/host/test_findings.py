@@ -11,7 +11,7 @@ FOUND = (
 
 
 def test_failures_are_sorted_last() -> None:
-    """The end of a long table is what a terminal shows; the rest keeps its order."""
+    """A terminal shows the end of a long table. The other findings keep their order."""
     assert [(f.node, f.check) for f in ordered(FOUND)] == [
         ("n1", "ssh"),
         ("n2", "ssh"),

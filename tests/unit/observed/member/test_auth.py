@@ -1,6 +1,6 @@
-"""A cluster with etcd's own auth: what is denied is told as that, and is no lost quorum.
+"""With etcd's auth on, a denied request is reported as such, and not as a lost quorum.
 
-The answers are what etcd 3.5.30 gave: it denies `endpoint status` to whoever is no root user.
+The answers are from etcd 3.5.30, which denies `endpoint status` to users without the role root.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ NODES = ("n1", "n2", "n3")
 
 
 def seen(name: str) -> HostState:
-    """Return what a stored answer means."""
+    """Parse a recorded answer."""
     return parse("n1", (DATA / f"{name}.txt").read_text("utf-8"))
 
 
@@ -34,7 +34,7 @@ def cluster() -> ClusterSpec:
 
 
 def denied_everywhere(name: str = "denied") -> ClusterState:
-    """The same answer from all three, each as the member it is."""
+    """Return a state in which all three hosts give this answer, each with its own member ID."""
     found = seen(name)
     ids = {member.name: member.id for member in seen("denied").members or ()}
     hosts = {
@@ -45,7 +45,7 @@ def denied_everywhere(name: str = "denied") -> ClusterState:
 
 
 def test_member_with_denied_status_serves_if_a_read_succeeds() -> None:
-    """The member list went through a quorum, so it serves; ids are those of the list's header."""
+    """Reading the member list needs a quorum, so the member serves. Its IDs come from the list's header."""
     found = seen("denied")
     assert found.endpoint is None
     assert found.denied == {"endpoint status": "user name not found"}

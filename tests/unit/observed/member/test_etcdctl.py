@@ -94,7 +94,7 @@ LINES = list(ALARMED)
 
 @pytest.mark.parametrize("line", LINES)
 def test_endpoint_status_is_parsed_for_every_release(line: str) -> None:
-    """Every field of every release; ids are exact although they are beyond what a float holds."""
+    """The IDs must be exact, although they are too large for a float."""
     found = etcdctl.endpoint(ALARMED[line])
     assert found == SEEN[line]
     assert found.member_id > 2**53
@@ -280,7 +280,7 @@ def test_example_durations_are_parsed_to_milliseconds(took: str, seen: float | N
 
 
 ERRORS = Path(__file__).parent / "errors"
-"""What etcdctl printed on real nodes when it failed, `@@what was wrong: what was asked` before each."""
+"""The errors that etcdctl printed on real nodes. Each follows a line `@@FAULT: REQUEST`."""
 
 FAILED = {
     (path.stem, title): text
@@ -299,7 +299,7 @@ OLD = "authentication handshake failed: x509: certificate signed by unknown auth
 
 @pytest.mark.parametrize(("version", "title"), FAILED)
 def test_error_line_gives_the_cause_instead_of_the_timeout(version: str, title: str) -> None:
-    """Not that time ran out, but what was tried meanwhile; 3.4 tells the cause to `endpoint status` only."""
+    """The line names the failed attempt, not the timeout. 3.4 gives the cause only for `endpoint status`."""
     wrong, _, asked = title.partition(": ")
     expected = CAUSES[wrong]
     if version == "3.4.23" and wrong in ("closed port", "wrong ca"):

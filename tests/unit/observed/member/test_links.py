@@ -1,4 +1,4 @@
-"""Links that metrics deny: whoever lets a new connection in is linked, and nobody else."""
+"""A link that the metrics do not show still counts if, and only if, the peer accepts a new connection."""
 
 from dataclasses import dataclass, field, replace
 
@@ -40,7 +40,7 @@ def test_missing_links_are_probed_only_between_settled_serving_members(now, foun
 
 @dataclass
 class Door(LoopbackHost):
-    """A host from which the ports of a test's servers are reached by the address that is dialled."""
+    """A host that maps each dialled address to the port of a test's server."""
 
     doors: dict[str, int] = field(default_factory=dict)
 
@@ -61,7 +61,7 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
 
 
 def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
-    """Each try may take most of the two seconds that a gate's look has."""
+    """Each probe may take most of the two seconds that the gate's observation has."""
     host = Door("n1")
     probe = LinkProbe(Fleet({"n1": host}))
     now = state_with_links({"n1": frozenset()}, Voter(), Voter())
@@ -79,7 +79,7 @@ def test_no_probe_without_a_peer_certificate():
 
 
 def test_gate_accepts_a_link_proven_by_a_probe():
-    """n1 and n3 serve without a link, by the metrics of both: n2 may restart once n3 is seen to let n1 in."""
+    """Both members' metrics show no link between n1 and n3. n2 may restart once a probe from n1 reaches n3."""
     now = state_with_links({"n1": frozenset((2,)), "n3": frozenset((2,))})
     restart = [Intent(Act.RESTART, "n2")]
     assert "n1 has no link to n3" in may(restart, now).refusals[0]

@@ -1,4 +1,4 @@
-"""Where a member runs, whatever the inventory wants by now."""
+"""A member is contacted on the ports that it uses, even if the inventory now names others."""
 
 from __future__ import annotations
 

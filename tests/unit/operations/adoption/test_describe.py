@@ -114,7 +114,7 @@ def test_the_key_fits_the_cipher_suites_unless_the_inventory_names_one(suites, k
 
 
 def test_a_system_directory_as_data_directory_is_refused():
-    """It would be given to etcd's user."""
+    """Its owner would be changed to etcd's user."""
     with pytest.raises(Refused, match="/var/lib is a system directory"):
         cluster_of(installation(data_dir="/var/lib"))
 

@@ -1,4 +1,4 @@
-"""What a host says of its etcd is checked where it enters."""
+"""What a host reports about its etcd is validated when it is parsed."""
 
 from __future__ import annotations
 

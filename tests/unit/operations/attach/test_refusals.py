@@ -1,4 +1,4 @@
-"""What an attached cluster is spared: other tasks, keys without effect, a long stall, and the loss of a CA's key."""
+"""An attached cluster is protected from other tasks, keys without effect, a long stall, and the loss of a CA's key."""
 
 from __future__ import annotations
 

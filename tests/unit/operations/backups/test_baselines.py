@@ -106,7 +106,7 @@ def at_revision(revision):
 
 
 def look(cluster, baselines, first, *later):
-    """See these revisions as `status` does, and return its warnings."""
+    """Observe these revisions as `status` does, and return its warnings."""
     warnings = []
     ui = UserInterface(warn=warnings.append)
     session = ReplaySession(cluster, Fleet({}), None, ui, states=map(at_revision, later))

@@ -1,4 +1,4 @@
-"""Which backup is the latest where others may write into a store: one of ours, or one that is said to be anybody's."""
+"""If others can write to a store, the latest backup is either proven to be ours or reported as unproven."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ HOUR = timedelta(hours=1)
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> ClusterSpec:
-    """One whose backups are encrypted: anybody can do that for its recipients, and a plain file is none the less taken."""
+    """Return a cluster with encrypted backups. That proves no origin, because anybody can encrypt for its recipients."""
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     backup = BackupSpec(encrypt=(str(identity.to_public()),), identity=tmp_path / "identity")
@@ -53,7 +53,7 @@ def ours(folder: Folder, found: Manifest, signer: Signer) -> Manifest:
 
 
 def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> FetchedBackup:
-    """Bring a backup to a folder of its own."""
+    """Fetch a backup into an empty folder."""
     own = cluster.source.parent / "spool"
     own.mkdir(exist_ok=True)
     for left in own.iterdir():
@@ -145,7 +145,7 @@ def test_signed_copy_is_preferred_to_an_unsigned_copy_of_the_same_name(
 
 
 class TwoFaced(Folder):
-    """A store that gives another manifest once the first was believed."""
+    """A store that returns another manifest after the first one has been verified."""
 
     asked = 0
 
@@ -181,7 +181,7 @@ def test_long_list_of_skipped_backups_is_shortened(
 def test_changed_certificate_archive_is_reported_as_damaged(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], tmp_path: Path
 ) -> None:
-    """Whoever lays others beside a backup would give the cluster a CA of his own."""
+    """An attacker who replaces the certificates beside a backup could give the cluster their own CA."""
     known = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="0" * 64)
     known = ours(stores[0], known, signer)
     (stores[0].path / known.pki).write_bytes(b"others")

@@ -1,4 +1,4 @@
-"""What was restored once is held against the member it came from, whatever that does meanwhile."""
+"""A restored snapshot is compared with the member that it came from, even if that changes meanwhile."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Member:
 
 @dataclass
 class Copy:
-    """The snapshot, restored: compacted further, it has another hash."""
+    """A fake test restore. If it is compacted further, it has another hash."""
 
     compacted: list[int] = field(default_factory=list)
 
@@ -125,7 +125,7 @@ def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Com
 def test_drill_passes_with_a_note_when_the_member_cannot_be_compared(
     compare: Compare, why: Problem, expected: str
 ) -> None:
-    """It may be dying, and this its last snapshot: that was restored, and is kept; what could not be compared is said."""
+    """The member may be failing, and this may be its last snapshot. So it is kept, with a note on what was not compared."""
     _, drill = compare(why)
     assert drill.ok
     assert expected in drill.said

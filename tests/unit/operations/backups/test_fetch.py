@@ -1,4 +1,4 @@
-"""Which backup is taken, and what of it is refused before any host hears of it."""
+"""Which backup is chosen, and which are refused before any host is contacted."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_latest_reports_skipped_backups_and_stores_that_may_be_newer(
 def test_latest_is_refused_when_a_backup_is_dated_in_the_future(
     stores: tuple[Folder, Folder], own: Path
 ) -> None:
-    """The clock here may be behind, or another was ahead: it asks, and never takes an older one by itself."""
+    """This clock may be behind, or another was ahead. The operator must choose, so no older backup is taken silently."""
     ahead = put_backup(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
     known = put_backup(stores[1], manifest())
     with pytest.raises(Refused, match=f"{ahead.name} may not be the newest backup: it is dated") as caught:

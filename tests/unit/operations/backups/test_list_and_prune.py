@@ -1,4 +1,4 @@
-"""`backup.list` and `backup.prune`: places that answer and such that do not, and files that are nobody's but ours."""
+"""`backup.list` and `backup.prune`, with stores that answer or fail, and with files that are not ours."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_only_drilled_backups_count_for_the_age_check(tmp_path: Path, hours: int
 
 
 def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) -> None:
-    """It says nothing about how old the newest is; it is shown, with what was seen, and stays."""
+    """Its date says nothing about the newest backup's age. It is listed with a note, and kept."""
     folder = Folder(tmp_path / "backups")
     ahead = manifest(NOW + 30000 * HOUR)
     store(folder, ahead)
@@ -103,7 +103,7 @@ def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Pat
 
 
 def test_metrics_give_the_newest_backup_time_per_store_or_zero(full: Folder, tmp_path: Path) -> None:
-    """Times by place; zero where there is nothing, so that an alert on the age fires."""
+    """An empty store gets zero, so that an alert on the age fires."""
     write_metrics(tmp_path / "x.prom", look_at(full, Folder(tmp_path / "none")))
     text = (tmp_path / "x.prom").read_text("utf-8")
     where = f'{{cluster="demo",store="{full.url}"}}'
@@ -134,7 +134,7 @@ def test_prune_deletes_nothing_without_confirmation(full: Folder) -> None:
 
 
 class Locked(Folder):
-    """A store that keeps what it has."""
+    """A store that refuses to delete."""
 
     def remove(self, name: str) -> None:
         raise Refused(f"{self.url}: {name} cannot be deleted")
@@ -155,7 +155,7 @@ def test_prune_continues_in_other_stores_when_a_delete_fails(full: Folder, tmp_p
 
 
 def test_prune_leaves_a_manifest_whose_backup_is_missing(full: Folder) -> None:
-    """A killed run had deleted a backup, and not yet its manifest: that is no backup, and is left alone."""
+    """A killed run has deleted a backup, but not yet its manifest."""
     oldest = manifest(NOW - 4 * HOUR).name
     full.remove(oldest)
     pruned(full, keep=KeepSpec())
@@ -165,7 +165,7 @@ def test_prune_leaves_a_manifest_whose_backup_is_missing(full: Folder) -> None:
 
 @dataclass
 class Dying(Folder):
-    """A store during whose work the run is killed."""
+    """A store that interrupts the run after a number of deletions."""
 
     left: int = 0
 

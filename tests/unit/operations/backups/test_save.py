@@ -1,4 +1,4 @@
-"""Whom a backup is taken from, and where it comes to lie."""
+"""Which member a backup is taken from, and where it is stored."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ BODY = b"all that was written"
 
 
 def applied(now: ClusterState, **entries: int) -> ClusterState:
-    """Have members that have applied so much of the log; all know how far it is committed."""
+    """Return the state with these applied indexes. All members know the commit index."""
     hosts = dict(now.hosts)
     for name, index in entries.items():
         found = hosts[name].endpoint
@@ -62,7 +62,7 @@ def applied(now: ClusterState, **entries: int) -> ClusterState:
 
 
 def running(now: ClusterState, version: str) -> ClusterState:
-    """Have all members say that they run this."""
+    """Return the state with all members reporting this version."""
     ends = {name: host.endpoint for name, host in now.hosts.items()}
     endpoints = {name: end and replace(end, version=version) for name, end in ends.items()}
     return replace(
@@ -125,7 +125,7 @@ def test_snapshot_denied_by_auth_names_the_missing_root_role(tmp_path: Path) -> 
 
 
 class Broken(Folder):
-    """A store that takes nothing."""
+    """A store that fails every upload."""
 
     def put(self, name: str, source: Path, sent: object) -> None:
         raise Failed(f"{self.url}: connection reset", "look there")
@@ -136,7 +136,7 @@ Back = Callable[..., SavedBackup]
 
 @pytest.fixture
 def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
-    """Back up a cluster whose snapshot comes at once, into these stores."""
+    """Return a function that backs up a fake snapshot into the given stores."""
     now = deployed_world(desired_cluster(tmp_path)).observe()
 
     def fetch(host: object, etcdctl: object, into: Path, sent: object, messages: int) -> snapshot.Sums:
@@ -254,7 +254,7 @@ def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: Back, tm
 
 
 def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: Back, tmp_path: Path) -> None:
-    """It is stored, as it may be all there is; it is no good backup, and the task fails."""
+    """It is stored because it may be the only copy, but it does not count as good, and the task fails."""
     folder = Folder(tmp_path / "folder")
     found = save(folder, ok=False)
     assert found.problems == ("the snapshot is stored, but does not match the data of n3: n2 has 57 keys",)
@@ -288,7 +288,7 @@ def test_with_pki_without_recipients_is_a_usage_error() -> None:
 
 
 def test_identity_that_cannot_decrypt_the_backups_is_refused(tmp_path: Path) -> None:
-    """Else every backup would be green, and none of any use."""
+    """Otherwise every backup would succeed, and none could be restored."""
     mine = pyrage.x25519.Identity.generate()
     other = pyrage.x25519.Identity.generate()
     key = tmp_path / "identity.txt"

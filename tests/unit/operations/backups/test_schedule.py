@@ -45,12 +45,12 @@ NOTHING = ScheduleRequest()
 
 
 def manifest(at: datetime) -> Manifest:
-    """A backup that was taken then."""
+    """Return the manifest of a backup that was taken at this time."""
     return Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, "", 9, "")
 
 
 def seen(want: DesiredState, world: ClusterWorld, at: datetime = AT) -> ScheduleState:
-    """Look at the world as the operation does; a backup is there once the nodes were told to take one."""
+    """Observe the schedule as the operation does. A backup exists once a `TakeBackup` step has run."""
     cluster = want.cluster
     taken = any(step == str(TakeBackup("")) for _, step in world.done)
     kept = {}
@@ -218,7 +218,7 @@ def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
     assert {type(step) for stage in todo.stages for step in stage.steps} == {TakeBackup}
 
 
-# -- the end of it ---------------------------------------------------------------------------
+# -- removing the schedule -------------------------------------------------------------------
 
 
 def test_removal_deletes_all_schedule_files(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Backups, journal and certificates of the releases that signed nothing: all stays of use, and is said to be unproven.
+"""Backups, journal and store of the releases that signed nothing still work, and are reported as unproven.
 
 `data/unsigned.*` is what their own code wrote, with a snapshot of 544 bytes; only names and dates were changed.
 """
@@ -32,7 +32,7 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9,
 
 @pytest.fixture
 def laptop(tmp_path: Path) -> Path:
-    """An inventory, its journal, a backup in the clear and a later one that is encrypted, as they were left."""
+    """Return a folder as such a release left it: an inventory, its journal, a plain backup and a later encrypted one."""
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     backup = f"backup: {{encrypt: [{identity.to_public()}], identity: {tmp_path}/identity}}\n"

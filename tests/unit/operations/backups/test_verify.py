@@ -1,4 +1,4 @@
-"""`backup.verify`: only what is wrong with a backup is noted beside it, as `latest` goes by that."""
+"""`backup.verify` records only a backup's own faults in its manifest, because `latest` relies on that."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ SNAPSHOT = BODY + hashlib.sha256(BODY).digest()
 
 
 def stored(folder: Folder, **wishes: object) -> Manifest:
-    """Store a backup that is a snapshot, as far as sums go."""
+    """Store a backup whose checksums are those of a valid snapshot."""
     found = replace(manifest(), size=len(SNAPSHOT), sha256=hashlib.sha256(SNAPSHOT).hexdigest())
     found = replace(found, stored_size=found.size, stored_sha256=found.sha256)
     store(folder, replace(found, **wishes))  # type: ignore[arg-type]
@@ -37,7 +37,7 @@ def stored(folder: Folder, **wishes: object) -> Manifest:
 
 @dataclass
 class Drills:
-    """What comes out when something is restored."""
+    """A fake test restore with a fixed outcome."""
 
     ends: Content | Problem
 
@@ -57,7 +57,7 @@ def folder(tmp_path: Path) -> Folder:
 
 @pytest.fixture
 def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Drill:
-    """Verify the newest backup, with an outcome."""
+    """Return a function that verifies the newest backup, with a given outcome of the test restore."""
 
     def run(ends: Content | Problem) -> VerifyResult:
         monkeypatch.setattr(DrillSite, "restore", lambda *given: Drills(ends)(*given))
@@ -120,7 +120,7 @@ def test_failing_store_is_reported_and_other_stores_are_still_verified(
 
 
 def test_verify_skips_a_backup_dated_in_the_future(folder: Folder, drill: Drill) -> None:
-    """One that claims to be taken in the future would be restored each time, and no other for years."""
+    """Otherwise it would be chosen each time, and no other backup would be tested for years."""
     known = stored(folder)
     assert known.content
     store(folder, manifest(datetime.now(UTC) + timedelta(days=1000)))
@@ -135,7 +135,7 @@ def test_verify_without_a_matching_backup_is_a_usage_error(folder: Folder, tmp_p
 
 
 def recorded_drill(folder: Folder) -> tuple[bool, str]:
-    """Say whether the last drill of the one backup went well, and its signature."""
+    """Return whether the only backup's last test restore passed, and its signature."""
     (found,) = read_listing(folder, "demo").manifests
     return found.drilled, found.signature
 
@@ -167,7 +167,7 @@ def test_verify_does_not_sign_unsigned_or_foreign_backups(
 
 
 class TwoFaced(Folder):
-    """A store that gives another manifest once it was asked."""
+    """A store that returns another manifest after the first download."""
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         super().get(name, into, sent, check)

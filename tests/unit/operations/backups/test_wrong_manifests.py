@@ -1,4 +1,4 @@
-"""Manifests that are damaged, or have a wrong date: they are named, the others count, and no task ends by one."""
+"""A damaged or misdated manifest is reported. The other backups still count, and no task fails because of it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ DAMAGED = {
 
 @pytest.fixture(params=[*DAMAGED, "missing", "a list", "half"])
 def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Manifest]:
-    """A store with three backups, the newest with a manifest that cannot be; and that one."""
+    """Return a store with three backups, of which the newest has an invalid manifest, and that backup."""
     folder = Folder(tmp_path / "backups")
     newest = manifest(NOW)
     for found in (newest, manifest(NOW - timedelta(hours=1)), manifest(NOW - timedelta(hours=2))):
@@ -80,7 +80,7 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
 
 
 def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: Path) -> None:
-    """The laptop's clock was two hours ahead when the older one was taken. Without the journal it asks."""
+    """The laptop's clock was two hours ahead when the older one was taken. Without the journal, the operator must choose."""
     folder = Folder(tmp_path / "backups")
     older = manifest(NOW)
     newer = manifest(NOW - timedelta(hours=1))

@@ -1,4 +1,4 @@
-"""Files in a folder from which an application reads, as whoever it runs as."""
+"""Certificate files in a folder from which an application reads, under any user."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A replacement of the CAs waits for applications, and names what brings them along."""
+"""A CA replacement waits for applications, and names the commands that update their certificates."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def issuing(deployment: Deployment, out: Path | str = "", **asked: Any) -> None:
 
 
 def waits(deployment: Deployment, **task: Any) -> list[str]:
-    """Run it; it has to stop for applications. Return the commands that it names."""
+    """Run a CA replacement that must stop for applications, and return the commands that it names."""
     with pytest.raises(Refused) as caught:
         deployment.replace_ca(**task)
     return re.findall(r"`(certs\.[^`]+)`", caught.value.hint)
@@ -213,7 +213,7 @@ def test_new_output_folder_replaces_a_folder_owned_by_another_user(
     out = tmp_path / "new"
     monkeypatch.setattr(
         ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid())
-    )  # as who is not root
+    )  # as for a user other than root
     issuing(deployment, tmp_path / "sql", kind="patroni")
     for path in (tmp_path / "sql", tmp_path / "sql" / "patroni.key"):
         os.chown(path, 54321, 54321)
@@ -310,7 +310,7 @@ def test_confirming_a_single_members_restart_does_not_skip_applications(
 def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """A timer that exports every day does not fill the store; a damaged note is named."""
+    """A timer that exports every day must not fill the store."""
     deployment = make_deployment()
     issuing(deployment, tmp_path / "sql", kind="patroni")
     for _ in range(3):

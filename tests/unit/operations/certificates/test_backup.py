@@ -1,4 +1,4 @@
-"""The whole store as one encrypted file, and back; whatever is wrong with the file, nothing changes."""
+"""Back up the whole store as one encrypted file, and restore it. A faulty file changes nothing."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def cluster(tmp_path: Path, identity: Path) -> ClusterSpec:
 
 @pytest.fixture
 def store(cluster: ClusterSpec) -> Store:
-    """Two generations, and the memory of having served."""
+    """Return a store with two generations, which records that the cluster has run."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     store.save(store.prepare(cluster, NOW, Due(force=True)))
@@ -126,7 +126,7 @@ def test_backup_can_be_encrypted_with_a_passphrase(cluster: ClusterSpec, store: 
 
 
 def crafted(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path:
-    """A backup of whatever it holds."""
+    """Write an encrypted backup with arbitrary entries."""
     path.write_bytes(encrypt(pack(StoreArchive("demo", entries)), recipients(identity)))
     return path
 

@@ -1,4 +1,4 @@
-"""Expired CAs are replaced at once, with consent, and what was cut off is finished."""
+"""Expired CAs are replaced in one go, with consent, and an interrupted replacement is finished."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SHORT = "leaf_days: 90, ca_days: 100"
 
 
 def expired(make_deployment: DeploymentFactory, pki: str = "") -> Deployment:
-    """A cluster whose CAs ended 20 days ago; it runs on over connections that stood."""
+    """Return a cluster whose CAs expired 20 days ago. Its members still run, on their old connections."""
     deployment = make_deployment(born=days_ago(120), pki=", ".join(filter(None, (SHORT, pki))))
     assert not deployment.world.observe().has_quorum
     return deployment

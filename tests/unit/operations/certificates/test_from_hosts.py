@@ -1,4 +1,4 @@
-"""The certs folder is lost, with no copy: what the nodes hold is a store again, and new CAs come without an outage."""
+"""The certs folder is lost. The store is rebuilt from the nodes' files, and new CAs are installed without an outage."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from tests.unit.operations.certificates.application_trust import mutual_trust
 
 
 def lost(deployment: Deployment, *nodes: str) -> None:
-    """Lose the folder, and take back what these nodes hold."""
+    """Delete the store, and rebuild it from the files of these nodes."""
     held = deployment.held
     all = holding(deployment)
     files = {node: all[node] for node in nodes or all}
@@ -82,7 +82,7 @@ def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: 
 def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Members trust two CAs, and the leaves are of the second: both are trusted on, and both replaced."""
+    """Members trust two CAs, and the leaves are from the second. Both stay trusted, and both are replaced."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
     lost(deployment)
@@ -134,7 +134,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
 
 
 def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
-    """What lies in each node's `pki/current`."""
+    """Return the files in each node's `pki/current`."""
     held = deployment.held
     return {
         node: {
@@ -166,7 +166,7 @@ def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deploymen
 
 
 class Telling:
-    """A host that answers as one with these files; none: it has no `pki/current`."""
+    """A host that reports these files. With None, it has no `pki/current`."""
 
     def __init__(self, name: str, files: Files | None) -> None:
         self.name = name

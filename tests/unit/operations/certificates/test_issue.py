@@ -1,4 +1,4 @@
-"""Certificates for applications: what is in them, where they go, and what is never written over."""
+"""Certificates for applications: their content, where they are written, and what is never overwritten."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def root(spec: ClusterSpec) -> Path:
 
 
 def csr(folder: Path) -> str:
-    """A request, in a file."""
+    """Write a certificate signing request to a file."""
     name = x509.Name([])
     made = x509.CertificateSigningRequestBuilder(name).sign(
         ec.generate_private_key(ec.SECP256R1()), hashes.SHA256()
@@ -154,7 +154,7 @@ def test_json_gateway_clients_get_a_certificate_without_a_common_name(
 
 
 def test_export_advises_reissuing_an_old_patroni_certificate(spec: ClusterSpec, tmp_path: Path) -> None:
-    """Patroni's had a common name once."""
+    """Earlier certificates for Patroni had a common name."""
     issue(spec, IssueOptions("patroni"), NOW)
     meta = root(spec) / "issued" / "0001" / "issued.json"
     meta.write_text(meta.read_text().replace('"kind": ""', '"kind": "patroni"'))

@@ -1,4 +1,4 @@
-"""`certs` as an operation: all hosts at once, whatever state the laptop and they are in."""
+"""The operation `certs` reads all hosts at once, in any state of the store and the hosts."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ BLANK = command_result("\n@@facts\nMainPID=0\n@@end\n")
 
 @dataclass
 class Closed(CannedHost):
-    """A host on which nobody listens."""
+    """A host on which no port is open."""
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         raise ConnectionRefusedError(111, "Connection refused")

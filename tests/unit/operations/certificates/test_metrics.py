@@ -25,7 +25,7 @@ def report(sight: Survey | None = None) -> CertReport:
 
 
 def samples(text: str) -> dict[tuple[str, str], int]:
-    """Read the samples, each of which must be well formed and stand once."""
+    """Parse the samples, and assert that each is well formed and unique."""
     found: dict[tuple[str, str], int] = {}
     for line in text.splitlines():
         if not line.startswith("#"):
@@ -75,7 +75,7 @@ def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
 
 
 def test_two_cas_with_the_same_labels_give_one_sample() -> None:
-    """A set of labels that stands twice spoils the whole file: the worse of them counts."""
+    """A duplicate label set invalidates the whole file, so only the worse result is written."""
     bad = Row("n1", "peer CA", "disk", None, None, (Flaw(Validity.MISSING, "x", "y"),))
     rows = (Row("n1", "peer CA", "disk"), bad, Row("n1", "peer CA", "disk"))
     found = samples(metrics.exposition(CertReport("demo", BORN, rows)))

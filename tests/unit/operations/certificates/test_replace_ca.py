@@ -1,4 +1,4 @@
-"""CAs are replaced under a running cluster, in three states, killed anywhere."""
+"""CAs are replaced under a running cluster, in three phases, with a kill at any step."""
 
 from __future__ import annotations
 
@@ -178,7 +178,7 @@ def test_status_reports_an_unfinished_ca_replacement(
 
 
 def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: DeploymentFactory) -> None:
-    """One that is out of reach would be locked out by the last state."""
+    """The last phase would lock that host's member out."""
     deployment = make_deployment()
     deployment.lose("n2")
     before = deployment.held.state_when_read
@@ -225,7 +225,7 @@ def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: D
 
 
 def test_a_member_that_is_down_is_started_on_the_way(make_deployment: DeploymentFactory) -> None:
-    """It has to load the bundle of both like everybody else, or it would be locked out."""
+    """It must load the bundle with both CAs like the others, or it would be locked out."""
     deployment = make_deployment()
     deployment.world.stop("n3")
     deployment.world.forget()
@@ -249,7 +249,7 @@ def test_second_run_after_a_finished_replacement_creates_another_ca(
 
 
 def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: DeploymentFactory) -> None:
-    """An older copy, of before a replacement: its leaves would shut each member out as it restarts."""
+    """The store is from before a replacement. Its leaves would lock each member out at its restart."""
     deployment = make_deployment()
     older = deployment.held
     deployment.replace_ca()
@@ -292,7 +292,9 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
     assert ca_state(deployment) is State.TRUST_BOTH
     for csr in (tmp_path / "requests").glob("*.csr"):
         csr.with_suffix(".crt").write_bytes(openssl.sign(ca, csr.read_bytes(), tmp_path))
-    deployment.world.clock = datetime.now(UTC) + timedelta(seconds=1)  # what openssl signs begins now
+    deployment.world.clock = datetime.now(UTC) + timedelta(
+        seconds=1
+    )  # openssl's certificates are valid only from now on
     deployment.replace_ca()
     assert ca_state(deployment) is None
     assert deployment.held.ca_bundle == chain.pem(chain.load(ca.certificate.read_bytes()))

@@ -1,4 +1,4 @@
-"""A CA's replacement that was cut off, or is taken back by a state: nothing is lost, and a later run finishes."""
+"""A CA replacement is interrupted, or rolled back by one phase. Nothing is lost, and a later run finishes it."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_killed_at_every_step_the_next_run_finishes(
 def test_replacement_finishes_although_killed_repeatedly(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     for _ in range(40):
-        deployment.world.budget = 2  # to hand leadership over and to restart: neither alone is progress
+        deployment.world.budget = 2  # a handover and a restart: neither alone is progress
         with suppress(Crash):
             deployment.replace_ca()
             break

@@ -1,4 +1,4 @@
-"""A CA's replacement that pauses between its states: for minutes or for weeks, and whatever else runs meanwhile."""
+"""A CA replacement pauses between its phases, for minutes or weeks, while other tasks run."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -
 def test_leaves_that_a_running_member_would_not_take_are_not_installed(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Observed, not assumed: n3's disk and digest say that it trusts both, and its process does not."""
+    """n3's disk and digest say that it trusts both CAs, but its process does not. Only a real handshake shows that."""
     deployment = make_deployment()
     old = deployment.world.machines["n3"].trusts
     deployment.replace_ca(pause="before-leaves")

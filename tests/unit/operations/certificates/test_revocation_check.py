@@ -1,4 +1,4 @@
-"""Success only once every member has refused the certificate, and taken a good one."""
+"""A revocation succeeds only once every member has refused the certificate, and accepted a good one."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ def proving(
     monkeypatch: pytest.MonkeyPatch,
     answers: dict[tuple[str, bool, str], Sequence[Acceptance]],
 ) -> list[Credential]:
-    """Answer by (node, whether revoked, protocol): refused if revoked, else accepted, unless said otherwise."""
+    """Fake the probes: a revoked certificate is refused and any other accepted, unless a case is overridden.
+
+    Cases are given by node, whether the certificate is revoked, and protocol.
+    """
     good = [c.certificate_pem for c in want.generation.credentials.values()]
     shown: list[Credential] = []
 

@@ -1,4 +1,4 @@
-"""Revocation: what may be revoked, where it is in vain, what it restarts, and when it is proven."""
+"""Revocation: what may be revoked, when it has no effect, what it restarts, and how it is verified."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def planner(before: Generation, chosen: Any) -> Any:
 
 
 def revoking(want: DesiredState, wanted: RevokeOptions) -> tuple[DesiredState, Any]:
-    """What is wanted then, saved, and what is revoked."""
+    """Revoke and save. Return the new desired state, and the revoked certificates."""
     before = stored_generation(want)
     chosen = revocation_targets(want, wanted)
     later = replace(before, revocations=build_revocations(before, chosen, wanted, NOW), issued=("revoked",))
@@ -127,7 +127,7 @@ def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])
 def test_revocation_is_planned_for_every_etcd_release(tmp_path: Path, release: str) -> None:
-    """None ignores lists as we start it: GHSA-3wh4-j44w-pg92 takes `listen-client-http-urls` (test_revoked.py)."""
+    """GHSA-3wh4-j44w-pg92 applies only with `listen-client-http-urls`, which we never set (see test_revoked.py)."""
     want = desired_with_store(tmp_path, release)
     now = deployed(want).observe()
     hosts = {
@@ -223,7 +223,7 @@ def test_bad_input_is_a_usage_error(tmp_path: Path, wanted: RevokeOptions, said:
 
 
 def test_serials_are_accepted_in_openssl_and_browser_formats(tmp_path: Path) -> None:
-    """openssl in capitals, browsers with colons; whose it is stands in the register."""
+    """openssl prints capitals, and browsers print colons. The certificate's owner is looked up in the register."""
     want = desired_with_store(tmp_path)
     serial = issue_client(want).leaf.serial
     padded = serial.upper().zfill(40)
@@ -255,7 +255,7 @@ def test_revoke_by_name_covers_all_unexpired_certificates(tmp_path: Path) -> Non
 
 
 def owners(ca: Authority, *serials: str) -> bytes:
-    """The list that the owner of a CA makes."""
+    """Return a CRL as the owner of an external CA would sign it."""
     assert isinstance(ca.key, Secret)
     builder = x509.CertificateRevocationListBuilder().issuer_name(ca.parsed.subject).last_update(NOW)
     builder = builder.next_update(NOW + timedelta(days=1)).add_extension(x509.CRLNumber(1), critical=False)

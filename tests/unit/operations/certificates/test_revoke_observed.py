@@ -1,4 +1,4 @@
-"""Revocation compares what it sees: with the nodes as they were left, and with the lists they read."""
+"""A revocation checks the nodes' actual state, and the lists that they use."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_unknown_serial_is_refused_while_nodes_differ_from_the_store(tmp_path: P
 
 
 def ship(deployment: Deployment, *serials: str, port: crl.Port = "client") -> None:
-    """Revoke on one port what only the serial is known of, everywhere."""
+    """Revoke these bare serials for one port, and install the list on all nodes."""
     held = deployment.held
     now = datetime.now(UTC)
     new = [Revoked(serial, "", now, None, (port,)) for serial in serials]
@@ -62,7 +62,7 @@ def ship(deployment: Deployment, *serials: str, port: crl.Port = "client") -> No
 
 
 def behind(deployment: Deployment) -> Path:
-    """A cluster where `abc` and `def` were revoked, and a store that knows of the first; the newer list."""
+    """Revoke `abc` and `def` on the nodes, with a store that knows only the first. Return the newer list's path."""
     ship(deployment, "abc")
     root = deployment.store.root
     kept = deployment.store.root.with_name("kept")
@@ -196,7 +196,7 @@ def test_store_missing_both_revocation_lists_must_import_both(
 def test_revoking_an_unknown_serial_requires_the_cluster_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It may be mistyped: --yes is not enough; once it is revoked it is known."""
+    """The serial may be mistyped, so --yes is not enough. Once it is revoked, it counts as known."""
     found = new_deployment(tmp_path)
     skip_host_checks(monkeypatch)
     refuse_clients(monkeypatch, found)
@@ -220,7 +220,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
 
 
 def test_deploy_replaces_an_unreadable_revocation_list(tmp_path: Path) -> None:
-    """It shuts everybody out: that is mended, not refused."""
+    """An unreadable list locks every client out, so the deploy repairs it instead of refusing."""
     found = new_deployment(tmp_path)
     ship(found, "abc")
     change_pki_file(found.world, "n2", "ca.crl", sha256="0" * 64, content=b"garbage")

@@ -263,7 +263,7 @@ def test_rotate_is_refused_without_a_local_certificate_store(make_deployment: De
 
 
 def test_members_of_another_store_are_not_touched(make_deployment: DeploymentFactory) -> None:
-    """Same names and addresses, another token: a cluster that somebody else deployed."""
+    """The names and addresses are the same, but the token shows that somebody else deployed this cluster."""
     deployment = make_deployment()
     other = make_deployment()
     deployment.world = other.world
@@ -298,7 +298,7 @@ def test_members_that_trust_other_cas_than_the_store_are_left_alone(
 
 
 def test_rotate_is_refused_while_another_member_is_unhealthy(make_deployment: DeploymentFactory) -> None:
-    """n3 takes nobody any more, and its certificates are not why: one more such member would cost the quorum."""
+    """n3 refuses all connections, for a reason other than its certificates. One more such member would cost the quorum."""
     other = make_deployment()
     deployment = make_deployment()
     deployment.world.machines["n3"].trusts = other.world.machines["n3"].trusts
@@ -325,7 +325,7 @@ def test_a_ca_in_its_last_third_is_named(make_deployment: DeploymentFactory) -> 
 
 
 def test_rotate_fails_if_the_final_check_finds_differences(make_deployment: DeploymentFactory) -> None:
-    """A host that lost its file again while the run went on: success is said only of what is seen."""
+    """A host loses its file again during the run. Success is reported only for what is observed."""
     deployment = make_deployment()
     apply = deployment.world.apply
 

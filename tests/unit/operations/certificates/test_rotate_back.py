@@ -1,4 +1,4 @@
-"""Going back to the leaves before, and leaves that have expired."""
+"""Rolling back to the previous leaves, and renewing expired ones."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_rollback_is_refused_without_earlier_certificates(make_deployment: Deplo
 
 
 def test_back_to_leaves_that_have_expired_is_refused(make_deployment: DeploymentFactory) -> None:
-    """They would be switched to, and nobody could connect any more."""
+    """After the switch, no client or peer could connect."""
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     deployment.world.clock = days_ago(0)
     deployment.rotate()
@@ -52,7 +52,7 @@ def test_back_to_leaves_that_have_expired_is_refused(make_deployment: Deployment
 
 
 def test_expired_leaves_are_replaced_under_members_that_still_run(make_deployment: DeploymentFactory) -> None:
-    """Nobody can ask them any more; etcd reads the new ones at the next handshake, without a restart."""
+    """We cannot connect to them any more, but etcd reads the new files at the next handshake, without a restart."""
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     starts = deployment.starts()
     assert not deployment.world.observe().has_quorum
@@ -77,7 +77,7 @@ def test_members_that_crashed_on_expired_leaves_are_started(make_deployment: Dep
 def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Half of the hosts with new certificates and half with expired ones."""
+    """Some hosts have new certificates, and the others expired ones."""
     for cut in range(6):
         deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
         for name in ("n1", "n2", "n3"):
@@ -88,7 +88,7 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
             deployment.rotate(Due())
         deployment.world.budget = None
         todo = deployment.rotate(Due())
-        if cut == 5:  # two of three are a quorum: a third is the business of `start`
+        if cut == 5:  # two of three are a quorum, so the third is left to `start`
             assert not todo
             assert todo.notes == (
                 "n3 has crashed, and this task does not start it because its certificates are correct; "
@@ -99,7 +99,7 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
 
 
 def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFactory) -> None:
-    """Members refuse everybody without the list they were started with."""
+    """Members refuse every connection if the list that they were started with is missing."""
     deployment = make_deployment()
     older = deployment.held
     entry = Revoked("abc", "app", days_ago(1), None, ("client",))

@@ -1,4 +1,4 @@
-"""Applications' certificates whoever signs: a sealed key, an intermediate, a CA elsewhere."""
+"""Certificates for applications with each kind of signer: a sealed key, an intermediate CA, an external CA."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def ca(tmp_path: Path) -> openssl.Made:
 
 
 def elsewhere(spec: ClusterSpec, ca: openssl.Made, *, command: list[str] | None = None) -> ClusterSpec:
-    """The same nodes, with a CA of somebody else's: by a command, or through a folder."""
+    """Return the cluster with an external CA, which signs through a command or a folder."""
     root = ca.certificate.with_name("root.crt")
     folder = spec.source.parent / "requests"
     external = ExternalSpec(root, None, None if command else folder, tuple(command or ()), ())
@@ -85,14 +85,14 @@ def stored(spec: ClusterSpec, keys: Keyring | None = None) -> ClusterSpec:
 
 
 def answered(spec: ClusterSpec, ca: openssl.Made) -> None:
-    """Sign what waits, as a person at the CA would."""
+    """Sign the pending requests, as the CA's operator would."""
     for csr in (spec.source.parent / "requests").glob("*.csr"):
         leaf = openssl.sign(ca, csr.read_bytes(), ca.key.parent)
         csr.with_suffix(".crt").write_bytes(leaf + ca.chain.read_bytes())
 
 
 def waiting(spec: ClusterSpec, ca: openssl.Made) -> ClusterSpec:
-    """A cluster whose nodes have their certificates through a folder, the requests of which are done."""
+    """Return a cluster whose node certificates have been signed through a folder."""
     with pytest.raises(Refused):
         stored(spec)
     answered(spec, ca)
@@ -239,7 +239,7 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
     assert (row.node, row.verdict) == ("app", Validity.OK)
 
 
-# -- a CA elsewhere ------------------------------------------------------------------------------
+# -- an external CA ------------------------------------------------------------------------------
 
 
 def test_external_command_signs_an_application_certificate(
@@ -302,7 +302,7 @@ def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
 def test_externally_signed_certificate_is_imported_only_once(
     plain: ClusterSpec, ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Also where a run was killed after the certificate was entered, and before its request was removed."""
+    """This also holds if a run was killed after it registered the certificate, and before it removed the request."""
     spec = waiting(elsewhere(plain, ca), ca)
     with pytest.raises(Refused):
         issuing(spec)
@@ -371,7 +371,7 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
         build_revocations(kept, find_targets(root(spec), kept, wanted, now), wanted, now)
 
 
-# -- before a CA goes ------------------------------------------------------------------------------
+# -- before a CA is removed ------------------------------------------------------------------------
 
 
 def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:

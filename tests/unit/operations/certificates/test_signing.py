@@ -1,4 +1,4 @@
-"""What others sign, or a sealed key, is signed only once the plan was agreed to."""
+"""An external CA or a sealed key signs only after the plan is confirmed."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Asked:
 
 @pytest.fixture
 def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
-    """A cluster whose CA key is sealed for an identity that is not at hand."""
+    """Return a cluster whose CA key is sealed for an identity that is not available."""
     made = pyrage.x25519.Identity.generate()
     identity = tmp_path / "away.txt"
     identity.write_text(f"{made}\n")
@@ -104,7 +104,7 @@ def test_a_list_is_signed_by_the_sealed_key_once_agreed_to(
 def test_a_key_that_should_be_sealed_is_named_in_every_plan(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The inventory says so, and nobody ran `certs.init`: a deploy, a renewal and a replacement tell."""
+    """The inventory asks for sealing, but `certs.init` was not run. A deploy, a renewal and a replacement all say so."""
     found = new_deployment(tmp_path, pki="peer_ca: same")
     monkeypatch.setattr(
         "etcdctl_remote.engine.rollout.trials.new_certificates.request_port",

@@ -1,4 +1,4 @@
-"""Hosts that are made anew get certificates that are really signed, and that this computer has."""
+"""Rebuilt hosts get certificates that are really signed, and that are in this computer's store."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def recovering(deployment: Deployment, folder: Path) -> None:
 def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, task: Callable[[Deployment, Path], None]
 ) -> None:
-    """A name was added since: stand-ins on all hosts would be the end of the quorum."""
+    """A name was added since the deploy. Placeholder certificates on all hosts would cost the quorum."""
     monkeypatch.chdir(tmp_path)
     BACKUP.path.touch()
     made = pyrage.x25519.Identity.generate()

@@ -1,4 +1,4 @@
-"""How tasks hold the laptop's certificates against what they see."""
+"""How tasks compare the certificate store with what they observe."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_hosts_with_our_token_are_accepted_at_new_addresses(spec: ClusterSpec) -
 
 
 def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -> None:
-    """The hosts were reinstalled, or a destroy was cut off at its end: a new deploy then begins anew."""
+    """The hosts were reinstalled, or a destroy was interrupted at its end. The next deploy must then be a first one."""
     blank = fake_session(*(CannedHost(node.name, BLANK) for node in spec.nodes), spec=spec)
     before = held(spec).token
     shown = list[Plan]()

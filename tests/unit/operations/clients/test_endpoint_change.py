@@ -1,4 +1,4 @@
-"""How long an endpoint stays for Patroni's sake."""
+"""How long an old endpoint is kept for Patroni."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ OWN = "own 10.0.0.1\nown 10.9.0.1\nown fd00::1\n"
 
 
 def chosen(here: str, there: str = "", before: str = "") -> str | Problem:
-    """What n1 binds if it and n2 resolve its name to these addresses."""
+    """Return the address that n1 binds if n1 and n2 resolve its name to these addresses."""
     answers = {"n1": OWN, "n2": ""}
     for host, found in (("n1", here), ("n2", there)):
         answers[host] += "".join(f"{address}   STREAM etcd1\n" for address in found.split())
@@ -46,7 +46,7 @@ def chosen(here: str, there: str = "", before: str = "") -> str | Problem:
     ],
 )
 def test_one_of_the_hosts_own_addresses_is_chosen(here: str, there: str, before: str, address: str) -> None:
-    """IPv4 first, but a member stays where it is while its name allows that, or does not resolve."""
+    """IPv4 is preferred, but a member keeps its address while its name still includes that, or does not resolve."""
     assert chosen(here, there, before) == address
 
 

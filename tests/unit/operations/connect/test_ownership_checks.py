@@ -1,4 +1,4 @@
-"""Whose the hosts are that an inventory names: asked once, before any task does anything."""
+"""Before any task acts, it checks once which cluster the inventory's hosts belong to."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_other_etcd_with_different_unit_paths_and_ports_is_tolerated() -> None:
 
 
 def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: Path) -> None:
-    """Where all hosts say the same it is the folder that is wrong, not they: a CA made anew, say."""
+    """If all hosts agree, the local store is the wrong one, for example because a new CA was created."""
     unit = (
         "@@installed\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
     )

@@ -1,4 +1,4 @@
-"""A task that needs every host, and one is gone: what does without it is named, with both names."""
+"""A task needs every host, and one is gone. The error names the task that works without it, with both node names."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ DATES = defaultdict(lambda: "20261121T050000")
 
 
 def planned(want: DesiredState, world: ClusterWorld, *, delete_data: bool = False) -> Plan:
-    """Plan from what the operation itself asks for, and from nothing more."""
+    """Plan from only the paths that the operation observes."""
     return plan(
         want.cluster,
         world.observe(installed_paths(want.cluster)),
@@ -40,7 +40,7 @@ def planned(want: DesiredState, world: ClusterWorld, *, delete_data: bool = Fals
 
 
 def gone(machine: Machine) -> bool:
-    """Whether nothing that deploy installed is left but directories that may hold other things."""
+    """Whether all that deploy installed is gone, except directories that may hold other files."""
     left = [path for path, state in machine.paths.items() if state.kind != "directory"]
     return not (machine.running or machine.releases or left or machine.log is not None)
 
@@ -176,7 +176,7 @@ def test_deploys_again_afterwards(tmp_path: Path) -> None:
     assert not planner.plan(want, again.observe())
 
 
-# -- whose it is -----------------------------------------------------------------------------
+# -- ownership -------------------------------------------------------------------------------
 
 
 def test_another_clusters_hosts_are_refused(tmp_path: Path) -> None:
@@ -215,7 +215,7 @@ def test_another_cluster_of_the_same_name_is_refused(tmp_path: Path) -> None:
 
 
 def test_data_without_a_unit_is_refused(tmp_path: Path) -> None:
-    """An identity file has a name and no token: that is too little to move data."""
+    """An identity file has the cluster's name but no token, which is too little proof to move data."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n1")
@@ -277,7 +277,7 @@ def test_separate_wal_directory_is_moved_aside_with_the_data(tmp_path: Path) -> 
 
 @pytest.mark.parametrize("change", ["data", "wal", "config", "bin"])
 def test_destroy_is_refused_if_inventory_paths_differ_from_the_hosts(tmp_path: Path, change: str) -> None:
-    """Private keys would stay where nobody looks for them, and it would be called gone."""
+    """Private keys would stay behind at the old paths, although the task reported them as removed."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     moved = replace(want.cluster, paths=replace(want.cluster.paths, **{change: "/elsewhere"}))

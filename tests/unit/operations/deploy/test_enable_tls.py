@@ -17,7 +17,7 @@ from tests.simulation.builders import deployed_world, desired_cluster
 
 @pytest.fixture
 def change(tmp_path):
-    """Give the desired state with one `tls`, and a cluster that runs with another."""
+    """Return a function that gives the desired state with one `tls`, and a cluster that runs with another."""
     base = desired_cluster(tmp_path)
     now = deployed_world(base).observe()
 

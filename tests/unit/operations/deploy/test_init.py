@@ -1,4 +1,4 @@
-"""Writing the first inventory: never over a file, and never a traceback for a folder that does not fit."""
+"""`init` never overwrites a file, and reports an unsuitable folder without a traceback."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def test_inventory_with_too_many_nodes_is_not_written(tmp_path: Path) -> None:
 
 
 def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The next `init` would take it for somebody's inventory."""
+    """The next `init` would mistake a leftover file for an existing inventory."""
 
     def full(*given, **named):
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -71,7 +71,7 @@ def test_missing_folder_is_a_usage_error(tmp_path: Path) -> None:
 
 
 def test_unwritable_folder_is_a_usage_error() -> None:
-    """Not even root makes a file in sysfs."""
+    """Not even root can create a file in sysfs."""
     with pytest.raises(UsageError, match=r"/sys/b\.yaml cannot be written: ") as caught:
         write(Path("/sys/b.yaml"))
     assert (

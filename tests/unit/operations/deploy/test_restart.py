@@ -91,7 +91,7 @@ def test_restart_refuses_a_stopped_member_and_advises_start(tmp_path: Path) -> N
 
 
 def test_restart_is_refused_when_stopped_members_prevent_a_quorum(tmp_path: Path) -> None:
-    """It would be waited for in vain. One that hangs, where enough others run, is restarted: that may help."""
+    """The task would wait for a quorum in vain. A hanging member is restarted if enough others run, as that may help."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n2"].running = world.machines["n3"].running = False
@@ -134,7 +134,7 @@ def test_killed_after_each_step_the_next_run_begins_again(tmp_path: Path) -> Non
 
 
 def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
-    """The killed run may have restarted it a moment ago: no member that serves goes while it is away."""
+    """A killed run may just have restarted it. No serving member may stop while it is down."""
     want = desired_cluster(tmp_path)
     now = changed(deployed_world(want).observe(), "n3", endpoint=None, members=None)
     assert restart_order(plan_restart(want, now, ())) == ["n3", "n2", "n1"]

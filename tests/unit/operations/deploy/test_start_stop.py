@@ -26,7 +26,7 @@ from tests.simulation.membership import growing_cluster
 
 
 def seen(want: DesiredState, world: ClusterWorld) -> ClusterState:
-    """What the operations ask for."""
+    """Observe the paths that the operations ask for."""
     return world.observe(dict.fromkeys(world.machines, (want.cluster.paths.identity,)))
 
 
@@ -72,7 +72,7 @@ def test_interrupted_anywhere_the_rest_is_planned(tmp_path: Path) -> None:
 
 
 def hollowed(want: DesiredState, *names: str) -> ClusterState:
-    """All serve, and the data of some was removed under them."""
+    """Return a state in which all members serve, although the data of the named ones was removed."""
     now = seen(want, deployed_world(want))
     gone = {name: replace(now.hosts[name], data=Data.EMPTY) for name in names}
     return replace(now, hosts={**now.hosts, **gone})
@@ -80,7 +80,7 @@ def hollowed(want: DesiredState, *names: str) -> ClusterState:
 
 @pytest.mark.parametrize("answers", [True, False])
 def test_stop_refuses_a_member_whose_data_was_removed(tmp_path: Path, answers: bool) -> None:
-    """Silent or not, it runs on what it holds open, and never starts again: who, what and the ways out are said."""
+    """Whether it answers or not, it runs only on its open files, and could never start again. The error says what to do."""
     want = desired_cluster(tmp_path)
     now = hollowed(want, "n2")
     if not answers:
@@ -95,7 +95,7 @@ def test_stop_refuses_a_member_whose_data_was_removed(tmp_path: Path, answers: b
 
 
 def test_stop_is_refused_when_a_majority_has_lost_its_data(tmp_path: Path) -> None:
-    """With two of three hollow, `start` could not bring the cluster back."""
+    """If two of three have lost their data, `start` could not bring the cluster back."""
     want = desired_cluster(tmp_path)
     with pytest.raises(
         Refused, match="n1, n2 would not start again after a stop, which leaves 1 of 3 members and no quorum"
@@ -104,7 +104,7 @@ def test_stop_is_refused_when_a_majority_has_lost_its_data(tmp_path: Path) -> No
 
 
 def test_stop_is_refused_if_data_disappears_during_the_confirmation(tmp_path: Path) -> None:
-    """An hour may pass before the answer: what is true then decides."""
+    """An hour may pass before the answer, so the state is checked again afterwards."""
     want = desired_cluster(tmp_path)
     opened = replay_session(want, hollowed(want), hollowed(want, "n3"))
     with pytest.raises(Refused, match="n3 would not start again"):
@@ -122,7 +122,7 @@ def test_only_stopped_members_are_started(tmp_path: Path) -> None:
 
 
 def test_all_are_started_together(tmp_path: Path) -> None:
-    """One stage: a serial start would wait for a quorum that cannot come. But each lets those before it speak first."""
+    """A serial start would wait for a quorum that cannot form. Within the stage, each waits until those before it listen."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     run(stopping(want, world), world)
@@ -135,7 +135,7 @@ def test_all_are_started_together(tmp_path: Path) -> None:
 def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
     tmp_path: Path, members: int, named: int
 ) -> None:
-    """The inventory names new nodes before they join; of how many a majority is needed, the members' units say."""
+    """The inventory names new nodes before they join, so the size of the majority is taken from the members' units."""
     want, world = growing_cluster(tmp_path, members, named)
     world.stop_all()
     now = seen(want, world)
@@ -151,7 +151,7 @@ def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
 
 
 def test_stopped_member_is_started_when_the_cluster_has_a_quorum(tmp_path: Path) -> None:
-    """More members may be listed than the inventory has nodes: who serves proves that there are enough."""
+    """The member list may be longer than the inventory. A serving member proves that there is a quorum."""
     want, world = growing_cluster(tmp_path, 5, 5)
     world.stop("n1")
     now = seen(want, world)
@@ -173,7 +173,7 @@ def test_start_skips_a_foreign_host_and_is_marked_incomplete(tmp_path: Path) -> 
 
 
 def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
-    """It would have forgotten what it acknowledged; the others are, and the note says it."""
+    """It would have forgotten what it acknowledged. The others are started, and a note explains that."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     run(stopping(want, world), world)
@@ -211,7 +211,7 @@ def test_fresh_hosts_are_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("planner", [starting, stopping])
 def test_another_clusters_members_are_not_touched(tmp_path: Path, planner: object) -> None:
-    """The same hosts in two inventories: only the owner's may start and stop them."""
+    """The same hosts are in two inventories. Only the inventory of their own cluster may start and stop them."""
     want = desired_cluster(tmp_path)
     world = foreign_world(tmp_path)
     if planner is starting:
@@ -240,7 +240,7 @@ def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
 
 
 def test_member_waiting_in_its_first_start_can_be_stopped(tmp_path: Path) -> None:
-    """Ours before it has its marker: the identity file says so."""
+    """Its identity file shows that it is ours, even before it has a marker."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n1"].paths.pop("/etc/etcd/member")
@@ -286,7 +286,7 @@ def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> Non
 
 
 def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
-    """With n2's data gone, n1's removed under it and n3 down, starting n3 brings the quorum back."""
+    """n2's data is gone, n1 runs although its data was removed, and n3 is down. Starting n3 restores the quorum."""
     want = desired_cluster(tmp_path)
     now = seen(want, deployed_world(want))
     endpoint = now.hosts["n1"].endpoint
@@ -369,7 +369,7 @@ def test_start_is_refused_with_too_few_members_for_a_quorum(tmp_path: Path) -> N
 
 
 def test_stop_and_may_refuse_a_running_member_that_lost_its_certificate(tmp_path):
-    """It cannot be asked any more, but it serves its open connections, and would not start again."""
+    """We cannot connect to it any more, but it serves its open connections, and would not start again."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     lost = ("/etc/etcd/pki/current/server.crt",)

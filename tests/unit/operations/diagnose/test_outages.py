@@ -1,4 +1,4 @@
-"""Where members that do not serve stand among the findings."""
+"""How members that do not serve are ranked among the findings."""
 
 from __future__ import annotations
 

@@ -70,7 +70,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int
 
 @pytest.mark.parametrize("running", [False, True], ids=["between two tries", "in a try"])
 def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Path, running: bool) -> None:
-    """Its unit is enabled, so systemd starts etcd again and again, and etcd ends as it is no member."""
+    """Its unit is enabled, so systemd keeps starting etcd, which exits because it is no member yet."""
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     run(replace(todo, stages=todo.stages[:1]), world)
@@ -83,7 +83,7 @@ def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Pat
 
 
 def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
-    """Without `--learner` it votes from the first moment: there is nobody to promote."""
+    """Without `--learner` it is a voter at once, so no promotion is needed."""
     want, world = growing_cluster(tmp_path, 3, 4)
     world.roster[0x77] = MemberEntry(0x77, "", want.cluster.peer_url(want.cluster.node("n4")), started=False)
     todo = plan(want, world.observe(), ["n4"])
@@ -132,7 +132,7 @@ def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
 
 
 def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
-    """A second member at it would be refused by etcd, after all was installed."""
+    """etcd would refuse a second member at that address, but only after the installation."""
     want, world = growing_cluster(tmp_path, 3, 4)
     id = 0x77
     world.roster[id] = MemberEntry(id, "old", want.cluster.peer_url(want.cluster.node("n4")))
@@ -150,7 +150,7 @@ def test_add_stops_if_data_appears_on_the_host_after_planning(tmp_path: Path) ->
 
 
 def test_add_is_refused_while_another_learner_exists(tmp_path: Path) -> None:
-    """etcd has one at a time."""
+    """etcd allows one learner at a time."""
     want, world = growing_cluster(tmp_path, 3, 4)
     world.roster[0x99] = MemberEntry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
     with pytest.raises(Refused, match=r"99 is a learner, .*: run `remove-node --name 99` before you add n4"):
@@ -227,7 +227,7 @@ def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
 
 
 def test_add_is_refused_while_too_few_voters_are_healthy(tmp_path: Path) -> None:
-    """One of three is down: with four all three are needed. Nothing is installed, and it is said what to do."""
+    """One of three is down, and a cluster of four needs all three. Nothing is installed, and the error gives advice."""
     want, world = growing_cluster(tmp_path, 3, 4)
     world.stop("n3")
     with pytest.raises(
@@ -275,7 +275,7 @@ def test_unreachable_new_node_is_reported_as_left_out(tmp_path: Path) -> None:
 
 
 def test_add_is_refused_while_a_member_has_no_valid_peer_url(tmp_path: Path) -> None:
-    """Who joins is told the addresses of all, and etcd compares them: that one has to go first."""
+    """A joining member gets all peer URLs, and etcd compares them. So the invalid member must be removed first."""
     want, world = growing_cluster(tmp_path, 3, 4)
     now = world.observe()
     odd = replace(now.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)

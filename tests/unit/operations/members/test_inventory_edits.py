@@ -1,4 +1,4 @@
-"""What tasks about members do to the inventory: only what can be done, agreed to, and true by then."""
+"""Member tasks edit the inventory only if the edit is possible, confirmed, and true by then."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class HeldCertificates(LocalCertificates):
         return self.generation
 
     def save(self, generation: Generation) -> None:
-        """Keep nothing."""
+        """Do not save anything."""
 
 
 @dataclass
@@ -134,7 +134,7 @@ def test_a_member_that_is_gone_leaves_the_inventory(tmp_path: Path) -> None:
 def test_removed_nodes_certificates_are_dropped_from_the_store(
     make_deployment: Callable[..., Deployment],
 ) -> None:
-    """So that they can be revoked, and are not given to whoever joins under that name later."""
+    """So they can be revoked, and a node that joins under that name later does not get them."""
     deployment = make_deployment()
     deployment.cluster.source.write_text(THREE_NODES)
     before = deployment.session().certs.load()

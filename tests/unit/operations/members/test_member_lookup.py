@@ -1,4 +1,4 @@
-"""Whom a task about members is about, where hosts, names and the list do not agree."""
+"""Which member a task means if hosts, names and the member list disagree."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def named(cluster: ClusterSpec, who: str, **changes: str | None) -> ClusterSpec:
 
 
 def rebuilt(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
-    """n5 is dead for good; a bare host has its name, another address, and stands in the inventory."""
+    """n5's host is lost. The inventory has a blank host with the same name and another address."""
     want = desired_cluster(tmp_path, 5)
     world = membership_world(want)
     world.stop("n5")
@@ -88,7 +88,7 @@ def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> Non
 
 
 def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> None:
-    """n6 is a copy of n1: neither it nor n1 goes in the name of the other."""
+    """n6 is a copy of n1's disk. Neither may be removed in place of the other."""
     want = desired_cluster(tmp_path, 5)
     wide = desired_cluster(tmp_path, 6)
     now = membership_world(want).observe()

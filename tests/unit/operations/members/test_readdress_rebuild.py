@@ -1,4 +1,4 @@
-"""All addresses have changed, and nobody finds anybody: the cluster is made anew there, of all that was acknowledged."""
+"""All addresses have changed, and no member reaches another. The cluster is rebuilt with every acknowledged write."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
 def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The cluster was made anew without it since, and began at a low term: the old log goes further, and has less."""
+    """The cluster was rebuilt without that host, at a low term. So the old log looks newer, although it has less data."""
     found = moved_deployment(tmp_path, monkeypatch)
     world = found.world
     world.machines["n3"].token = "before"
@@ -88,7 +88,7 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
 def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It was out of reach while others joined: two of five are no majority."""
+    """The host was unreachable while others joined, and two of five are no majority."""
     found = moved_deployment(tmp_path, monkeypatch, 5)
     world = found.world
     for name in ("n3", "n4", "n5"):

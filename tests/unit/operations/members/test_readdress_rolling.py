@@ -1,4 +1,4 @@
-"""The inventory has other addresses than the members: they go there one by one, and `deploy` says which task does it."""
+"""The inventory has new addresses. The members move one at a time, and `deploy` names the task for that."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ NAMES = ("n1", "n2", "n3", "n4", "n5")
 
 
 def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, MembershipWorld]:
-    """A cluster that serves, and the wish to have some of its members elsewhere."""
+    """Return the desired state with these new addresses, and a cluster that serves on the old ones."""
     want = desired_cluster(tmp_path, size)
     world = membership_world(want)
     world.lowest_alive = None
@@ -112,7 +112,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
 
 
 def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
-    """etcd lists no address twice: the one whose address the other gets is listed nowhere until its turn."""
+    """etcd lists no address twice, so a member whose address another takes gets a dummy URL until its own turn."""
     want, world = begun(tmp_path, 5, n1="10.0.0.2", n2="10.0.0.1")
     world.stop("n1")
     world.stop("n2")
@@ -229,7 +229,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
 def test_a_new_address_is_in_the_inventory_before_the_first_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Not in a dry run. Killed after any step, `readdress` without arguments finishes the move."""
+    """A dry run does not write it. After a kill at any step, `readdress` without arguments finishes the move."""
     for place, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
@@ -264,7 +264,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
 def test_the_inventory_stays_until_the_certificates_are_signed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """An outside CA may take days; with the new address in the inventory `deploy` and `upgrade` would refuse meanwhile."""
+    """An external CA may take days. With the new address in the inventory, `deploy` and `upgrade` would refuse meanwhile."""
     for place, name in (
         (apply, "_refuse_unready"),
         (readdress_rolling, "read_source_addresses"),

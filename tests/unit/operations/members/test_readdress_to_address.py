@@ -1,4 +1,4 @@
-"""What readdress refuses to begin with; the way itself is in `test_readdress_rolling`."""
+"""What `readdress` refuses before it starts. `test_readdress_rolling` tests the move itself."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NEW = "10.0.0.77"
 
 
 def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Path) -> None:
-    """etcd once made a voter of a learner that was moved; a URL that another member has is refused."""
+    """etcd has had a bug that made a voter of a learner whose URL was changed."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     there = with_address(want.cluster, "n2", NEW)

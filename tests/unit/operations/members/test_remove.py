@@ -28,7 +28,7 @@ from tests.unit.operations.members.removal_plans import AT, plan_removal, withou
 
 
 def settled(want: DesiredState, world: MembershipWorld, name: str) -> None:
-    """Assert that it is gone from list, host and units, its data kept, and the others are as wanted."""
+    """Assert that the member is gone from the list, its host and the units, its data is kept, and the others converged."""
     left = replace(want, cluster=without_node(want.cluster, name))
     machine = world.machines[name]
     assert sorted(e.peer for e in world.roster.values()) == sorted(
@@ -137,7 +137,7 @@ def test_removal_that_leaves_no_spare_member_is_flagged_as_a_risk(
 
 
 def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
-    """One of three is dead: without a second one alone would be left of two."""
+    """One of three is dead. Removing a second would leave one serving member of two."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.stop("n3")
@@ -307,7 +307,7 @@ def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
 
 
 def test_plan_notes_that_an_unreachable_leader_cannot_hand_over(tmp_path: Path) -> None:
-    """Its etcd is well, its sshd is not: that writes wait for an election is in the plan."""
+    """Its etcd is healthy, but its sshd is not. The plan warns that writes will wait for an election."""
     want = desired_cluster(tmp_path)
     now = membership_world(want).observe()
     leader = now.leader or ""

@@ -27,13 +27,13 @@ from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
 def verified(world: ClusterWorld) -> None:
-    """The run has ended well, and deleted its note."""
+    """Delete the notes, as a run does that has ended well."""
     for machine in world.machines.values():
         machine.paths.pop(Layout.PENDING_CHANGE, None)
 
 
 def settled(want: DesiredState, world: MembershipWorld, gone: str = "") -> None:
-    """Assert that all who should be are voters that hold everything, and a deploy finds nothing to do."""
+    """Assert that all expected members are voters with all data, and that a deploy has nothing to do."""
     left = replace(want, cluster=without_node(want.cluster, gone))
     now = world.observe()
     hosts = {name: host for name, host in now.hosts.items() if name != gone}
@@ -94,7 +94,7 @@ def test_recently_booted_host_does_not_require_the_cluster_name(tmp_path: Path) 
 
 
 def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: Path) -> None:
-    """etcd takes one learner at a time: two voters would be left, and a refusal."""
+    """etcd allows one learner at a time, so the task would stop after the removal, with two voters left."""
     want = desired_cluster(tmp_path, 4)
     world = membership_world(desired_cluster(tmp_path), [want])
     todo = growth(want, world.observe(), ["n4"])
@@ -229,7 +229,7 @@ def test_only_voter_cannot_be_replaced(tmp_path: Path, by: str) -> None:
 
 @pytest.mark.parametrize(("lost", "first"), [("", JoinAsLearner), ("n2", RemoveMember)])
 def test_new_member_joins_first_unless_the_old_member_is_dead(tmp_path: Path, lost: str, first: type) -> None:
-    """All well: the new one joins first. One dead: etcd adds nobody in time, so the dead one goes first."""
+    """With a dead member, etcd would not add the new one in time, so the dead one is removed first."""
     want, world = begun(tmp_path, "n4", lost)
     steps = [
         step for stage in plan_replacement(want, world.observe(), "n2", "n4").stages for step in stage.steps

@@ -1,4 +1,4 @@
-"""By which address SSH gets to a member that moves: what the file says, and which machine answers."""
+"""Which address SSH uses for a member that moves, given the inventory and the machine that answers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NEW = "10.0.0.77"
 
 
 def reached(tmp_path: Path, node: str) -> ClusterSpec:
-    """A cluster of one node that is written so."""
+    """Return a cluster of one node with this inventory entry."""
     source = tmp_path / "inventory.yaml"
     source.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: {node}\n')
     return reader.load(source)

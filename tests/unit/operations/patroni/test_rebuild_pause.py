@@ -1,4 +1,4 @@
-"""What is written into restored data. The snapshot here is unreadable, so the keys that the plan saw must do."""
+"""What is written into restored data. This snapshot is unreadable, so the keys that the plan observed are used."""
 
 from __future__ import annotations
 

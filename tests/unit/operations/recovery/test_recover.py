@@ -1,4 +1,4 @@
-"""The planner of recover, against a simulated cluster; who is asked, and who is taken."""
+"""The planner of `recover` on a simulated cluster: which members are examined, and whose data is used."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
 def struck(want: DesiredState, gone: int = 2) -> SnapshotWorld:
-    """A cluster of which so many lost their data and their programs, for good."""
+    """Return a cluster in which this many members have lost their data and their programs."""
     world = SnapshotWorld(**vars(deployed_world(want)))
     for machine in list(world.machines.values())[len(world.machines) - gone :]:
         world.stop(machine.name)
@@ -119,7 +119,7 @@ def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) 
 
 
 def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Path) -> None:
-    """They are raised from where the first had raised them to: not by as much again, nor beyond what JSON numbers hold."""
+    """The second bump starts from the first one's result. It does not repeat it, and stays within JSON's exact integers."""
     want = desired_cluster(tmp_path)
     world = struck(want)
     began = []
@@ -218,7 +218,7 @@ def test_undo_hint_is_printed_only_once_an_undo_is_possible(
     expected: bool,
     end: type[BaseException],
 ) -> None:
-    """Also at Ctrl-C. Before it is noted what is kept, an undo would be that of an older restore."""
+    """This also holds at Ctrl-C. Until the old data is recorded, an undo would undo an earlier restore."""
     cluster = new_deployment(tmp_path)
     for name in ("n2", "n3"):
         cluster.world.stop(name)
@@ -241,7 +241,7 @@ def test_undo_hint_is_printed_only_once_an_undo_is_possible(
 def test_recover_is_refused_if_the_database_exceeds_the_quota(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is known before anybody is stopped: the new members would take no write. etcd's own quota is 2 GiB."""
+    """The new members would refuse writes, and that is known before any member stops. etcd's default quota is 2 GiB."""
     cluster = new_deployment(tmp_path)
     for name in ("n2", "n3"):
         cluster.world.stop(name)
@@ -257,7 +257,7 @@ def test_recover_is_refused_if_the_database_exceeds_the_quota(
 
 
 def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None:
-    """As raft elects: the later term, then the greater index; or who was named."""
+    """As in a Raft election, the later term wins, and then the higher index."""
     found = {
         one.node: one for one in (survivor("n1", 900), survivor("n2", 20, term=3), survivor("n3", 19, term=3))
     }
@@ -361,7 +361,7 @@ def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: p
 
 
 def test_plan_warns_to_keep_members_dropped_from_the_inventory_off(tmp_path: Path) -> None:
-    """As many nodes as before, and two of them new: the old ones may be alive where nobody sees them."""
+    """The inventory has as many nodes as before, but two are new. The old ones may still run where we cannot see them."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
     first, *others = want.cluster.nodes
@@ -453,7 +453,7 @@ def test_endless_log_output_is_reported_without_filling_memory(tmp_path: Path, a
 def test_unreadable_log_is_refused_unless_a_node_is_named(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It may go furthest, so nobody else's is taken unasked; who is named is taken without it."""
+    """That log may be the newest, so no other is chosen silently. A named node is used without it."""
     cluster = new_deployment(tmp_path, 5)
     for name in ("n3", "n4", "n5"):
         cluster.world.stop(name)
@@ -472,7 +472,7 @@ def test_unreadable_log_is_refused_unless_a_node_is_named(
 def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It was cut off, and its members elected a leader all the same: by their log, which a snapshot begins at term 1."""
+    """The run was interrupted, but its members elected a leader. Their log shows that: a restored one starts at term 1."""
     config = UnitConfig(str(tmp_path), "", "", "", "")
     now = ClusterState({"n1": HostState("n1", installed=config, data=Data.MEMBER), "n2": HostState("n2")})
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
@@ -493,7 +493,7 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
 def test_third_recover_keeps_writes_made_between_two_interrupted_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first came up, took a write and lost its quorum; the second is cut after the swap. The third keeps the write."""
+    """The first run's cluster took a write and lost its quorum, and the second run is killed after the swap."""
     found = moved_deployment(tmp_path, monkeypatch)
     world = found.world
     minutes = iter(range(10))

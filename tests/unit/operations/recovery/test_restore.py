@@ -149,7 +149,7 @@ def test_undo_of_a_killed_second_restore_returns_the_data_last_in_use(tmp_path: 
 
 
 def test_writes_after_an_interrupted_restore_survive_restore_and_undo(tmp_path: Path) -> None:
-    """Applications use it, and nobody noted that it was done: the next restore keeps what they wrote."""
+    """Applications use the cluster, although the restore was never recorded as done. The next one must keep their writes."""
     want = desired_cluster(tmp_path)
     world = world_with_backup(want)
     world.budget = restoring(want, world_with_backup(want)).changes - 1
@@ -163,7 +163,7 @@ def test_writes_after_an_interrupted_restore_survive_restore_and_undo(tmp_path: 
 
 
 def test_an_undo_raises_revisions(tmp_path: Path) -> None:
-    """Above those of the restored cluster, or API servers go on serving from their caches; and it says what is lost."""
+    """They must exceed the restored cluster's, or API servers keep serving from their caches. The plan says what is lost."""
     want = desired_cluster(tmp_path)
     world = restored(want)
     before = world.raised[world.machines["n1"].token]
@@ -186,7 +186,7 @@ def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Pat
 
 
 def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> None:
-    """It was cut off before it forgot the restore, and applications have written since: the next one loses nothing."""
+    """The undo was killed before it deleted the restore's note, and applications have written since."""
     want = desired_cluster(tmp_path)
     world = restored(want)
     todo = plan_undo(want, world, LATER)
@@ -224,7 +224,7 @@ def test_undo_gives_the_old_data_to_a_host_added_after_the_restore(tmp_path: Pat
 
 
 def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path: Path) -> None:
-    """Some hosts have the backup, others what is newer: whichever are more would go on, and nobody had asked for it."""
+    """Some hosts have the backup, and others the newer data. The majority would win, although nobody chose that."""
     want = desired_cluster(tmp_path)
     refused = 0
     for world in killed_runs(world_with_backup(want), lambda world: restoring(want, world)):
@@ -242,7 +242,7 @@ def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path:
 
 
 def without(world: SnapshotWorld, *names: str) -> SnapshotWorld:
-    """Have what these hosts kept removed: to make room, or with a member that was replaced."""
+    """Delete the old data on these hosts, as happens to free space or when a member is replaced."""
     for name in names:
         for path in [path for path in world.machines[name].paths if "moved-aside" in path]:
             del world.machines[name].paths[path]
@@ -251,7 +251,7 @@ def without(world: SnapshotWorld, *names: str) -> SnapshotWorld:
 
 @pytest.mark.parametrize("noted", [True, False], ids=["done", "cut off before that was noted"])
 def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path, noted: bool) -> None:
-    """Put back by renames, a host would stay behind alone, in the cluster that was restored: refused, with the way round."""
+    """After the renames, that host would be left alone in the restored cluster. The refusal names an alternative."""
     want = desired_cluster(tmp_path)
 
     def used() -> SnapshotWorld:
@@ -333,7 +333,7 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
 
 
 def test_implausible_revision_reported_by_one_member_is_ignored(tmp_path: Path) -> None:
-    """etcd panics at the largest number: a member that names one near it moves nothing, and the plan says so."""
+    """etcd panics at the highest revision. So a reported revision near it is ignored, and the plan says so."""
     want = desired_cluster(tmp_path)
     now = world_with_backup(want).observe()
     host = now.hosts["n1"]
@@ -387,7 +387,7 @@ def test_data_comparison_is_skipped_with_a_note_when_auth_denies_it(tmp_path: Pa
 
 
 def test_backup_from_a_newer_minor_version_is_refused(tmp_path: Path) -> None:
-    """Is not given to an older line, which may take it without a word (3.5 does)."""
+    """An older minor version may accept such a backup silently, as 3.5 does."""
     cluster = desired_cluster(tmp_path).cluster
     for version in ("3.5.33", "3.6.0", "3.6.15"):
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version=version)))
@@ -446,7 +446,7 @@ def test_plan_says_when_the_backup_is_of_another_cluster(tmp_path: Path) -> None
 def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(
     tmp_path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The others are ready, and nothing comes of it: what they prepared would fill the disks of members that serve."""
+    """Otherwise the data that the other hosts prepared would fill the disks of serving members."""
     want = desired_cluster(tmp_path)
     job = rebuild_job(want, world_with_backup(want).observe(), BACKUP.path)
     done: list[Plan] = []
@@ -512,7 +512,7 @@ def test_plan_warns_of_a_newer_snapshot_without_a_manifest(tmp_path, newer):
 
 
 def test_a_new_cluster_inherits_no_unfinished_member_change(tmp_path: Path) -> None:
-    """Its members have new ids: `replace-node` would take the one on that host for its own work, and do nothing."""
+    """Its members have new IDs. `replace-node` would mistake that host's member for its own result, and do nothing."""
     want = desired_cluster(tmp_path)
     world = world_with_backup(want)
     world.machines["n2"].paths[Layout.PENDING_CHANGE] = PathState("file", text="replace-node n2 77\n")

@@ -1,4 +1,4 @@
-"""Restores, undos, starts, reboots and kills in any order: nothing is lost, and nobody makes two clusters of one."""
+"""Restores, undos, starts, reboots and kills in any order lose no data, and never split the cluster."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from tests.unit.operations.recovery.restore_plans import (
 
 @dataclass
 class Ageing(SnapshotWorld):
-    """Hosts whose logs say when somebody led them last."""
+    """A world whose logs record when their member last had a leader."""
 
     at: datetime = AT
     led_at: dict[tuple[str, str | None], datetime] = field(default_factory=dict)
@@ -61,7 +61,7 @@ class Ageing(SnapshotWorld):
 
 @dataclass
 class Story:
-    """What an operator does, and what he was promised."""
+    """An operator's actions, and the data that an undo has been promised to bring back."""
 
     want: DesiredState
     world: Ageing
@@ -70,7 +70,7 @@ class Story:
     count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))
 
     def ends(self, todo: Plan, cut: int | None) -> bool:
-        """Carry a plan out; whether it was not killed on the way."""
+        """Run a plan, and return whether it completed without being killed."""
         self.world.budget = cut
         try:
             run(todo, self.world)

@@ -1,4 +1,4 @@
-"""A backup is restored once before anything is changed, and a manifest that lies is found out."""
+"""A backup gets a test restore before any change, which detects a manifest with false claims."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def events() -> list[Event]:
 
 @pytest.fixture
 def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) -> Try:
-    """Try a backup whose drill ends so."""
+    """Return a function that tries a backup whose test restore has a given outcome."""
     want = desired_cluster(tmp_path)
     (tmp_path / "x.db").touch()
     blank = blank_world(want).observe()
@@ -77,7 +77,7 @@ def test_backup_that_does_not_match_its_manifest_is_refused(trial: Try) -> None:
 
 
 def test_hash_mismatch_is_tolerated_for_a_backup_of_another_release(trial: Try) -> None:
-    """The sum of the file has proven its bytes: an upgrade since is no reason to refuse the last backup."""
+    """The file's checksum has proved its bytes, so a later upgrade is no reason to refuse the last backup."""
     known = manifest()
     assert known.content
     older = replace(known, version="3.5.16", content=replace(known.content, hash=1))

@@ -1,4 +1,4 @@
-"""An undo as a whole: whose data is taken, and where that is damaged."""
+"""A whole undo: which member's old data is used, and what happens if that is damaged."""
 
 from __future__ import annotations
 
@@ -41,12 +41,12 @@ from tests.unit.operations.recovery.restore_plans import (
 
 @dataclass
 class Damaged(SnapshotWorld):
-    """Hosts of which some keep data that etcd cannot start with."""
+    """A world in which some hosts' old data is too damaged for etcd to start."""
 
     damaged: set[str] = field(default_factory=set)
     fails: dict[type[Step], Problem] = field(default_factory=dict)
     torn: str = ""
-    """Where the tool is killed in a swap: the host is marked, and its data does not come."""
+    """The host on which the program is killed in the middle of the swap: it has its marker, but no data."""
 
     def _do(self, step: Step) -> None:
         if isinstance(step, SnapshotFromData) and step.host in self.damaged:
@@ -63,7 +63,7 @@ class Damaged(SnapshotWorld):
 def restored(
     folder: Path, monkeypatch: pytest.MonkeyPatch, *damaged: str, size: int = 3, empty: Collection[str] = ()
 ) -> tuple[Deployment, Damaged]:
-    """A cluster that was restored from a backup of nothing, and written to since; some had no data before."""
+    """Return a cluster that was restored from an empty backup and written to since. The hosts in `empty` had no old data."""
     found = new_deployment(folder, size)
     world = Damaged(**vars(found.world), snapshots={BACKUP.path: []}, damaged=set(damaged))
     found.world = world
@@ -118,7 +118,7 @@ def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch:
 def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Two of five may both lack what was acknowledged: the third of those that were left has it."""
+    """Two of five may both lack an acknowledged write that only the third remaining log has."""
     found, world = restored(tmp_path, monkeypatch, size=5, empty=("n4", "n5"))
     read = module.read_logs
     monkeypatch.setattr(
@@ -131,7 +131,7 @@ def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
 
 
 def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, Damaged]:
-    """An undo that was killed when the last host was marked, and had no data yet."""
+    """Kill an undo when the last host has its marker, but no data yet."""
     found, world = restored(folder, monkeypatch)
     world.torn = "n3"
     with pytest.raises(Crash):

@@ -31,11 +31,11 @@ from tests.unit.operations.releases.upgrades import (
 )
 
 EARLY = Version(3, 7, 3)
-"""Needs a checkpoint."""
+"""A release that needs a checkpoint before the upgrade."""
 
 
 def dies_after(deployment: Deployment, node: str, other: str) -> None:
-    """One node's etcd falls for good once another has restarted."""
+    """Make one node's etcd crash for good once another has restarted."""
     there = release_world(deployment)
     original = there._do
 
@@ -83,7 +83,7 @@ def test_last_member_is_rolled_back_instead_of_replaced(deploy_release: Deployme
 def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
     deploy_release: DeploymentFactory, risen: bool
 ) -> None:
-    """It fails with that one too, or the cluster has agreed on the new line."""
+    """It also fails with the old release, or the cluster version has risen already."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
     there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
@@ -95,7 +95,7 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
 
 
 def test_release_that_cost_the_quorum_is_rolled_back(deploy_release: DeploymentFactory) -> None:
-    """It fails on two of three members after their turns: `replace-node` could only refuse."""
+    """The release fails on two of three members after their restarts, so `replace-node` would be refused."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
     for _ in range(2):
@@ -134,7 +134,7 @@ def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
 def test_member_that_was_only_stopped_is_not_rolled_back(
     deploy_release: DeploymentFactory, size: int
 ) -> None:
-    """The cluster may have agreed on the new line since, and nobody is there to tell."""
+    """The cluster version may have risen since, and no member runs that could tell."""
     deployment = deploy_release("3.5.37", size=size)
     there = release_world(deployment)
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
@@ -153,7 +153,7 @@ def test_member_that_was_only_stopped_is_not_rolled_back(
 def test_member_that_fails_with_both_releases_keeps_the_new_release(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """A member alone whose disk is full, say: etcd of the old line would refuse its data for ever."""
+    """For example, the only member's disk is full. The old minor version would refuse its data for ever."""
     deployment = deploy_release("3.5.37", size=1)
     there = release_world(deployment)
     there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
@@ -174,7 +174,7 @@ def test_member_that_fails_with_both_releases_keeps_the_new_release(
 def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
     deploy_release: DeploymentFactory, size: int, node: str, start: str, older: Version
 ) -> None:
-    """etcd takes no new member then, so none can be replaced; `n1` is the last, and members of 3.5 tell nothing."""
+    """etcd accepts no new member during a downgrade. `n1` restarts last, and members of 3.5 do not report the downgrade."""
     deployment = deploy_release(start, size=size)
     there = release_world(deployment)
     there.broken = {(node, str(older))}
@@ -212,7 +212,7 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
 def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: DeploymentFactory, task: str) -> None:
-    """Somebody changes a directory back each time: no run goes on for ever, holding the lock."""
+    """Something keeps reverting a directory. The run must not loop for ever while it holds the lock."""
     deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
     there = release_world(deployment)
     original = there.settle
@@ -268,7 +268,7 @@ def test_paused_upgrade_is_reverted_by_downgrade(
 def test_deploy_works_during_a_checkpoint_and_reports_the_downgrade(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """All run one release: it may have to mend the very member for which `upgrade` would not go on."""
+    """All members run one release, and `deploy` may have to repair the member that blocks `upgrade`."""
     deployment = deploy_release("3.6.18")
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
     source = deployment.cluster.source
@@ -283,7 +283,7 @@ def test_deploy_works_during_a_checkpoint_and_reports_the_downgrade(
 
 
 def test_no_member_is_replaced_during_a_downgrade(deploy_release: DeploymentFactory) -> None:
-    """etcd would let the old member go and reject the new one; after the cancellation nothing is refused."""
+    """etcd would remove the old member, and then reject the new one. Once the downgrade is cancelled, it works."""
     deployment = deploy_release("3.7.5")
     kill_after_step(deployment, "n1", lambda: downgrade(deployment, "3.6"), EnableDowngrade)
     want = DesiredState(deployment.cluster, deployment.held, {})

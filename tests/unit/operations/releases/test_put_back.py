@@ -1,4 +1,4 @@
-"""What a member gets that does not come up with another release: what it had, or what the inventory says by now."""
+"""A member that fails with a new release is rolled back to its previous files, or to the inventory's current settings."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ HEAVY = "max-concurrent-streams: 7"
 
 
 def edit(deployment: Deployment, old: str, new: str) -> None:
-    """Somebody edits the inventory, and deploys nothing."""
+    """Edit the inventory without a deploy."""
     source = deployment.cluster.source
     text = source.read_text()
     assert old in text
@@ -39,7 +39,7 @@ def edit(deployment: Deployment, old: str, new: str) -> None:
 
 
 def heavy(deployment: Deployment, node: str) -> None:
-    """One node gets a setting with which its etcd ends at once."""
+    """Give one node a setting with which its etcd exits at once."""
     address = f"{node}: 10.0.0.{node[1:]}"
     edit(deployment, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{HEAVY}}}}}")
     release_world(deployment).poison = f"--{HEAVY.replace(': ', '=')}"
@@ -65,7 +65,7 @@ def test_rollback_restores_the_old_files_not_undeployed_settings(
 def test_corrected_inventory_revives_the_failed_member_of_two(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
-    """A killed run has overwritten its files: it stays down until the inventory is mended."""
+    """A killed run has overwritten its files, so it stays down until the inventory is corrected."""
     deployment = deploy_release("3.5.37", size=2)
     heavy(deployment, "n2")
     kill_after_step(deployment, "n2", lambda: upgrade(deployment, NEW))
@@ -84,7 +84,7 @@ def test_corrected_inventory_revives_the_failed_member_of_two(
 def test_rollback_does_not_install_a_newer_version_from_the_inventory(
     deploy_release: DeploymentFactory, target: Version
 ) -> None:
-    """It would start without the stop-over, the checks and the snapshot that come before it."""
+    """That version would start without the intermediate release, the checks and the snapshot that must come first."""
     deployment = deploy_release("3.5.16", size=1)
     there = release_world(deployment)
     there.machines["n1"].releases.add(str(NEW))
@@ -113,7 +113,7 @@ def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
 
 
 def raised(deployment: Deployment) -> None:
-    """The member alone comes up with the new line, agrees with itself on it, and falls before anybody looks."""
+    """Make the only member start with the new minor version, raise the cluster version, and crash unobserved."""
     there = release_world(deployment)
     original = there.start
 
@@ -201,7 +201,7 @@ def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
 
 
 def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: DeploymentFactory) -> None:
-    """Somebody edited it and restarted nobody: it has our digest, and a flag that was never tried."""
+    """The unit was edited without a restart. It has our digest, and a flag that was never tried."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
     unit = there.machines["n2"].paths[Layout.UNIT]

@@ -1,4 +1,4 @@
-"""Clusters are brought to another release and back, killed anywhere, and put back where a release fails."""
+"""Upgrades and downgrades, with a kill at any step, and a rollback if a release fails."""
 
 from __future__ import annotations
 
@@ -188,7 +188,7 @@ def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
 def test_without_a_checkpoint_an_early_3_7_would_not_start(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What 3.5 wrote lately is in the log: the fake knows it, and the member is put back."""
+    """Recent entries of 3.5 are still in the log. The simulator models that crash, and the member is rolled back."""
     deployment = deploy_release("3.5.37")
     monkeypatch.setattr(checkpoint, "plan", lambda *args: Plan("none"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.6\.18"):
@@ -251,7 +251,7 @@ def test_a_half_done_upgrade_is_finished_before_going_back_to_an_early_3_7(
 def test_member_list_is_rewritten_once_before_the_upgrade_to_3_6(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Once, when all run the newest 3.5; without it the first member would not come back."""
+    """That happens when all members run the newest 3.5. Without it, the first upgraded member would not start."""
     deployment = deploy_release("3.5.16")
     upgrade(deployment, Version(3, 6, 18))
     done = [step for _, step in deployment.world.done]

@@ -1,4 +1,4 @@
-"""What is seen to before an upgrade stops anybody: the release, the inventory, the snapshot."""
+"""What an upgrade checks before it stops a member: the release, the inventory, the snapshot."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def by_hand(deployment: Deployment, node: str, version: str) -> None:
 
 
 def test_snapshot_is_saved_when_members_run_different_patches(deploy_release: DeploymentFactory) -> None:
-    """Somebody patched one of them by hand: no snapshot was ever made."""
+    """One member was patched by hand, so no snapshot was saved then."""
     deployment = deploy_release("3.5.16")
     by_hand(deployment, "n2", "3.5.17")
     upgrade(deployment, Version(3, 5, 37))
@@ -173,7 +173,7 @@ def test_plan_mentions_undeployed_inventory_changes(deploy_release: DeploymentFa
 
 
 def seen_as(deployment: Deployment, change: Callable[[HostState], HostState]) -> None:
-    """Every observation of a host is changed so."""
+    """Apply this change to every observation of a host."""
     there = deployment.world
     original = there._host
     there._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]

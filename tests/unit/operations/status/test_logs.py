@@ -19,7 +19,7 @@ def line(at: int, message: object) -> str:
 
 
 def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
-    """One stream a node; bytes that are no text come as a list of numbers, and are read."""
+    """journalctl gives bytes that are no valid text as a list of numbers."""
     first = CannedHost("n1", journal=(line(1, "a"), line(2, [0xC3, 0xA9, 0xFF])))
     found = streams(fake_session(first, CannedHost("n2", journal=(line(3, None),))), LogFilter())
     assert {name: list(entries) for name, entries in found.items()} == {
@@ -32,7 +32,7 @@ def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
     "broken", ["", "{", "null", "[]", "{}", line(1, [999]), '{"__REALTIME_TIMESTAMP":"x","MESSAGE":"a"}']
 )
 def test_broken_lines_are_left_out(broken: str) -> None:
-    """journalctl may be cut off in a line; the rest is shown."""
+    """journalctl's output may end in the middle of a line. The other lines are still shown."""
     found = streams(fake_session(CannedHost("n1", journal=(broken, line(1, "a")))), LogFilter())
     assert list(found["n1"]) == [(1, "n1", "a")]
 

@@ -1,4 +1,4 @@
-"""`may`: the gate is asked about a cluster that stands still."""
+"""`may` asks the gate about a stable state of the cluster."""
 
 from __future__ import annotations
 
@@ -19,17 +19,17 @@ from tests.simulation.fake_hosts import replay_session
 
 
 def down(host: HostState) -> HostState:
-    """It has crashed."""
+    """Return the host with a crashed member."""
     return replace(host, unit=UnitState(), endpoint=None, members=None)
 
 
 def leaderless(host: HostState) -> HostState:
-    """It tells how it is, and answers no linearizable read."""
+    """Return the host with a member that reports its status, but has no leader."""
     return replace(host, endpoint=host.endpoint and replace(host.endpoint, leader=0), members=None)
 
 
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without a leader it looks as if nothing could be interrupted; a moment later that member is needed."""
+    """Without a leader, it looks as if there were no service to interrupt. A moment later, that member is needed."""
     monkeypatch.setattr(stability, "SETTLE", 10.0)
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -57,7 +57,7 @@ def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_p
 
 @pytest.mark.parametrize("act", ["stop", "restart"])
 def test_unknown_node_name_is_a_usage_error(tmp_path: Path, act: str) -> None:
-    """A slip of the pen is no yes: who stops n1 after asking for n11 has asked nobody."""
+    """A typo must not get a yes: an operator who asks about n11 may then stop n1."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     session = replace(replay_session(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]

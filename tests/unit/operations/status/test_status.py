@@ -1,4 +1,4 @@
-"""The operations that only look, or hand on: health, status, etcdctl."""
+"""The operations that only read or pass a command on: health, status, etcdctl."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ def answering(cluster_id: int, *errors: str, member: int = 1) -> CannedHost:
 
 
 def test_member_with_an_active_alarm_is_unhealthy() -> None:
-    """A read goes through while nothing can be written: etcdctl 3.4 calls that healthy."""
+    """A read succeeds although writes are refused, and etcdctl 3.4 calls that healthy."""
     found = health(fake_session(answering(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(1)))
     assert not found.healthy
     assert found.endpoints[0].error == "active alarm: NOSPACE; see `status`"
@@ -206,7 +206,7 @@ def test_status_shows_days_until_the_first_certificate_expires() -> None:
 
 
 def on_disk(*pems: str) -> Result:
-    """What a host answers that holds these as its leaves."""
+    """Return the answer of a host that has these leaf certificates."""
     named = dict(zip(("server.crt", "peer.crt", "etcdctl.crt"), pems, strict=False))
     stat = "".join(f"{name}|644|root|root\n" for name in named)
     coded = "".join(f"{name}|{base64.b64encode(pem.encode()).decode()}\n" for name, pem in named.items())
@@ -214,7 +214,7 @@ def on_disk(*pems: str) -> Result:
 
 
 def certificate(days: int) -> str:
-    """A certificate that ends in so many days."""
+    """Return a certificate that expires in this many days."""
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec
@@ -234,7 +234,7 @@ def certificate(days: int) -> str:
 
 @pytest.fixture(scope="module")
 def echoing(tmp_path_factory: pytest.TempPathFactory) -> Layout:
-    """A folder with an etcdctl that prints its arguments, one a NUL."""
+    """Return a layout with a fake etcdctl that prints its arguments, each followed by a NUL."""
     folder = tmp_path_factory.mktemp("bin")
     program = folder / "etcdctl"
     program.write_text("#!/bin/sh\nprintf '%s\\0' \"$@\"\necho to-stderr >&2\nexit 7\n")
@@ -251,7 +251,7 @@ OWN = ("--endpoints=https://10.0.0.1", "--cacert=/etc/etcd", "--cert=/etc/etcd",
 
 
 def etcdctl(opened: Session, arguments: str, node: str = "") -> Result:
-    """Run it, and gather what is handed on."""
+    """Run etcdctl, and collect its output."""
     out = bytearray()
     err = bytearray()
     code = run_etcdctl(opened, split(arguments), node, out=out.extend, err=err.extend)
@@ -297,7 +297,7 @@ def test_arguments_are_never_pasted_into_the_script() -> None:
     ],
 )
 def test_flags_that_are_given_win(arguments: str, dropped: str) -> None:
-    """etcdctl would take the last one anyway, or refuse both; after `--` nothing is a flag."""
+    """etcdctl would use the last one anyway, or refuse both. Words after `--` are no flags."""
     host = CannedHost("n1")
     etcdctl(fake_session(host, spec=cluster_spec(1)), arguments)
     own = host.asked[0].args[2 : -len(shlex.split(arguments))]
@@ -367,7 +367,7 @@ def test_other_etcdctl_commands_are_passed_on(arguments: str) -> None:
 
 
 def test_a_password_on_the_line_is_not_in_an_error() -> None:
-    """What was asked is not said: it may hold --user root:secret."""
+    """The command is not quoted, because it may contain `--user root:secret`."""
     host = CannedHost("n1")
     etcdctl(fake_session(host), "--user root:hunter2 member list")
     assert "hunter2" not in host.asked[0].about

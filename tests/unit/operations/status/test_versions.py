@@ -1,4 +1,4 @@
-"""What `versions` tells: of who was seen, and the way out of what is known to be wrong."""
+"""`versions` reports the observed members, and how to leave a release with known bugs."""
 
 from __future__ import annotations
 

@@ -78,7 +78,7 @@ def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_
 
 @pytest.mark.slow
 def test_a_member_that_is_lost_during_a_downgrade_is_removed_and_added_afterwards(tmp_path, monkeypatch):
-    """etcd takes no new member meanwhile, of either version."""
+    """During a downgrade, etcd accepts no new member of either version."""
     change = begin("downgrade", tmp_path, monkeypatch)
     terminal = change.terminal
     terminal.return_to(first(change.kill_points, "restart etcd"))

@@ -1,4 +1,4 @@
-"""Compaction: how far, whose business it is, and what an age means."""
+"""Compaction: to which revision, when another tool is responsible, and how an age maps to a revision."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
 
 
 def manifest(folder: Path, taken: datetime, revision: int | None, cluster_id: int = 0xC1) -> None:
-    """Write a backup, and what it leaves beside itself."""
+    """Write a backup and its manifest."""
     content = Content(revision, 1, 5, 7) if revision else None
     name = f"demo-{taken:%Y%m%dT%H%M%SZ}.db"
     sum_ = "0" * 64
@@ -146,7 +146,7 @@ def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactor
 
 
 def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deployment: DeploymentFactory) -> None:
-    """Once there is a key that signs backups: another one's may claim any revision for any day."""
+    """An unsigned backup could claim any revision for any day."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
@@ -162,7 +162,7 @@ def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deploymen
 
 
 def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment: DeploymentFactory) -> None:
-    """A clock was three years behind when the newest backup was taken: it is as old as the one before, at most."""
+    """A clock was three years behind at the newest backup. That backup counts as no older than the previous one."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
@@ -175,7 +175,7 @@ def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment:
 def test_revision_records_from_before_a_manual_restore_are_ignored(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """It may keep its id, and begins again at a lower revision: what was noted before that says nothing."""
+    """A manual restore may keep the cluster ID and lower the revision, so earlier records are meaningless."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()

@@ -1,4 +1,4 @@
-"""Defragmentation: who is worth it, one at a time, the leader last, within a budget; and what is left after a cut."""
+"""Defragmentation: which members need it, in which order, within which budget, and what an interruption leaves."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.simulation.deployment import Deployment, DeploymentFactory
 
 
 def ragged(**more: int) -> Database:
-    """Three quarters of it are free."""
+    """Return a database of which three quarters are free."""
     return Database(**{"file": 400, "keys": 100, **more})  # type: ignore[arg-type]
 
 
@@ -93,7 +93,7 @@ def test_only_the_named_members_are_defragmented(make_deployment: DeploymentFact
 
 
 def test_member_whose_data_was_removed_is_refused(make_deployment: DeploymentFactory) -> None:
-    """It serves on from what it holds open, and has no place for a copy: it is to be replaced, not defragmented."""
+    """It serves only from its open files, and has no directory for a copy. It must be replaced instead."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged())
     opened = database_session(deployment)
@@ -186,7 +186,7 @@ def test_leftover_copies_are_removed_even_without_a_defrag(
 
 
 def test_releases_with_the_defrag_inconsistency_bug_are_refused(make_deployment: DeploymentFactory) -> None:
-    """Killed in it, a member of 3.5.0 to 3.5.5 may lose its place in the log."""
+    """A member of 3.5.0 to 3.5.5 that is killed during a defragmentation may lose its position in the log."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged())
     world.version = "3.5.5"

@@ -1,4 +1,4 @@
-"""How long a member may answer nobody, by what is known."""
+"""Estimate how long a member does not answer during a defragmentation."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MEASURED = (
     ("field, 2.12 GB kept", 2.12e9, 21),
     ("field, 950 MB", 950e6, 2.6),
 )
-"""What was in use, and how long it took: the slowest of each line here, and what others told."""
+"""Sizes in use and their times: the slowest that we measured for each minor version, and reports of others."""
 
 
 @pytest.mark.parametrize(("who", "used", "took"), MEASURED, ids=[who for who, *_ in MEASURED])

@@ -1,4 +1,4 @@
-"""Alarms: NOSPACE in the only order that lasts, CORRUPT only once all hold the same; a cut leaves nothing wrong."""
+"""NOSPACE is resolved in the only order that lasts, and CORRUPT only once all data is equal. A kill does no harm."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ ORDER = ["Compact", "Defragment", "MoveLeader", "DisarmAlarms", "ProveWrites"]
 
 
 def full(deployment: Deployment, keys: int = 500) -> DatabaseWorld:
-    """Nobody can write: history fills the databases."""
+    """Fill the databases with history, and raise NOSPACE."""
     world = add_databases(
         deployment, **{name: Database(2050, keys, 2050 - keys) for name in deployment.world.machines}
     )
@@ -75,7 +75,7 @@ def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFact
 
 
 def test_cluster_used_by_kube_apiserver_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
-    """Its clients have to list anew: --yes is not enough for that."""
+    """Its clients have to list their keys again, so --yes is not enough."""
     deployment = make_deployment()
     world = full(deployment)
     with pytest.raises(UsageError, match="nobody to ask"):
@@ -165,7 +165,7 @@ def test_cluster_wide_corrupt_alarm_is_assigned_to_the_differing_member(
 def test_leader_with_different_data_is_advised_for_replacement_first(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Whoever is replaced before it would copy what it holds."""
+    """A member that is replaced before the leader would copy the leader's wrong data."""
     deployment = make_deployment(5)
     world = add_databases(deployment)
     world.leader = "n4"
@@ -232,7 +232,7 @@ def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment
 
 
 def test_corrupt_alarm_is_resolved_before_nospace(make_deployment: DeploymentFactory) -> None:
-    """etcd compacts nothing while it takes data for corrupt: that alarm goes first, then there is room to make."""
+    """etcd does not compact during a CORRUPT alarm, so that alarm must go before any space can be freed."""
     deployment = make_deployment()
     world = full(deployment)
     world.alarms.append((0, "CORRUPT"))

@@ -1,4 +1,4 @@
-"""Requests for certificates: the key is taken, and nothing else."""
+"""Only the public key is taken from a certificate signing request."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_utf_16_request_is_accepted() -> None:
 
 
 def test_a_request_whose_signature_is_wrong_is_refused() -> None:
-    """Whoever sent it does not prove to have the key."""
+    """Its sender has not proved that they have the private key."""
     der = bytearray(request(ec.generate_private_key(ec.SECP256R1()), Encoding.DER))
     place = der.index(b"evil.example")
     der[place] ^= 1
@@ -102,7 +102,7 @@ def test_weak_or_unsupported_keys_are_refused(key: Any, said: str) -> None:
 
 
 def test_ed25519_is_for_clients_only() -> None:
-    """Go takes such a client; many a client refuses such a server."""
+    """Go accepts an Ed25519 client, but many clients refuse an Ed25519 server."""
     content = request(ed25519.Ed25519PrivateKey.generate())
     assert isinstance(requested_key(content, "f", ("client",)), ed25519.Ed25519PublicKey)
     with pytest.raises(UsageError, match="its key is ed25519"):

@@ -159,7 +159,7 @@ def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mir
 
 @pytest.mark.parametrize(("speed", "named_after"), [(0.8e6, [3]), (0.05e6, [3]), (1.3e6, []), (50e6, [])])
 def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed, named_after) -> None:
-    """23 MB. SSH takes the first 2 MiB at once, however slow the line is."""
+    """The archive has 23 MB. SSH accepts the first 2 MiB at once, however slow the line is."""
     now = [0]
     remarks = []
     total = 23_000_000

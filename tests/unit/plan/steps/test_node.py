@@ -1,4 +1,4 @@
-"""Steps: what they say, and what their scripts do, in a real shell below a test's folder."""
+"""The titles of steps, and the effect of their scripts in a real shell below a test's folder."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ pytestmark = runs()
 
 
 def quiet(done: int, total: int) -> None:
-    """Tell nobody."""
+    """Ignore the progress."""
 
 
 def host(folder: Path, **programs: str) -> Host:
@@ -99,7 +99,7 @@ def test_installs_a_release(tmp_path: Path) -> None:
 
 
 def test_install_is_refused_if_only_reserved_disk_space_is_left(tmp_path: Path) -> None:
-    """tar would fill what is kept for root, and etcd would find no room for its log: nothing is unpacked."""
+    """tar would fill the space reserved for root, and etcd would have no room for its log. Nothing is unpacked."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     output = (
         "Filesystem 1024-blocks Used Available Capacity Mounted on",
@@ -113,7 +113,7 @@ def test_install_is_refused_if_only_reserved_disk_space_is_left(tmp_path: Path) 
 
 
 def test_incomplete_release_directory_is_moved_aside(tmp_path: Path) -> None:
-    """The directory that was not complete is moved aside: somebody may run from it."""
+    """It is not deleted, because a process may be running from it."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     half = tmp_path / "opt/etcd/v3.6.14"
     half.mkdir(parents=True)
@@ -181,14 +181,14 @@ esac
 
 
 def leading(folder: Path, answer: str) -> list[str]:
-    """Run the step where etcdctl answers this; return the calls after the status."""
+    """Run the step with this status from etcdctl, and return the calls that follow the status."""
     etcdctl = host(folder, etcdctl=STATUS % answer)
     MoveLeader("n1", "n2", 0xA2, ("etcdctl", "--endpoints=https://10.0.0.1:2379")).run(etcdctl, quiet)
     return calls(folder)[1:]
 
 
 LEADERLESS = '[{"Status":{"header":{"cluster_id":7,"member_id":9},"version":"3.6.14"}}]'
-"""Zero is left out of the answer."""
+"""etcdctl omits the field `leader` if it is 0."""
 
 
 @pytest.mark.parametrize(
@@ -196,7 +196,7 @@ LEADERLESS = '[{"Status":{"header":{"cluster_id":7,"member_id":9},"version":"3.6
     [("11525266799836537009", "11525266799836537009", True), ("42", "11525266799836537009", False)],
 )
 def test_only_a_leader_hands_over(tmp_path: Path, leader: str, member: str, moves: bool) -> None:
-    """Whoever led when the plan was made may not lead any more: the member itself is asked."""
+    """The leader may have changed since the plan was made, so the member itself is asked."""
     header = f'"header":{{"cluster_id":7,"member_id":{member},"revision":8,"raft_term":2}}'
     answer = f'[{{"Endpoint":"x","Status":{{{header},"version":"3.6.14","leader":{leader},"raftIndex":14}}}}]'
     expected = ["etcdctl --endpoints=https://10.0.0.1:2379 move-leader a2"] if moves else []
@@ -228,7 +228,7 @@ def test_move_leader_fails_if_the_status_request_fails(tmp_path: Path) -> None:
 
 
 def test_move_leader_is_skipped_if_etcd_has_exited(tmp_path: Path) -> None:
-    """One whose data was removed under it ends by itself, at times between a plan and its first step."""
+    """A member whose data was removed exits by itself, sometimes between the plan and its first step."""
     ended = host(tmp_path, etcdctl="exit 1", systemctl="exit 3")
     assert MoveLeader("n1", "n2", 0xA2, ("etcdctl",)).run(ended, quiet) is None
 
@@ -244,7 +244,7 @@ FOLLOWS = '[{"Status":{"header":{"member_id":9},"leader":8}}]'
 
 
 def refused(folder: Path, said: str, then: str = "", *, stops: bool = True) -> str | None:
-    """Run the step where etcd refuses to hand over, and does something besides."""
+    """Run the step with an etcdctl that refuses the transfer with `said`, and also runs `then`."""
     leader = folder / "leader"
     leader.write_text(LEADS)
     etcdctl = host(folder, etcdctl=REFUSING.format(leader=leader, said=said, then=then))
@@ -259,7 +259,7 @@ def test_a_hand_over_that_etcd_refuses_fails_the_step(tmp_path: Path) -> None:
 
 
 def test_move_leader_succeeds_if_leadership_already_moved(tmp_path: Path) -> None:
-    """The question came too late: etcdctl ends with an error, and there is nothing left to hand over."""
+    """The request came too late: etcdctl fails, and there is no leadership left to transfer."""
     then = f"echo '{FOLLOWS}' >{tmp_path / 'leader'};"
     assert refused(tmp_path, "no leader endpoint given at [https://10.0.0.1:2379]", then) is None
     assert len([call for call in calls(tmp_path) if "move-leader" in call]) == 1
@@ -267,7 +267,7 @@ def test_move_leader_succeeds_if_leadership_already_moved(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("said", ["etcdserver: permission denied", "etcdserver: user name not found"])
 def test_move_leader_denied_by_auth_is_only_reported_before_a_stop(tmp_path: Path, said: str) -> None:
-    """etcd's own auth denies it to us, not to the member: that hands over as it stops."""
+    """etcd's auth denies the transfer to us, but the member hands over by itself when it stops."""
     message = refused(tmp_path, said) or ""
     assert f"etcd's auth denies `move-leader` (Error: {said})" in message
 
@@ -293,7 +293,7 @@ def test_data_is_moved_aside_once(tmp_path: Path) -> None:
 
 
 def test_the_identity_is_kept_with_the_data_moved_aside(tmp_path: Path) -> None:
-    """A destroy can be undone only if the data still says whose it is."""
+    """A destroy can be undone only if the old data still shows which member it belongs to."""
     data = tmp_path / "var/lib/etcd"
     (data / "member").mkdir(parents=True)
     whose = Identity("demo", "c1", "a", "n1")
@@ -373,7 +373,7 @@ def test_stop_calls_systemctl_stop_and_waits(tmp_path: Path) -> None:
 @pytest.mark.parametrize("ends", [True, False])
 @runs("systemd/kill")
 def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, ends: bool) -> None:
-    """etcd gives clients that watch seven seconds: it has one, and is killed. systemd does not call that a failure."""
+    """etcd would wait seven seconds for watching clients. It gets one, and is then killed without a failed unit."""
     state = '[ "$1" != show ] || echo ' + ("inactive" if ends else "deactivating")
     StopEtcd("n1", replaced=True).run(host(tmp_path, systemctl=state, sleep=""), quiet)
     asked = [call for call in calls(tmp_path) if "show" not in call and "sleep" not in call]
@@ -407,7 +407,7 @@ def test_restart_fails_if_systemd_refuses(tmp_path: Path) -> None:
 )
 @runs("systemd/start")
 def test_start_uses_restart_if_systemd_is_waiting_to_retry(tmp_path: Path, state: str, verb: str) -> None:
-    """A start would be queued while systemd waits to try a crashed unit again: that is restarted."""
+    """While systemd waits to retry a crashed unit, a `start` would only be queued."""
     StartEtcd("n1").run(host(tmp_path, systemctl=f'[ "$1" != show ] || echo {state}'), quiet)
     assert calls(tmp_path)[1:] == [f"systemctl {verb} --no-block etcd.service"]
 

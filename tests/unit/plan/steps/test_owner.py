@@ -1,4 +1,4 @@
-"""Steps in a directory of another user's, who has put links there: two users, so it runs as root only."""
+"""Steps in another user's directory, in which that user has planted links. This needs two users, and so root."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ pytestmark = [
 ]
 
 ETCD = 1
-"""The number of `daemon`, user and group, on every Linux."""
+"""The UID and GID of `daemon`."""
 WHOSE = Identity("demo", "c1", "a", "n1")
 
 
 def quiet(done: int, total: int) -> None:
-    """Tell nobody."""
+    """Ignore the progress."""
 
 
 @pytest.fixture
@@ -58,14 +58,14 @@ def data(tmp_path: Path) -> Iterator[Path]:
 
 
 def give(folder: Path) -> None:
-    """Have etcd's user own all of it, and nobody else look in."""
+    """Give a folder and its content to etcd's user, with mode 0700."""
     folder.chmod(0o700)
     for path in (folder, *folder.rglob("*")):
         os.chown(path, ETCD, ETCD, follow_symlinks=False)
 
 
 def mounted(place: Path) -> Any:
-    """Where every directory is a mount point."""
+    """Return a host on which every directory counts as a mount point."""
     (place / "bin").mkdir()
     (place / "bin/mountpoint").write_text("#!/bin/sh\n")
     (place / "bin/mountpoint").chmod(0o755)
@@ -186,7 +186,7 @@ def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) 
 
 
 def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> None:
-    """That user has replaced the link's target. Root's directory is not given away, emptied or moved."""
+    """That user has replaced the link's target. Root's directory must not be chowned, emptied or moved."""
     host: Any = LocalHost("n1")
     link = data.parent / "link"
     (data / "etcd").symlink_to(data.parent / "theirs")

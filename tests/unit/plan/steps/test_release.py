@@ -1,4 +1,4 @@
-"""Steps of upgrades that stop nobody, on this machine."""
+"""The steps of an upgrade that stop no member, run on this machine."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ SOUND = BODY + hashlib.sha256(BODY).digest()
 
 
 def no_progress(done: int, total: int) -> None:
-    """Nobody watches."""
+    """Ignore the progress."""
 
 
 @dataclass
@@ -60,7 +60,7 @@ class Streaming:
 
 @dataclass
 class Breaking(Streaming):
-    """One that does not get to the end."""
+    """A host whose stream ends with an exception."""
 
     end: BaseException = field(default_factory=KeyboardInterrupt)
 
@@ -93,7 +93,7 @@ def test_damaged_snapshot_fails_and_leaves_no_file(tmp_path: Path, content: byte
 
 @dataclass
 class Endless(Streaming):
-    """A member that sends what has no end; `sent` is how much was taken."""
+    """A host that sends endless output. `sent` counts how much was read."""
 
     sent: int = 0
 
@@ -136,7 +136,7 @@ def test_failed_snapshot_reports_etcds_error(tmp_path: Path) -> None:
 
 @runs("releases/save_checked")
 def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
-    """The member's own data may lie on that file system; with room the snapshot comes."""
+    """The member's own data may be on that file system. With enough space, the snapshot succeeds."""
     etcdctl = tmp_path / "etcdctl"
     pages = tmp_path / "sound"
     pages.write_bytes(SOUND)
@@ -240,7 +240,7 @@ def test_a_program_without_the_v2_check_is_not_taken_for_v2_data():
 
 
 def fake(folder: Path, status: str) -> tuple[str, ...]:
-    """An etcdctl that notes what it is asked."""
+    """Create a fake etcdctl that logs its arguments."""
     program = folder / "etcdctl"
     program.write_text(
         f"#!/bin/sh\necho \"$*\" >>{folder}/asked\ncase $* in *status*) echo '{status}' ;; esac\n"

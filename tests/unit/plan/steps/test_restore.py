@@ -1,4 +1,4 @@
-"""Restores on real directories, killed at each rename: what was there before always comes back, whole."""
+"""Restores on real directories, killed at each rename. The previous data always comes back complete."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.unit.memory_folders import in_memory
 from tests.unit.plan.released_scripts import PREPARE, SWAP
 
 ETCD = "daemon" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
-"""Whose the data is: a user who may do nothing else, where we can become one."""
+"""The owner of the data: an unprivileged user if we are root, and otherwise ourselves."""
 KEPT = "20261121T050000"
 AGAIN = "20261121T060000"
 """Stamps of a restore, and of a later run."""
@@ -57,11 +57,11 @@ echo >>{calls}
 exec {program} "$@"
 """
 CUTS = (("before", "mv"), ("after", "mv"), *([("before", "setpriv")] if os.geteuid() == 0 else []))
-"""At which calls it is killed: at renames, and wherever it goes from root to the owner of the data."""
+"""The calls at which a script is killed: each rename, and each switch from root to the data's owner."""
 
 
 def quiet(done: int, total: int) -> None:
-    """Tell nobody."""
+    """Ignore the progress."""
 
 
 @dataclass
@@ -92,13 +92,13 @@ class Disks:
 
     @staticmethod
     def own(folder: Path) -> None:
-        """Have etcd's user own what is there, and nobody else look in."""
+        """Give a folder and its content to etcd's user, with mode 0700."""
         folder.chmod(0o700)
         for path in (folder, *folder.rglob("*")):
             shutil.chown(path, ETCD, pwd.getpwnam(ETCD).pw_gid)
 
     def room(self, free: int) -> None:
-        """Have df say that so many bytes are free."""
+        """Make df report this many free bytes."""
         self.program("df", f"#!/bin/sh\nprintf '%s\\n' head '/dev/vdb 1 1 {free >> 10} 1% /'\n")
 
     @property
@@ -106,7 +106,7 @@ class Disks:
         return self.log / "wal" if self.apart else self.data / "member/wal"
 
     def live(self, what: str) -> None:
-        """Have a member's data, and the mark that it leaves when it is ready."""
+        """Create a member's data, and the marker that it has been ready."""
         (self.data / "member/snap").mkdir(parents=True)
         (self.data / "member/snap/db").write_text(what)
         self.wal.mkdir()
@@ -117,7 +117,7 @@ class Disks:
         self.marked(what)
 
     def write(self, what: str) -> None:
-        """Have applications write something: it must never be deleted."""
+        """Simulate a write of an application, which must never be deleted."""
         (self.data / "member/snap/since").write_text(what)
         self.written.add(what)
 
@@ -127,14 +127,14 @@ class Disks:
         (self.config / "member").symlink_to("identity")
 
     def seen(self) -> dict[str, str]:
-        """All that etcd would find, by path; the identity only where a mark says that somebody was a member."""
+        """Return the files that etcd would find, by path. The identity is included only if the marker exists."""
         roots = [self.data / "member", self.log / "wal"]
         files = [path for root in roots for path in root.rglob("*") if path.is_file()]
         marks = [self.config / "member"] if (self.config / "member").exists() else []
         return {str(path.relative_to(self.place)): path.read_text() for path in (*files, *marks)}
 
     def texts(self) -> set[str]:
-        """Everything that is written anywhere below the directories of data."""
+        """Return the contents of all files below the data and log directories."""
         files = [path for root in (self.data, self.log) for path in root.rglob("*") if path.is_file()]
         return {path.read_text() for path in files}
 
@@ -161,7 +161,7 @@ class Disks:
         PutBack("n1", self.places(made)).run(self.host, quiet)
 
     def killed(self, at: int, when: str, run: Callable[[], None], program: str = "mv") -> bool:
-        """Do something, and die before or after a call of a program; whether it came to that one."""
+        """Call `run`, and kill its script before or after call number `at` of a program. Return whether it got that far."""
         calls = self.place / "calls"
         real = shutil.which(program)
         calls.write_text("")
@@ -185,7 +185,7 @@ root = pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so 
 
 @pytest.fixture(params=["together", "apart"])
 def make(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Make]:
-    """Hosts without anything on them, their logs below the data or on a disk of its own."""
+    """Yield a factory of empty hosts, with the log either below the data or on a separate disk."""
     numbers = count()
 
     def build() -> Disks:
@@ -202,7 +202,7 @@ RESTORED = {"data/member/snap/db": "the backup", "config/member": "member of the
 
 
 def inodes(disks: Disks) -> dict[str, int]:
-    """Tell what lies beside the directories of data, and that these are the same ones."""
+    """Return the inode of each entry in the host's folder, to show that none was added or replaced."""
     return {path.name: path.stat().st_ino for path in disks.place.iterdir()}
 
 
@@ -226,7 +226,7 @@ def test_undo_after_a_restore_brings_back_the_original_files(make: Make) -> None
 def cuts(
     make: Make, live: bool, run: Callable[[Disks], None], *, restored: bool = False
 ) -> Iterator[tuple[Disks, dict[str, str]]]:
-    """Give hosts on which a run was killed before or after each step, with what was there before the restore."""
+    """Yield hosts on which a run was killed before or after each step, with their data from before the restore."""
     for when, program in CUTS:
         for at in count(1):
             disks = make()
@@ -356,7 +356,7 @@ def test_killed_restore_tool_is_reported_by_its_signal(make: Make) -> None:
 
 
 def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> None:
-    """8 GiB to three hosts at once, from a home with 10 Mbit/s: it takes most of a day, and is let."""
+    """8 GiB to three hosts at once over 10 Mbit/s takes most of a day, and must not time out."""
     snapshot = tmp_path / "large"
     with snapshot.open("wb") as file:
         file.truncate(8 << 30)
@@ -368,7 +368,7 @@ def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> Non
 
 
 def drill_there(host: Any, snapshot: Path) -> None:
-    """Send it for a drill; the answer does not matter."""
+    """Send a snapshot for a test restore, and ignore the result."""
     with suppress(Failed):
         drill_on_node(host, "/opt/etcd", snapshot)
 
@@ -395,7 +395,7 @@ def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make: Make) 
 
 @root
 def test_root_owned_data_can_be_swapped_and_put_back(make: Make) -> None:
-    """Somebody once started it by hand: that is no reason to fail when all others are stopped."""
+    """etcd was once started by hand as root. The swap must not fail on that once all members are stopped."""
     disks = make()
     disks.live("before")
     before = disks.seen()
@@ -449,7 +449,7 @@ def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
 @root
 @runs("restore/put_back", "restore/put_back_out.owner", "restore/put_back_in.owner")
 def test_restore_made_by_the_first_release_can_be_undone(make: Make) -> None:
-    """It kept what was there in directories of root's, with files of root's in them."""
+    """That release kept the old data in directories and files that belong to root."""
     disks = make()
     disks.live("before")
     before = disks.seen()

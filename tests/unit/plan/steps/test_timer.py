@@ -1,4 +1,4 @@
-"""A backup that a node takes for us, in its own time."""
+"""The step that has a node take a scheduled backup."""
 
 from __future__ import annotations
 

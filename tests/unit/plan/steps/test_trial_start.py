@@ -1,4 +1,4 @@
-"""What is made of a trial start that fails."""
+"""How a failed trial start is reported."""
 
 from __future__ import annotations
 

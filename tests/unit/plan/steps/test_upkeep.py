@@ -1,4 +1,4 @@
-"""Steps that look after a database, on this machine, with an etcdctl that says what etcd's does."""
+"""The steps that maintain a database, on this machine, with a fake etcdctl that gives etcd's real answers."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Program = Callable[[str], tuple[str, ...]]
 
 @pytest.fixture
 def etcdctl(tmp_path: Path) -> Program:
-    """Make a program that notes how it is called, and then does what it is told."""
+    """Return a function that creates a fake etcdctl, which logs its arguments and runs the given commands."""
 
     def make(does: str) -> tuple[str, ...]:
         path = tmp_path / "etcdctl"
@@ -119,7 +119,7 @@ def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program
 def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
     tmp_path: Path, etcdctl: Program
 ) -> None:
-    """The sync comes after etcd's rename, and only where it is asked for."""
+    """The sync comes after etcd's rename, and only if the step asks for it."""
     place = data(tmp_path)
     run(Defragment("n1", etcdctl("exit 0"), str(place), 100, 100, 1.0, sync=True))
     takes_it_away = etcdctl(f"mv {place}/member/snap {place}/away")
@@ -196,7 +196,7 @@ def test_write_check_uses_a_transaction_that_never_writes(tmp_path: Path, etcdct
 
 @dataclass
 class Member:
-    """A member that notes what it is asked, and may refuse."""
+    """A fake member that records its requests, and may refuse them."""
 
     refuses: str = ""
     asked: list[tuple[str, Any]] = field(default_factory=list)

@@ -1,4 +1,4 @@
-"""Which inventory a task takes: what was named, never a folder, and never an example."""
+"""Which inventory a task uses: the named one, and never a folder or an example."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
 
 @pytest.fixture(autouse=True)
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder of one's own, and nothing in the environment."""
+    """Change into an empty folder, and clear the inventory variables."""
     monkeypatch.chdir(tmp_path)
     for name in ("ETCDCTLREMOTE_INVENTORY", "ETCDCTL_REMOTE_INVENTORY"):
         monkeypatch.delenv(name, raising=False)
@@ -99,7 +99,7 @@ def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, her
 
 
 def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
-    """`-i <(sops -d inventory.yaml)`: whoever looked into it would take it away."""
+    """With `-i <(sops -d inventory.yaml)`, an early read would consume the content."""
     os.mkfifo(here / "pipe")
     assert choose_inventory("pipe") == Path("pipe")
 

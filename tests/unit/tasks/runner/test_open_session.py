@@ -1,4 +1,4 @@
-"""The composition root: what is journaled, what is refused, before and without any host."""
+"""Opening a session: what is journaled and what is refused before any host is contacted."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_reading_leaves_no_trace(inventory: Path) -> None:
 
 
 def test_partial_sessions_go_on(inventory: Path) -> None:
-    """Health and status must tell of unreachable hosts, not end at them."""
+    """`health` and `status` must report unreachable hosts instead of failing on them."""
     with open_session(inventory, looking("health")) as opened:
         assert set(opened.unreachable) == {"n1", "n2", "n3"}
         assert not opened.fleet.hosts
@@ -102,7 +102,7 @@ def test_descriptors_of_the_program_are_no_passphrase(
 
 
 class Lockable(CannedHost):
-    """A host that gives its lock, if it does not answer otherwise."""
+    """A host that grants its lock, unless it has another canned answer."""
 
     first_line = "1"
 
@@ -114,7 +114,7 @@ class Lockable(CannedHost):
         return ""
 
     def beat(self) -> None:
-        """It gives its lock for as long as we want."""
+        """Do nothing, because this lock never expires."""
 
     def close(self, patience: float = 2.0) -> None:
         self.asked.clear()
@@ -299,7 +299,7 @@ def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch
 def test_a_host_cannot_take_the_address_of_another(
     inventory: Path, monkeypatch: pytest.MonkeyPatch, theirs: str
 ) -> None:
-    """It would stand in its certificates: whether the inventory gives that one its address, or its host does."""
+    """That address would go into its certificates. The other node may get it from the inventory or from its own host."""
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     text = text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,")
     inventory.write_text(text)

@@ -109,7 +109,7 @@ def filled_in(command):
 
 @pytest.fixture
 def offline(tmp_path, monkeypatch):
-    """An inventory in the current folder, and tasks that end with exit code 3 once their arguments are accepted."""
+    """Write an inventory into the current folder, and make tasks exit 3 once their arguments are accepted."""
 
     def end(*_, **__):
         raise Unreachable("the arguments were accepted")
@@ -173,7 +173,7 @@ def test_only_the_question_and_the_help_of_flags_name_the_flag_that_answers_it()
 
 
 def test_no_message_has_a_command_outside_backticks():
-    """There it would get no inventory, and no check."""
+    """A command outside backticks would get no inventory flag, and would not be tested."""
     names = "|".join(map(re.escape, TASKS))
     bare = re.compile(rf"[ (]({names}) --[a-z]|\b(?:run|use) ({names})(?: and|[,.;]|$)|\bdeploy again\b")
     found = [f"{place}: {text}" for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))]

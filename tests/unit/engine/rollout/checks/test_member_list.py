@@ -1,4 +1,4 @@
-"""Nodes that are no member, members of no inventory, and members that the inventory has moved."""
+"""Nodes that are no members, members that are not in the inventory, and members whose address it has changed."""
 
 from __future__ import annotations
 
@@ -49,7 +49,10 @@ def test_member_with_a_changed_address_is_not_advised_for_removal(tmp_path: Path
 
 @pytest.mark.parametrize("size", [3, 4])
 def test_first_start_is_refused_once_the_member_list_has_changed(tmp_path: Path, size: int) -> None:
-    """As long as the list is the first one, a deploy starts who never was; later it would found another cluster."""
+    """While the list is the original one, a deploy starts a member that never ran.
+
+    Later that would found another cluster.
+    """
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     peer = world.machines["n3"].peer
@@ -76,7 +79,7 @@ def test_first_start_is_refused_once_the_member_list_has_changed(tmp_path: Path,
 
 
 def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
-    """Listed under an id that bootstrap did not give: starting it as new would be another member."""
+    """Its ID is not the one from the bootstrap, so starting it as `new` would create another member."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     peer = world.machines["n3"].peer
@@ -93,7 +96,7 @@ def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
 
 
 def test_member_readded_by_hand_with_its_old_data_is_refused(tmp_path: Path) -> None:
-    """Its host has the data of the one that went: started with that, etcd ends at once, for good."""
+    """Its host has the removed member's data, on which etcd would exit at every start."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n3")
@@ -117,7 +120,7 @@ def test_member_readded_by_hand_with_its_old_data_is_refused(tmp_path: Path) -> 
 def test_member_with_a_copy_of_another_members_data_is_not_started(
     tmp_path: Path, down: tuple[str, ...]
 ) -> None:
-    """Started with it, one member would run twice, and acknowledge for two; whoever has its own data is started."""
+    """The same member would run twice, and acknowledge writes for two. Members with their own data are started."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     ids = {member.name: member.id for member in world.observe().members}

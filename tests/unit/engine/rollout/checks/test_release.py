@@ -1,4 +1,4 @@
-"""Another etcd than the inventory's, put on a host by hand: seen, refused, and what the way out does."""
+"""An etcd version that was installed by hand is detected and refused, and the advice resolves it."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ QEMU = "/usr/libexec/qemu-binfmt/aarch64-binfmt-P"
 
 
 def with_bin(host: HostState, place: PathState) -> HostState:
-    """The same host, with something else where our link goes."""
+    """Return the host with something else in the place of our link to etcd."""
     return replace(host, paths={**host.paths, BIN: place})
 
 
 @pytest.mark.parametrize("copied", ["over the link", "through the link"])
 def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None:
-    """All members run a newer etcd: its data is not for ours. What runs counts, whatever its path is."""
+    """All members run a newer etcd, whose data the inventory's cannot read. The running version counts, not its path."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     program = BIN if copied == "over the link" else None
@@ -89,7 +89,7 @@ def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, pla
 def test_etcd_running_under_qemu_is_not_taken_for_another_release(
     tmp_path: Path, version: str | None
 ) -> None:
-    """/proc names the emulator; the answer, or else our link, says which release it runs."""
+    """/proc names the emulator. The release is taken from the member's answer, or else from our link."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     emulated = with_release(now.hosts["n1"], version, QEMU)

@@ -92,7 +92,7 @@ def test_one_refusal_lists_the_problems_of_all_hosts(tmp_path: Path) -> None:
 def test_log_directory_that_etcd_cannot_write_to_is_refused(
     tmp_path: Path, there: PathState, fits: bool
 ) -> None:
-    """etcd would not start; and it is not ours to change whose it is."""
+    """etcd would not start, and we must not change that directory's owner."""
     world = deployed_world(desired_cluster(tmp_path))
     world.machines["n2"].paths["/var/log/kv"] = there
     want = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/kv/etcd.log]")
@@ -165,7 +165,7 @@ def test_advice_for_a_reinstalled_host_moves_both_data_and_wal_aside(tmp_path: P
 def test_lowering_the_quota_below_the_database_size_is_refused(
     tmp_path: Path, runs: str, wanted: str, refused: bool
 ) -> None:
-    """The member would take no write after its restart; one that is over its quota already can be deployed to."""
+    """The member would refuse writes after its restart. One that is over its quota already does not block a deploy."""
     now = deployed_world(desired_cluster(tmp_path)).observe()
     host = now.hosts["n2"]
     assert host.endpoint
@@ -200,7 +200,7 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
 
 
 def test_changed_cluster_id_is_refused_with_the_command_to_accept_it(tmp_path: Path) -> None:
-    """A restore gives new ids: refused, with the one command that says they are wanted; then its ids are recorded."""
+    """A manual restore gives new IDs. The refusal names the command that accepts them, and then they are recorded."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     hosts = {
@@ -228,12 +228,12 @@ SERVED = Formed(0xABC123, datetime(2026, 11, 21, tzinfo=UTC))
 
 
 def served(want: DesiredState) -> DesiredState:
-    """The same, with certificates that remember the cluster."""
+    """Return the desired state with a store that records that the cluster has run."""
     return replace(want, generation=replace(want.generation, formed=SERVED))
 
 
 def test_cluster_that_once_ran_is_not_bootstrapped_again_on_blank_hosts(tmp_path: Path) -> None:
-    """All hosts blank: reinstalled, or not mounted. The ways out are named; before it ever served, nothing is."""
+    """The hosts may be reinstalled, or their disks not mounted. A cluster that has never served is not refused."""
     want = desired_cluster(tmp_path)
     world = blank_world(want)
     assert plan(want, world.observe())
@@ -247,7 +247,7 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_on_blank_hosts(tmp_path
 
 
 def test_blank_hosts_do_not_bootstrap_beside_unidentified_data(tmp_path: Path) -> None:
-    """One disk is left, its host's marker is gone: the two blank ones would outvote it with an empty log."""
+    """One disk is left, without its marker. The two blank hosts would outvote it with an empty log."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     for name in ("n1", "n2", "n3"):
@@ -293,7 +293,7 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
 def test_without_a_quorum_the_advice_is_to_regain_the_quorum_first(
     tmp_path: Path, gone: tuple[str, ...], way: str
 ) -> None:
-    """`replace-node` would refuse: what brings the quorum back is named instead."""
+    """`replace-node` would be refused without a quorum."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     for name in ("n2", "n3", *gone):
@@ -333,7 +333,7 @@ def test_refuses_hosts_that_lost_everything(tmp_path: Path) -> None:
 
 
 def test_refuses_a_host_that_was_reinstalled(tmp_path: Path) -> None:
-    """Nothing on it says so, but the others list it as a member that was ready once."""
+    """The host itself shows nothing, but the others list it as a member that has started."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n2"] = Machine("n2", world.machines["n2"].peer)
@@ -343,7 +343,7 @@ def test_refuses_a_host_that_was_reinstalled(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -> None:
-    """Nothing would mark the member, or look at its marker: it could start without its data."""
+    """Nothing would write or check the member's marker, so it could start without its data."""
     want = desired_cluster(tmp_path)
     now = (blank_world(want) if fresh else deployed_world(want)).observe()
     file = "/etc/systemd/system/etcd.service.d/mine.conf"
@@ -405,7 +405,7 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
 
 
 def test_refuses_leftover_files_of_another_etcd(tmp_path: Path) -> None:
-    """A database without a log is an unfinished first start only under a unit of ours."""
+    """A database without a log counts as an unfinished first start only under our own unit."""
     data = Data.NO_LOG
     expected = "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files"
     want = desired_cluster(tmp_path)
@@ -444,7 +444,7 @@ def test_refuses_another_version(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("change", ["data", "wal", "config", "user"])
 def test_refuses_to_change_a_members_paths_or_user(tmp_path: Path, change: str) -> None:
-    """At a new place a member would be one without its data, and never start again."""
+    """With a new path, a member would not find its data, and would never start again."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     if change == "user":
@@ -505,7 +505,7 @@ def test_wrong_cluster_id_in_one_marker_is_tolerated_but_not_in_all(tmp_path: Pa
 
 
 def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(tmp_path: Path) -> None:
-    """Somebody had begun it anew by hand, and it was stopped: its log still says whose it is."""
+    """It was started as a new cluster by hand, and then stopped. Its log still shows that cluster's ID."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     host = now.hosts["n3"]

@@ -1,4 +1,4 @@
-"""New leaves are tried before anybody uses them: by themselves, and by the clock of their node."""
+"""New leaves are validated before they are installed, also against their node's clock."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.simulation.deployment import Deployment, DeploymentFactory
 def misfits(
     deployment: Deployment, generation: Generation, now: ClusterState | None = None
 ) -> dict[str, str]:
-    """What is wrong with these certificates, by node; nothing if they are fine."""
+    """Return the faults of these certificates by node; empty if there are none."""
     want = DesiredState(deployment.cluster, generation, {})
     try:
         refuse_invalid_leaves(want, now or deployment.world.observe({}))
@@ -32,7 +32,7 @@ def misfits(
 
 
 def swapped(held: Generation, node: str, kind: Kind, credential: Credential) -> Generation:
-    """The same certificates, but for one."""
+    """Return the generation with one leaf replaced."""
     slot = (node, kind)
     leaf = read_leaf(credential.certificate_pem)
     return replace(
@@ -41,7 +41,7 @@ def swapped(held: Generation, node: str, kind: Kind, credential: Credential) -> 
 
 
 def clocked(deployment: Deployment, node: str, ahead: timedelta) -> ClusterState:
-    """A node whose clock is wrong by so much."""
+    """Return a state in which one node's clock is ahead by this much."""
     now = deployment.world.observe({})
     here = datetime.now(UTC)
     host = replace(now.hosts[node], clock=(here + ahead).timestamp(), asked_at=here.timestamp())
@@ -74,7 +74,7 @@ def test_names_added_to_the_inventory_are_reported_as_missing(make_deployment: D
 
 
 def test_key_of_another_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
-    """Switched to, every new connection would fail."""
+    """After the switch, every new connection would fail."""
     deployment = make_deployment()
     held = deployment.held
     mixed = Credential(
@@ -91,7 +91,7 @@ def test_key_of_another_certificate_is_detected(make_deployment: DeploymentFacto
 def test_validity_is_checked_against_the_nodes_clock(
     make_deployment: DeploymentFactory, ahead: timedelta, said: str
 ) -> None:
-    """An hour behind, a certificate of just now is not valid yet there; a year ahead it is over."""
+    """On a node that is an hour behind, a new certificate is not valid yet. On one that is a year ahead, it has expired."""
     deployment = make_deployment()
     seen = misfits(deployment, deployment.held, clocked(deployment, "n2", ahead))
     assert set(seen) == {"n2"}

@@ -1,4 +1,4 @@
-"""Who asks etcd whether it takes its settings: a host that can."""
+"""Which hosts run a trial start of new settings."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 
 
 def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callable[..., Deployment]) -> None:
-    """A package's purge deletes it: nothing could start as him there, and `replace-node` makes him anew."""
+    """Purging a package deletes the user. No trial can run as that user, and `replace-node` creates it again."""
     deployment = make_deployment()
     now = deployment.world.observe({})
     hosts = {
@@ -28,7 +28,7 @@ def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callabl
 
 
 def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Callable[..., Deployment]) -> None:
-    """The unit is tried before its directories are there, as `restore` does; a mistyped one is found."""
+    """As in `restore`, the unit is tried before its directories exist. A mistyped directory is still found."""
     deployment = make_deployment()
     cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
     want = DesiredState(cluster, deployment.session().certs.prepare(), {})

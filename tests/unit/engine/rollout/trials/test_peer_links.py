@@ -1,4 +1,4 @@
-"""Who is cut off: only a member that ran all along, in silence, beside ports that are closed."""
+"""A member counts as cut off only if it kept running, does not answer, and the peer ports are closed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ CLOSED = {
 
 
 def cluster(*silent: HostState) -> ClusterState:
-    """Three members that serve, but for those given."""
+    """Return three serving members, with the given hosts in their place."""
     members = (Member(1, "n1", ("p",), ("c",)),)
     serving = Endpoint(7, 1, "3.6.14", 1, 2, 9, 9, 1, 1, False, 1)
     hosts = {
