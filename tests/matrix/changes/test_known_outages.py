@@ -1,4 +1,4 @@
-"""What released tools got wrong while they changed a running etcd, on real nodes: the gate stands in the way.
+"""Known outages that other tools caused while they changed a running etcd. On real nodes, the gate prevents each.
 
 `tests/unit/engine/rollout/test_known_outages.py` simulates the same ten incidents. Here, too, each is
 tried twice: as it is, where it is refused and applications go on writing; and with the gate taken out of the

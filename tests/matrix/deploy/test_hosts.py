@@ -24,7 +24,7 @@ systemd-run -q --wait "$@" >/dev/null 2>&1 && echo yes || echo no"""
 
 
 def bad(lab: labs.Lab, change: ClusterSpec | None = None, *, network: bool = False) -> list[Finding]:
-    """Return the preflight's findings that are no pass."""
+    """Return the preflight's warnings and failures."""
     with connected(lab) as (cluster, generation, fleet):
         found = checks.run(change or cluster, generation, fleet, checks.Scope(network=network))
     return [finding for finding in found if finding.result is not Grade.PASS]

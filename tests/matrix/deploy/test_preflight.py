@@ -36,7 +36,7 @@ def check(lab: labs.Lab) -> tuple[Finding, ...]:
 
 
 def bad(lab: labs.Lab) -> list[Finding]:
-    """Return the findings that are no pass."""
+    """Return the warnings and failures."""
     return [finding for finding in check(lab) if finding.result is not Grade.PASS]
 
 
