@@ -34,7 +34,7 @@ def advise_replacing(cluster: ClusterSpec) -> str:
         inventory = new_inventory_path(cluster, "new")
         init = f"init --cluster {cluster.name} {_node_flags(cluster)} -i {inventory}"
         commands = f"`{init}`, then `deploy --replace -i {inventory}`"
-    return f"If no key was ever written to it, you can instead move it aside and start again: run {commands}"
+    return f"If no key was ever written to it, you can instead start again: run {commands}"
 
 
 def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:

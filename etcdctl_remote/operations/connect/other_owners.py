@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.other_installation import advise_both_ways, look_command
+from ...desired.inventory.other_installation import advise_attaching, advise_both_ways, look_command
 from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
 from ...engine.rollout.checks.identity import (
@@ -70,8 +70,12 @@ def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeo
             other_installations,
         )
     is_half_adopted = describe_adoption(hosts) and foreign.keys() == other_installations.keys()
-    formed = any(host.marker for host in hosts.values())
-    hint = CONTINUE if is_half_adopted else _advise(cluster, foreign, other_installations, formed=formed)
+    may_replace = duties.task == "deploy" and not any(host.marker for host in hosts.values())
+    hint = (
+        CONTINUE
+        if is_half_adopted
+        else _advise(cluster, foreign, other_installations, may_replace=may_replace)
+    )
     if not duties.needs_all_hosts and foreign.keys() != hosts.keys():
         return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in foreign.items()})
     foreign_data = {
@@ -100,13 +104,16 @@ def _refuse_open_adoption(
 
 
 def _advise(
-    cluster: ClusterSpec, foreign: Mapping[str, str], other_installations: Mapping[str, str], *, formed: bool
+    cluster: ClusterSpec,
+    foreign: Mapping[str, str],
+    other_installations: Mapping[str, str],
+    *,
+    may_replace: bool,
 ) -> str:
     """Say what to do about the `foreign` hosts: those with `other_installations`, and those of another cluster."""
     adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
-    ways = f"to take that cluster over, run {adopt}"
-    if not formed:
-        ways = f"{advise_both_ways(cluster)}. To take a working cluster over, run {adopt}"
+    ways = advise_both_ways(cluster) if may_replace else f"to look at that etcd, {advise_attaching(cluster)}"
+    ways += f". To take a working cluster over, run {adopt}"
     hints = [f"{ways}. {LEAVE_HINT}"] if other_installations else []
     if foreign.keys() != other_installations.keys():
         hints.append(OTHER_CLUSTER_HINT)

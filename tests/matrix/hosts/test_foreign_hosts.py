@@ -86,6 +86,7 @@ def recognised(lab: Lab, *task: str, says: str) -> None:
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", says)
     assert not [word for word in HARMFUL if word in f"{done.out}{done.err}"], done
+    assert ("--replace" in done.err) == (task[0] == "deploy"), done
 
 
 def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) -> None:
@@ -97,6 +98,8 @@ def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) ->
             recognised(lab3, task, says=runs)
         for words in (*CHANGING, *((task, "--confirm", lab3.name) for task in NAMING)):
             recognised(lab3, *words, says=runs)
+        replacing = drive.run(lab3, "deploy", "--replace", "--confirm", lab3.name)
+        assert (replacing.code, "the key precious was written" in replacing.err) == (4, True), replacing
     assert get(lab3) == ["kept"] * 3
     assert not (lab3.state / "certs").exists()
 
