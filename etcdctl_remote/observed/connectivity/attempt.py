@@ -60,6 +60,14 @@ BLOCKED = (Reach.REFUSED, Reach.TIMEOUT)
 
 
 @dataclass(frozen=True)
+class TimeLimits:
+    """Seconds for the TCP connection, and for each answer on it."""
+
+    dial: float = DIAL_SECONDS
+    answer: float = DIAL_SECONDS
+
+
+@dataclass(frozen=True)
 class Destination:
     """Where to connect."""
 
@@ -119,7 +127,7 @@ def connect(
     address: str,
     own: Credential | None,
     *,
-    dial_seconds: float = DIAL_SECONDS,
+    limits: TimeLimits = TimeLimits(),
 ) -> Reply:
     """Connect to `address` as a peer or a client of `url` would. Never raises.
 
@@ -130,9 +138,9 @@ def connect(
         context = unverified_context(own, HTTP1 if is_peer else HTTP2) if url.has_tls else None
     except (ssl.SSLError, ValueError) as error:
         return Reply(Reach.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
-    request = PortRequest(context, MEMBERS if is_peer else None, DIAL_SECONDS, url.host)
+    request = PortRequest(context, MEMBERS if is_peer else None, limits.answer, url.host)
     try:
-        return try_port(host, Destination(address, url.port, dial_seconds), request)
+        return try_port(host, Destination(address, url.port, limits.dial), request)
     except (Problem, ValueError) as error:
         return Reply(Reach.UNTRIED, describe_error(error))
 

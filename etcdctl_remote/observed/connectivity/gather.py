@@ -28,8 +28,8 @@ from ..member.member_state import Member
 from ..member.own_list import ask_own_list
 from ..state import HostState
 from . import bash_dial, firewall, host_facts, routes
-from .attempt import Reach, Reply, connect
-from .connections import MAX_HOSTS_FOR_ALL_PAIRS, WITNESSES, Connection
+from .attempt import Reach, Reply, TimeLimits, connect
+from .connections import DIAL_SECONDS, MAX_HOSTS_FOR_ALL_PAIRS, WITNESSES, Connection
 from .evidence import SYSTEM_CAS, Attempt, ConnectionEvidence, MemberFacts, Path
 from .routes import IpRoute, Routes
 from .setup import MemberSetup, Port, Subject
@@ -37,6 +37,8 @@ from .sockets import as_address
 from .tls_files import key_flags, peer_client_flag, tls_flags
 
 LOG_LINES = 400
+TO_UNHEALTHY = TimeLimits(DIAL_SECONDS, DIAL_SECONDS)
+"""A member that is not ready never answers a client. A healthy one gets longer, because a doubt refuses its restart."""
 
 
 @dataclass(frozen=True)
@@ -161,7 +163,8 @@ def _peer_credential(member: MemberFacts, keys: Mapping[str, Secret]) -> Credent
 def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
     """Ask a member that is not ready for its member list. etcd checks our source address, so the loopback comes last."""
     urls = member.setup.urls(Port.PEER.listen)
-    if not (urls and member.runs) or member.setup.own_network:
+    was_asked = member.setup.stored_peer is not None  # by `examine`, with the certificate from our store
+    if not (urls and member.runs) or member.setup.own_network or was_asked:
         return ()
     url = min(urls, key=lambda url: url.is_local)
     own = sorted(map(str, member.host.addresses), key=lambda address: address not in member.setup.addresses)
@@ -211,7 +214,8 @@ def _try(
     if not _leads_to(evidence, path, route):
         return Attempt(path, route, Reply(Reach.UNTRIED, f"{route.address} is no address of {path.target}"))
     own = peer if path.side is Port.PEER else target.setup.client
-    reply = connect(host, path.side, path.url, str(route.address), own)
+    limits = TimeLimits() if target.observed.health.ok else TO_UNHEALTHY
+    reply = connect(host, path.side, path.url, str(route.address), own, limits=limits)
     return Attempt(path, route, reply, anonymous=path.url.has_tls and own is None)
 
 

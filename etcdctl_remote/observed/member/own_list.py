@@ -4,17 +4,15 @@ from __future__ import annotations
 
 from ...pki.authority import Credential
 from ...remote.host import Host
-from ..connectivity.attempt import connect
+from ..connectivity.attempt import TimeLimits, connect
 from ..connectivity.setup import Port, Url
 from . import etcdctl
 from .member_state import Member
 
-DIAL_SECONDS = 1.0
+LIMITS = TimeLimits(dial=1.0)
 """The connection stays on the member's own host. A firewall that drops even that must not hold up a diagnosis."""
 
 
 def ask_own_list(host: Host, url: Url, address: str, peer: Credential | None) -> tuple[Member, ...]:
     """Return the list; empty if the member does not answer."""
-    return etcdctl.listed_by_peer_port(
-        connect(host, Port.PEER, url, address, peer, dial_seconds=DIAL_SECONDS).body
-    )
+    return etcdctl.listed_by_peer_port(connect(host, Port.PEER, url, address, peer, limits=LIMITS).body)

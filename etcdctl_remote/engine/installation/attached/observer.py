@@ -17,7 +17,9 @@ from ....errors import NotOurs, Problem, TimedOut, in_full, message_without_host
 from ....etcd_api.gateway import ERRORS, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
+from ....observed.certificates.tls import HTTP2
 from ....observed.certificates.wire import LINK_SECONDS, active_peers
+from ....observed.connectivity.attempt import Destination, PortRequest, Reach, try_port
 from ....observed.connectivity.setup import MemberSetup, Subject, names_in_inventory
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
@@ -223,11 +225,14 @@ class AttachedObserver(Observer):
         observed = replace(observed, installed=config, overrides=tuple(overrides(member.etcd)))
         if not observed.unit.running or observed.unit.frozen:
             return observed, None
+        silence = replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}")
         try:
+            if observed.unit.sub == "start" and self._is_silent(host, member):
+                return silence, None
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
             answer = answers.ask_status_and_members(etcd, quorum=False)
         except (ConnectionRefusedError, TimeoutError):
-            return replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}"), None
+            return silence, None
         except ERRORS as error:
             return replace(observed, endpoint_error=in_full(host.name, error)), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
@@ -238,6 +243,13 @@ class AttachedObserver(Observer):
                 observed, self.connections.metrics(host, *member.place) or ""
             )
         return replace(observed, endpoint=answer.endpoint, own_members=answer.members or ()), etcd
+
+    def _is_silent(self, host: Host, member: AttachedMember) -> bool:
+        """Wait only briefly for an etcd that systemd has not seen ready. A wrapper may have lost that notification."""
+        if member.etcd.is_wrapped:
+            return False
+        request = PortRequest(self.connections.context(host.name, HTTP2), path=None, seconds=LINK_SECONDS)
+        return try_port(host, Destination(*member.place), request).outcome is Reach.SILENT
 
     def _follow_restart(self, host: Host, pid: int) -> AttachedMember:
         """Find a member again after a start, if that may have changed its address or revealed its settings."""
