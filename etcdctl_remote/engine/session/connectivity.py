@@ -54,7 +54,8 @@ def follow_connections(
     subjects = []
     for name, observed in sorted(state.hosts.items()):
         if setup := observer.member_setup(name, observed):
-            subjects.append(Subject(session.fleet.hosts[name], setup, observed))
+            was_asked = setup.stored_peer is not None and not state.has_quorum
+            subjects.append(Subject(session.fleet.hosts[name], setup, observed, was_asked))
         else:
             untested[name] = "no etcd with known settings runs there"
     evidence = gather(session.fleet, subjects, observer.outsiders(), sides)

@@ -101,7 +101,9 @@ def _read(subject: Subject) -> _Reading:
     }
     facts = replace(facts, key_fits=key_fits)
     peer = _peer_credential(facts, keys)
-    stored = observed.members or observed.own_members or _ask_own_port(host, facts, peer)
+    stored = observed.members or observed.own_members
+    if not (stored or subject.was_asked):
+        stored = _ask_own_port(host, facts, peer)
     return _Reading(replace(facts, stored=stored), peer)
 
 
@@ -163,8 +165,7 @@ def _peer_credential(member: MemberFacts, keys: Mapping[str, Secret]) -> Credent
 def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
     """Ask a member that is not ready for its member list. etcd checks our source address, so the loopback comes last."""
     urls = member.setup.urls(Port.PEER.listen)
-    was_asked = member.setup.stored_peer is not None  # by `examine`, with the certificate from our store
-    if not (urls and member.runs) or member.setup.own_network or was_asked:
+    if not (urls and member.runs) or member.setup.own_network:
         return ()
     url = min(urls, key=lambda url: url.is_local)
     own = sorted(map(str, member.host.addresses), key=lambda address: address not in member.setup.addresses)

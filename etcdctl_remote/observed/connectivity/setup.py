@@ -157,3 +157,5 @@ class Subject:
     host: Host
     setup: MemberSetup
     observed: HostState
+    was_asked: bool = False
+    """Whether `examine` has asked for its own member list already."""
