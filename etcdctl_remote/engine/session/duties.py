@@ -11,7 +11,6 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Literal
 
 from ...desired.inventory.abilities import allows
-from ...desired.inventory.other_installation import advise_attaching, advise_replacing
 from ...errors import Refused
 from ...values.codes import Coded
 
@@ -160,5 +159,7 @@ def refuse_attached(cluster: ClusterSpec, task: str) -> None:
         message = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
         hint = "`help attached` lists the tasks that work"
         if task == "deploy":
-            hint = f"to mend its etcd, {advise_attaching(cluster)}; {hint}. {advise_replacing(cluster)}"
+            from ...desired.inventory import other_installation  # noqa: PLC0415 (`health` loads this module)
+
+            hint = f"{other_installation.advise_both_ways(cluster)}. Otherwise, {hint}"
         raise Refused(Coded("not-managed", message), hint)

@@ -3,9 +3,9 @@
 # Arguments: $1 its data directory, $2 its `wal-dir` or nothing.
 # Writes: nothing.
 
-. lib/disk.sh
 . lib/holds.sh
 . lib/section.sh
+. lib/unmounted.sh
 
 data=$1
 wal=

@@ -1,6 +1,8 @@
 #!/bin/sh
 # Functions that print the free space and the missing mounts of `$data` and `$wal`.
 
+. lib/unmounted.sh
+
 # One `df` gives both sections, each with the columns of `df -P`.
 disks() {
   space=''
@@ -25,17 +27,4 @@ unmounted() {
   set -- "$wal"/*.wal
   [ -z "$wal" ] || [ ! -e "$1" ] || [ -e "$wal/wal" ] || echo unlinked
   unmounted_above "$data" ${wal:+"$wal"}
-}
-
-# Directories without blanks
-unmounted_above() {
-  for place in $(readlink -m -- "$@"); do
-    while [ -n "$place" ]; do
-      name=$(systemd-escape -p --suffix=mount -- "$place") || return 0
-      case $(systemctl show -p LoadState -p ActiveState -- "$name") in
-        *=loaded*=inactive* | *=inactive*=loaded* | *=loaded*=failed* | *=failed*=loaded*) printf '%s\n' "$name $place" ;;
-      esac
-      place=${place%/*}
-    done
-  done 2>/dev/null
 }
