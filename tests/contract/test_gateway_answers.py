@@ -125,7 +125,8 @@ def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
         port = etcd.cluster.ports.client
         asked.open_ahead(etcd.cluster, {here.name: here})
         assert (asked.reaches(here, ADDRESS, port), asked.auth_seen) == (True, False)
-        assert asked.ask(here, ADDRESS, port) == answers_of(etcd)
+        # etcd commits its database just after its start, which changes the size between two readings.
+        until(lambda: asked.ask(here, ADDRESS, port) == answers_of(etcd), "the same answers as etcdctl")
         assert here.dialled == 1
 
 
