@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import yaml
@@ -64,6 +64,9 @@ FAILURES = {
 
 
 def fail(cluster, failure):
+    """Without a start timeout, systemd does not restart a waiting member while the operator does."""
+    patient = {"TimeoutStartSec": "infinity"}
+    cluster.working = {name: replace(setup, limits=patient) for name, setup in cluster.working.items()}
     changed = {
         name: setup.with_settings(failure.wrong(name, cluster.working))
         for name, setup in cluster.working.items()
@@ -96,10 +99,10 @@ def start_again(lab, done):
     inventory = Path(init[-1]) if "-i" in init else lab.inventory
     written = yaml.safe_load(inventory.read_text())
     inventory.write_text(yaml.safe_dump(written | {"release": {"archive": releases.pattern()}}))
-    replace = printed(done, "deploy --replace")
-    asked = typed(lab, replace, "-y")
+    replacing = printed(done, "deploy --replace")
+    asked = typed(lab, replacing, "-y")
     assert (asked.code, f"--confirm {lab.name}" in asked.err) == (2, True), asked
-    assert typed(lab, replace, "--confirm", lab.name).code == 0
+    assert typed(lab, replacing, "--confirm", lab.name).code == 0
     inventory.replace(lab.inventory)
 
 
