@@ -162,7 +162,7 @@ def test_symptoms_quote_what_the_program_prints():
 def test_headings_that_messages_name_exist():
     sources = "".join(path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
     named = re.findall(r"""(?:troubleshooting\.md["']\)|_PAGE)}, "([^"]+)\"""", sources)
-    assert len(named) >= 3
+    assert len(named) >= 4
     assert set(named) <= set(re.findall(r"^## (.+)$", manual("troubleshooting.md"), re.M))
     assert [
         name for name in re.findall(r"""page\(["'](.+?)["']""", sources) if not (ROOT / name).is_file()

@@ -20,16 +20,18 @@ from ...engine.session import ownership
 from ...engine.session.duties import Duties
 from ...engine.session.session import Session
 from ...errors import NotOurs, split_answers
+from ...local.installed import page
 from ...observed.host.answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Host
 from ..unfinished.traces import has_traces, trace_paths
 
+PACKAGE_PAGE = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
 LEAVE_HINT = (
     "Otherwise leave that etcd as it is, and put other hosts in `nodes` (or choose another `paths.data`, if only its "
     "data is left). To copy its data to those, save a snapshot with its own etcdctl, then run "
-    "`restore --from FILE --foreign`"
+    f"`restore --from FILE --foreign`. If it came with a package, see {PACKAGE_PAGE}"
 )
 OTHER_CLUSTER_HINT = (
     "to manage another cluster, use its own inventory (`-i FILE`) and certs folder; "

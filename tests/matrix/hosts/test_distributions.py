@@ -45,7 +45,14 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     execute(first, f"{INSTALL} && systemctl disable -q --now etcd && mv /var/lib/etcd /srv/others")
 
     execute(third, INSTALL)
-    drive.fails(lab3, 4, "n3: etcd", "from another installation is running here", "`deploy --replace")
+    drive.fails(
+        lab3,
+        4,
+        "n3: etcd",
+        "from another installation is running here",
+        "An etcd package is installed",
+        "`deploy --replace",
+    )
     execute(third, "apt-get purge -y etcd-server")
 
     said = _findings(lab3)

@@ -65,7 +65,8 @@ def kept_claims(kept: Objects, present: Objects, live: LiveObjects, naming: Nami
     claims = _bound(kept.values(), places.CLAIMS)
     volumes = live.staying(claim.bound_to for claim in claims)
     for claim in claims:
-        now, volume = present.get(claim.key), volumes.get(claim.bound_to)
+        now = present.get(claim.key)
+        volume = volumes.get(claim.bound_to)
         if now is None or now.opaque:
             continue
         if now.bound_to == claim.bound_to and not (volume and _is_taken(volume, now)):
