@@ -21,7 +21,7 @@ from etcdctl_remote.plan.journal_entries import beside
 from tests.journals import read
 from tests.lab import faults
 
-from . import clients, drive
+from . import clients, drive, short_deadlines
 from .killing import CUT, KILLED, last_run
 from .matrix_tasks import HEALTHY, TASKS, Task, base, bring, healthy, moved_to, within
 
@@ -177,22 +177,32 @@ def _freeze(lab: Lab, node: LabNode) -> None:
 
 
 NONE = Fault("no fault")
+"""Not a column of its own: `everywhere` begins with such a run."""
+PARTITIONED = Fault("2380 partitioned", _part, _rejoin_peers, parts=True)
 REBOOTED = Fault("node rebooted", _reboot, starts=1)
 KILLED_TOOL = Fault("kill -9")
 IN_TURN = (KILLED_TOOL, Fault("cable pulled", _pull, _rejoin), REBOOTED)
 """The faults that strike after a step. They take turns by step, and each task starts with a different one."""
 FAULTS = (
-    NONE,
     Fault("SSH cut", _cut_ssh),
     Fault("one other node down", _down, _up, early=True, starts=1),
     REBOOTED,
     Fault("2380 partitioned for 5 s", _part_briefly, parts=True),
     Fault("disk full", _fill, _free, _small, starts=None),
     Fault("etcd stopped for 2 election timeouts", _freeze),
-    Fault("2380 partitioned", _part, _rejoin_peers, parts=True),
+    PARTITIONED,
     Fault("disk full from the start", _fill, _free, _small, early=True, starts=None),
     Fault("struck after each step", each=True),
 )
+REAL_DEADLINES = {
+    ("restart", PARTITIONED.name),
+    ("rotate-certs", PARTITIONED.name),
+    ("defrag", PARTITIONED.name),
+    ("add-node", PARTITIONED.name),
+    ("remove-node", PARTITIONED.name),
+    ("restart", "one other node down"),
+}
+"""One cell for each deadline that a fault can outlast. In the other cells, the run under the fault has short deadlines."""
 
 
 FORGET = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null; rm -rf /var/lib/etcd.big
@@ -262,7 +272,7 @@ def once_more(lab: Lab, task: Task) -> None:
 
 
 def everywhere(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
-    """Run a task once for each of its steps, with a fault after that step."""
+    """Run a task without a fault, and then once for each of its steps, with a fault after that step."""
     points = range(cell(lab, task, NONE, folder).steps)
     first = TASKS.index(task)
     struck = [IN_TURN[(first + point) % len(IN_TURN)] for point in points]
@@ -278,14 +288,15 @@ def _under(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive
     """Run a task while a fault strikes. Return the run, and the name of the struck node or an empty string."""
     words = task.typed(lab)
     node = lab.node(task.other)
-    if fault.strike is spare:
+    if fault is NONE:
         return drive.finish(drive.start(lab, *words), LONGEST), ""
+    program = drive.PROGRAM if (task.name, fault.name) in REAL_DEADLINES else short_deadlines.PROGRAM
     if fault.early:
         fault.strike(lab, node)
-        return drive.finish(drive.start(lab, *words), LONGEST), node.name
+        return drive.finish(drive.start(lab, *words, program=program), LONGEST), node.name
     journal = beside(lab.inventory)
     known = len(read(journal)) if journal.is_file() else 0
-    process = drive.start(lab, *words)
+    process = drive.start(lab, *words, program=program)
     struck = _strikes(lab, task.step if point is None else point, process, known) or node.name
     fault.strike(lab, lab.node(struck))
     return drive.finish(process, LONGEST), struck
@@ -386,7 +397,7 @@ In both cases every acknowledged write is there, all members hold the same data,
 than the task needs. "Struck after each step" stands for several runs. Each run is interrupted after a different step,
 by `kill -9`, a cut link or a reboot. In that column, **stop** means that at least one run stopped.
 
-`make matrix PART=faults` writes this page (etcd {version}, Debian 12).
+`make matrix PART=faults` writes this page (etcd {version}, Debian 12). In most cells, it shortens the task's waits.
 """
 
 

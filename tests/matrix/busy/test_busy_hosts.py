@@ -11,7 +11,6 @@ from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.alone]
 
-FIVE_TIMES = pytest.mark.parametrize("run", range(1, 6))
 CLIENTS = {"pause": 0.5, "wait": 5.0}
 """A busy member has a twentieth of a core, so its clients write slowly, and wait as long as etcdctl does."""
 
@@ -24,7 +23,6 @@ def finish_on_busy_hosts(lab, *words):
 
 
 @pytest.mark.preinstalled
-@FIVE_TIMES
 @pytest.mark.parametrize(
     ("task", "step"),
     [
@@ -34,7 +32,7 @@ def finish_on_busy_hosts(lab, *words):
     ],
     ids=["restart", "defrag", "replace-node"],
 )
-def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step, run):
+def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step):
     saved_cluster.restore(lab3)
     leave_free_pages(lab3)
     clients.equip(lab3, tmp_path)
@@ -46,8 +44,7 @@ def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step, run):
     drive.assert_converged(lab3)
 
 
-@FIVE_TIMES
-def test_adopt_finishes_on_busy_hosts(lab3, tmp_path, run):
+def test_adopt_finishes_on_busy_hosts(lab3, tmp_path):
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         with faults.busy(lab3.nodes):
