@@ -19,6 +19,7 @@ from tests.lab import owners
 
 from . import table
 from .floor import Floor
+from .last_release import compare_with_last_release
 from .program import CHECKOUT, Program
 from .rounds import Bench, Samples, floor_of
 from .sizes import KEYS, measure_sizes
@@ -26,15 +27,14 @@ from .timing import Stopwatch
 
 NAME = "bench"
 VERSION = releases.FOR_TESTS[0]
+PARTS = ("first-deploy", "daily", "near", "far", "sizes", "last-release")
 
 
 def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     """Read the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=5, help="how often all but the sizes is measured")
-    parser.add_argument(
-        "--part", choices=("first-deploy", "daily", "near", "far", "sizes"), help="measure only that"
-    )
+    parser.add_argument("--rounds", type=int, default=3, help="how often everything is measured")
+    parser.add_argument("--part", choices=PARTS, help="measure only that")
     parser.add_argument("--sizes", nargs="+", choices=KEYS, default=list(KEYS), help="of the large databases")
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
@@ -53,31 +53,38 @@ def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
     archive = releases.ensure(VERSION, say=say)
     near = Samples()
     far = Samples()
+    sizes = Samples()
     owners.sweep(say)
     command = tuple(shlex.split(wanted.program)) or CHECKOUT
-    rounds = 0 if wanted.part == "sizes" else wanted.rounds
-    for number in range(1, rounds + 1):
+    for number in range(1, wanted.rounds + 1):
         say(f"round {number} of {wanted.rounds}")
-        with _new_lab(say) as watch:
-            program = Program(command, watch.lab.inventory)
-            bench = Bench(watch, program, floor_of(watch, archive), say, near, far)
-            if wanted.part == "first-deploy":
-                bench.first_deploy()
-            if wanted.part == "daily":
-                bench.daily()
-            if wanted.part in (None, "near"):
-                bench.round()
-            if wanted.part in (None, "far"):
-                bench.far_round()
-            if wanted.padded and wanted.part in (None, "near") and number == wanted.rounds:
-                bench.big_archive(watch.folder, wanted.padded << 20)
-    sizes = Samples()
-    if wanted.part in (None, "sizes"):
-        with _new_lab(say) as watch:
-            program = Program(command, watch.lab.inventory)
-            floor = Floor(watch.lab, reader.load(watch.lab.inventory), archive, watch.folder)
-            measure_sizes(Bench(watch, program, floor, say, sizes), wanted.sizes)
+        if wanted.part != "sizes":
+            with _new_lab(say) as watch:
+                program = Program(command, watch.lab.inventory)
+                _measure_round(
+                    Bench(watch, program, floor_of(watch, archive), say, near, far), wanted, number
+                )
+        if wanted.part in (None, "sizes"):
+            with _new_lab(say) as watch:
+                program = Program(command, watch.lab.inventory)
+                floor = Floor(watch.lab, reader.load(watch.lab.inventory), archive, watch.folder)
+                measure_sizes(Bench(watch, program, floor, say, sizes), wanted.sizes)
     return {"near": near.by_name, "far": far.by_name, "sizes": sizes.by_name}
+
+
+def _measure_round(bench: Bench, wanted: argparse.Namespace, number: int) -> None:
+    if wanted.part == "first-deploy":
+        bench.first_deploy()
+    if wanted.part == "daily":
+        bench.daily()
+    if wanted.part in (None, "last-release"):
+        compare_with_last_release(bench, number)
+    if wanted.part in (None, "near"):
+        bench.round()
+    if wanted.part in (None, "far"):
+        bench.far_round()
+    if wanted.padded and wanted.part in (None, "near") and number == wanted.rounds:
+        bench.big_archive(bench.watch.folder, wanted.padded << 20)
 
 
 @contextmanager

@@ -87,13 +87,13 @@ class Bench:
         self._behind_closed_ports()
         self._restarts()
         with faults.busy(self.watch.lab.nodes):
-            self._measure("ssh true, busy hosts", self.floor.true())
-            self._measure("restart, busy hosts", self.program.restart())
+            self.measure("ssh true, busy hosts", self.floor.true())
+            self.measure("restart, busy hosts", self.program.restart())
 
     def first_deploy(self) -> None:
         """Measure the floor of the first deploy, and then the first deploy."""
-        self._fresh()
-        self._measure("ssh deploy", self.floor.deploy())
+        self.reset_nodes()
+        self.measure("ssh deploy", self.floor.deploy())
         self._from_nothing("deploy")
 
     def far_round(self) -> None:
@@ -113,19 +113,19 @@ class Bench:
             far._text()
 
     def _from_nothing(self, name: str, program: str = "") -> None:
-        self._fresh()
+        self.reset_nodes()
         if program:
             each(self.watch.lab.nodes, lambda node: lend(node, program))
         self.program.forget()
-        self._measure(name, self.program.deploy())
+        self.measure(name, self.program.deploy())
 
     def _short(self) -> None:
-        self._measure("ssh true", self.floor.true())
-        self._measure("health", self.program.health())
-        self._measure("status", self.program.status())
-        self._measure("deploy, nothing to do", self.program.deploy())
-        self._measure("rotate-certs", self.program.rotate())
-        self._measure("--help", self.program.help())
+        self.measure("ssh true", self.floor.true())
+        self.measure("health", self.program.health())
+        self.measure("status", self.program.status())
+        self.measure("deploy, nothing to do", self.program.deploy())
+        self.measure("rotate-certs", self.program.rotate())
+        self.measure("--help", self.program.help())
 
     def _behind_closed_ports(self) -> None:
         """Measure the slowest `status`: no member is ready, and every connection between them times out."""
@@ -135,29 +135,29 @@ class Bench:
             lab.nodes,
             lambda node: execute(node, "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"),
         )
-        self._measure("status, peer ports closed", self.program.status())
+        self.measure("status, peer ports closed", self.program.status(), exit_code=1)
         faults.rejoin(lab)
         each(lab.nodes, lambda node: execute(node, "timeout 60 systemctl start etcd"))
 
     def _restarts(self) -> None:
-        self._measure("ssh restarts", self.floor.restart())
-        self._measure("restart", self.program.restart())
+        self.measure("ssh restarts", self.floor.restart())
+        self.measure("restart", self.program.restart())
 
     def _text(self) -> None:
         """Save and restore a database of text. Over the slow line, also copy it to each node as it is."""
-        with self._client() as client:
+        with self.client() as client:
             fill_with_text(client, TEXT)
-        self._measure("backup of text", self.program.backup())
-        self._measure("restore of text", self.program.restore())
+        self.measure("backup of text", self.program.backup())
+        self.measure("restore of text", self.program.restore())
         if self.watch.line is None:  # not the first runs: a first restore takes longer than the next
             self._also_uncompressed("backup again", Program.backup)
             self._also_uncompressed("restore again", Program.restore)
         else:
-            self._measure("ssh copies of text", self.floor.upload(self.program.newest_backup()))
+            self.measure("ssh copies of text", self.floor.upload(self.program.newest_backup()))
 
     def _random(self) -> None:
         """Save and restore a database that does not shrink."""
-        with self._client() as client:
+        with self.client() as client:
             fill(client, TEXT // 1_000_000)
         self.watch.run(self.program.backup())  # the first one also makes the key that signs
         self._also_uncompressed("backup of random", Program.backup)
@@ -169,9 +169,9 @@ class Bench:
             return
         runs = [(name, "c.SMALL"), (f"{name}, no gzip", "1 << 60")]
         for row, size in (*runs, *reversed(runs)):
-            self._measure(row, task(self.program.compressing_from(size)))
+            self.measure(row, task(self.program.compressing_from(size)))
 
-    def _client(self) -> closing[GatewayClient]:
+    def client(self) -> closing[GatewayClient]:
         node = self.watch.lab.nodes[0]
         return closing(GatewayClient(node, trusted(node, self.watch.folder)))
 
@@ -185,11 +185,11 @@ class Bench:
         path.write_text(access.inventory(lab, OLDER), "utf-8")
         releases.ensure(OLDER, say=self.say)
         older = replace(self.program, inventory=path)
-        self._fresh()
+        self.reset_nodes()
         older.forget()
         self.watch.run(older.deploy())
         time.sleep(JUST_BOOTED)  # the gate waits that long for a host that came up just now
-        sample = self._measure("upgrade", older.upgrade(NEWER))
+        sample = self.measure("upgrade", older.upgrade(NEWER))
         away = max(int(seconds) for seconds in each(lab.nodes, lambda node: execute(node, AWAY)))
         self.samples.add("stop to ready, upgrade", Sample(away / 1e6, 0.0, 0.0, 0))
         turns = max(map(float, each(lab.nodes, lambda node: execute(node, READY)))) - older.turned()
@@ -205,7 +205,7 @@ class Bench:
         """
         execute(self.watch.lab.nodes[0], FILL)
         with faults.slowed(self.watch.lab.nodes, LINK):
-            sample = self._measure("backup, not drilled", self.program.backup("--no-drill"))
+            sample = self.measure("backup, not drilled", self.program.backup("--no-drill"))
             seconds, size = self.program.streamed()
             self.samples.add("snapshot streamed", replace(sample, seconds=seconds))
             login = self.watch.run(self.floor.login())
@@ -231,15 +231,15 @@ class Bench:
         path = lab.state / "big.yaml"
         text = access.inventory(lab, str(self.floor.cluster.version))
         path.write_text(text.replace(releases.pattern(), str(archive)), "utf-8")
-        self._fresh()
+        self.reset_nodes()
         self.program.forget()
-        self._measure("deploy, padded archive", replace(self.program, inventory=path).deploy())
+        self.measure("deploy, padded archive", replace(self.program, inventory=path).deploy())
 
-    def _fresh(self) -> None:
+    def reset_nodes(self) -> None:
         faults.reset(self.watch.lab)
 
-    def _measure(self, name: str, argv: tuple[str, ...]) -> Sample:
-        sample = self.watch.run(argv)
+    def measure(self, name: str, argv: tuple[str, ...], *, exit_code: int = 0) -> Sample:
+        sample = self.watch.run(argv, exit_code=exit_code)
         self.samples.add(name, sample)
         self.say(f"{name}{', far' if self.watch.line else ''}: {sample.seconds:.2f} s")
         return sample

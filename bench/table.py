@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass
 from statistics import median
 from typing import Any
 
+from .last_release import LAST_RELEASE, TASKS, THIS_VERSION
 from .sizes import KEYS
 from .timing import Sample
 
@@ -59,6 +60,7 @@ TARGETS = {
         Target("restore, 1GiB", 10.7, "restore, 100MB"),
     ),
     "near": (
+        *(Target(f"{task}, {THIS_VERSION}", 1.1, f"{task}, {LAST_RELEASE}") for task in TASKS),
         Target("health", 100, "started"),
         Target("status", 200, "started"),
         Target("status, peer ports closed", 15, "s"),
@@ -134,10 +136,13 @@ def _size_rows(samples: Samples) -> Iterator[str]:
     if not samples:
         return
     yield f"{'':30}       s  CPU here  on nodes  started   MB up  MB down  own MiB"
-    for name, (run,) in samples.items():
-        row = f"{name:30}{_near([run])}{run.up / 1e6:8.0f}{run.down / 1e6:9.0f}{run.own_peak / 2**20:9.0f}"
-        if run.writes:
-            row += f"  {run.failed_writes} of {run.writes} writes failed, longest gap {run.longest_gap:.1f} s"
+    for name, runs in samples.items():
+        up, down, peak = (middle(runs, key) for key in ("up", "down", "own_peak"))
+        row = f"{name:30}{_near(runs)}{up / 1e6:8.0f}{down / 1e6:9.0f}{peak / 2**20:9.0f}"
+        if writes := sum(run.writes for run in runs):
+            failed = sum(run.failed_writes for run in runs)
+            gap = max(run.longest_gap for run in runs)
+            row += f"  {failed} of {writes} writes failed, longest gap {gap:.1f} s"
         yield row
     yield ""
 
