@@ -3,7 +3,9 @@
 One backup is kept for each hour, day, week and month (UTC) that has any: the newest drilled one, or else the newest. If
 the cluster was rebuilt with another id in that period, one is kept for each id.
 
-The policy is also applied without the disputed and unconfirmed backups, so that a long outage pushes out no good one.
+The policy is also applied without the backups that are disputed, are unconfirmed or have failed their drill, so that a
+long outage or a damaged database pushes out no good one.
+
 After a downgrade, the policy is also applied to the backups that the cluster's version can restore.
 
 The backups on both sides of a recent loss of data stay, whatever the policy says: see `losses`.
@@ -116,7 +118,7 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _Kept:
 def _policy_passes(
     newest_first: list[Manifest], keep: KeepSpec, unproven: Collection[str]
 ) -> Iterator[_Kept]:
-    """Apply the policy three times: to all backups, to the proven ones, and to the proven ones without an objection."""
+    """Apply the policy three times: to all backups, to the proven ones, and to the proven ones with no known fault."""
     yield _apply_policy(newest_first, keep)
     proven = [backup for backup in newest_first if backup.name not in unproven]
     kept_of_proven = _apply_policy(proven, keep)
@@ -124,7 +126,7 @@ def _policy_passes(
         list(_certificates_down_to_proven(newest_first, unproven)) if unproven else []
     )
     yield kept_of_proven
-    yield _apply_policy([backup for backup in proven if not backup.objection], keep)
+    yield _apply_policy([backup for backup in proven if not (backup.objection or backup.failed)], keep)
 
 
 def _certificates_down_to_proven(

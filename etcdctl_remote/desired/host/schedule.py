@@ -139,7 +139,7 @@ def calendar(every: timedelta) -> str:
         times = "00:00" if every == DAY else f"00/{every // HOUR}:00"
     else:
         raise UsageError(
-            "--every must divide an hour or a day evenly, so that all nodes use the same times every day",
+            "--every must be 5 or more minutes that divide an hour, or whole hours that divide a day",
             "use 5m, 6m, 10m, 12m, 15m, 20m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 1d",
         )
     return f"*-*-* {times}:00 UTC"

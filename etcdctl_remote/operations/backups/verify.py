@@ -1,7 +1,7 @@
 """Test-restore stored backups again, so that damage is found before they are needed.
 
-A drill does not prove who made a backup. So its result is signed only if the backup's origin was proven before: an
-unsigned manifest stays unsigned, and one that another key signed is left as it is.
+A drill does not prove who made a backup. So its result is signed only if the backup's origin was proven before.
+Otherwise an unsigned manifest stays unsigned, and one that another key signed is left as it is.
 """
 
 from __future__ import annotations

@@ -194,3 +194,16 @@ def test_after_a_downgrade_the_newest_backup_that_restores_stays():
         [manifest(), old, older], KeepSpec(1, 0, 0, 0, 0), LATER, version=Version(3, 5, 37)
     )
     assert [each.manifest for each in found if not each.reasons] == [older]
+
+
+@settings(deadline=None)
+@given(histories(), POLICIES)
+def test_backups_that_failed_their_drill_push_out_no_other(found, policy):
+    others = [each for each in found if not each.failed]
+    counting = {each.name for each in others if each.counts}
+    assert kept(others, policy) & counting <= kept(found, policy)
+
+
+def test_a_week_of_failed_drills_keeps_the_good_days_before_it():
+    found = [manifest(NOW - timedelta(days=days), drilled=days >= 7) for days in range(14)]
+    assert kept(found, KeepSpec(0, 0, 7, 0, 0)) == {each.name for each in found}

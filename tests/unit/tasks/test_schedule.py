@@ -15,7 +15,7 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("--every", "5h"), "--every must divide an hour or a day evenly"),
+        (("--every", "5h"), "whole hours that divide a day"),
         (("--every", "2m"), "the minimum is 5m"),
         (("--every", "30s"), "the minimum is 5m"),
         (("--every", "6"), "--every '6' is not a duration"),
