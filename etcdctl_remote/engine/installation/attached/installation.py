@@ -187,7 +187,7 @@ class AttachedInstallation(Installation):
         last = self._restores.last
         run = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
         if last and last.stamp != note.stamp and not note.undone:
-            run = replace(last, ids=run.ids)
+            run = replace(last, ids=run.ids, next_run_began=False)
         return Stage(title, tuple(self._closing_steps(note, run)))
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:

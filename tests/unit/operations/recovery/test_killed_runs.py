@@ -166,6 +166,16 @@ def test_an_undo_of_a_restore_that_was_still_preparing_does_not_undo_the_one_bef
     operator.assert_serves("first", "second")
 
 
+@only_attached
+def test_the_undo_of_a_restore_that_changed_nothing_leaves_the_one_before_to_the_next_undo(operator):
+    operator.restore()
+    operator.kill_before("Stop", lambda each: each.restore("other"))
+    operator.undo()
+    operator.assert_serves("first")
+    operator.undo()
+    operator.assert_serves("first", "second")
+
+
 @pytest.mark.parametrize(("title", "keys"), [("Switch", ("first", "second")), ("Start", ("first",))])
 def test_start_ends_a_killed_restore_with_the_data_in_place(operator, title, keys):
     operator.kill_before(title, Operator.restore)
