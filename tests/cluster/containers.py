@@ -49,7 +49,10 @@ ETCDCTL = 'nsenter -n -t "$(pgrep -ox etcd)" /root/etcdctl'
 
 @dataclass(frozen=True)
 class Setup:
-    """One way to run a member. In `text`, MEMBER stands for the flags that name it and its peers."""
+    """One way to run a member. In `text`, MEMBER stands for the flags that name it and its peers.
+
+    ADDRESS stands for its host's address.
+    """
 
     file: str
     text: str
@@ -62,7 +65,8 @@ QUADLET = Setup(
     file="/etc/containers/systemd/store.container",
     text=f"""[Container]
 Image={IMAGE}
-Exec=/etcd --data-dir /etcd-data {QUOTA} {LISTEN} MEMBER
+Exec=/etcd --data-dir /etcd-data {QUOTA} -advertise-client-urls=http://ADDRESS:2379 \\
+  -listen-client-urls http://0.0.0.0:2379 MEMBER
 Volume=/srv/q:/etcd-data
 Network=host
 CgroupsMode=disabled
@@ -137,7 +141,8 @@ def install(lab, engine):
 def start(lab, setup):
     peers = {node.name: f"http://{node.address}:2380" for node in lab.nodes}
     for node in lab.nodes:
-        write(node, setup.file, setup.text.replace("MEMBER", member_flags(node.name, peers)).encode())
+        text = setup.text.replace("MEMBER", member_flags(node.name, peers)).replace("ADDRESS", node.address)
+        write(node, setup.file, text.encode())
     each(lab.nodes, lambda node: execute(node, setup.start))
     await_etcd(lab)
 

@@ -4,7 +4,8 @@
 order of the plan. WHEN is `before` (the step is announced and in the journal, nothing has
 reached the host), a number (that many seconds into it), `halfway` (half of its bytes are sent), or `after` (it is
 done). With HOST `any` the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step (`*`
-is any text), and WHEN is `after`: all hosts of its stage have done it. `held` is the same, but no host goes on meanwhile.
+is any text) or `STAGE: STEP`, and WHEN is `after`: all hosts of its stage have done it. `held` is the same, but no host
+goes on meanwhile.
 """
 
 from __future__ import annotations
@@ -58,13 +59,16 @@ def cut_once_all_did(title: str, *, held: bool) -> None:
     """Patch the journal to kill the process when a stage's last host has done the step. With `held`, no host continues."""
     record = Journal.__call__
     missing: set[str] = set()
+    stage = ""
 
     def listen(journal: Journal, event: Event) -> None:
+        nonlocal stage
         record(journal, event)
         if isinstance(event, StageStarted):
+            stage = event.title
             missing.clear()
             missing.update(event.hosts)
-        if isinstance(event, StepDone) and fnmatchcase(event.step, title):
+        if isinstance(event, StepDone) and fnmatchcase(event.step, title.removeprefix(f"{stage}: ")):
             missing.discard(event.host)
             if not missing:
                 die()

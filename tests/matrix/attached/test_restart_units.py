@@ -141,10 +141,11 @@ def test_the_trial_needs_no_room_on_the_data_disk(lab1, tmp_path):
     fill = "mount -t tmpfs -o size=4k,uid=$(id -u etcd) full $1; head -c 4096 /dev/zero >$1/filler"
     with cluster(lab1, "percona", tmp_path) as node:
         run(lab1, "backup")
+        execute(node, "systemctl stop etcd")
         execute(node, fill, "/var/lib/etcd")
         try:
             attached.kill_after(
                 lab1, "check that etcd accepts *", f"restore --from latest --confirm {lab1.name}"
             )
         finally:
-            execute(node, "umount /var/lib/etcd")
+            execute(node, "umount /var/lib/etcd; systemctl start etcd")

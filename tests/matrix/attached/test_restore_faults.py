@@ -56,6 +56,8 @@ def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore
 def test_a_second_restore_that_has_changed_nothing_leaves_the_first_to_undo(lab3, etcdctl, restore, undo):
     run(lab3, restore)
     attached.kill_after(lab3, "restore the snapshot *", restore)
+    assert "this run has replaced no data" in run(lab3, undo).out
+    assert etcdctl("get", "precious") == "kept"
     run(lab3, undo)
     assert etcdctl("get", "precious") == "later"
 

@@ -23,7 +23,7 @@ STEPS = (
     "move * aside*",
     "start etcd",
     "start the API server",
-    "write *.last",
+    "Record that the task has finished: write *.last",
 )
 
 

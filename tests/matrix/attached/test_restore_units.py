@@ -66,7 +66,7 @@ def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(la
         etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
         (first,) = lab3.inventory.parent.rglob("*Z.db")
         run(lab3, "backup")
-        assert "-unused" in run(lab3, f"{restore} --dry-run").out
+        assert "no undo reaches it any more" in run(lab3, f"{restore} --dry-run").out
         run(lab3, restore.replace("latest", first.name))
         assert etcdctl("get", "precious") == "meanwhile"
         for step in ("stop etcd", "move * aside*"):
@@ -124,4 +124,4 @@ def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):
         run(lab3, "backup")
         assert "STILL PAUSED" in str(run(lab3, f"restore --from latest --confirm {lab3.name}", 1))
         assert installers.etcdctl(lab3.nodes[0], installer, "get", "/service/pg/leader").strip() == ""
-        assert attached.status(lab3)["advice_codes"] == ["patroni-paused"]
+        assert attached.status(lab3)["advice_codes"] == ["restore-unfinished", "patroni-paused"]
