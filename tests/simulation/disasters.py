@@ -351,7 +351,6 @@ def new_rescuer(installation, folder, monkeypatch):
         monkeypatch.setattr(module, "read_logs", surviving_logs.read_logs)
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
     monkeypatch.setattr(patroni, "serving", lambda session: [])
-    monkeypatch.setattr(status_module, "SHORT_SETTLE", 0.0)
     monkeypatch.setattr(status_module, "write_faults", lambda *given: [])
     monkeypatch.setattr(status_module, "read_recent_logs", lambda *given: {})
     return Rescuer(deployment, folder)

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.engine.rollout import stability
 from etcdctl_remote.engine.rollout.trials import new_certificates
 from etcdctl_remote.operations.releases import downgrade as down
 from etcdctl_remote.operations.releases import restarts
@@ -18,6 +17,7 @@ from etcdctl_remote.plan import execute
 from tests.simulation import releases
 from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
 from tests.simulation.releases import release_deployment
+from tests.simulation.settling import skip_settling
 from tests.unit.memory_folders import in_memory
 
 
@@ -25,8 +25,7 @@ from tests.unit.memory_folders import in_memory
 def no_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
     """Skip the waits for the cluster to settle, because a fake's answer does not change with time."""
     monkeypatch.setattr(execute, "SETTLE", 0.0)
-    monkeypatch.setattr(stability, "SETTLE", 0.0)
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+    skip_settling(monkeypatch)
 
 
 @pytest.fixture

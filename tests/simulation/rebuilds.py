@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.engine.installation.choice import installation_of
-from etcdctl_remote.engine.rollout import apply, stability
+from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.session.duties import rebuilding, upkeep
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.observed.host.change_record import HostRecord
@@ -40,6 +40,7 @@ from tests.simulation.attached import AttachedWorld, attached_session
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.settling import skip_settling
 from tests.simulation.snapshots import SnapshotWorld
 
 RESTORE = rebuilding("restore", outdated=False)
@@ -155,8 +156,7 @@ def read_simulated_data(monkeypatch, world_of, waits=()):
         monkeypatch.setattr(module, "verify_members", lambda *given: None)
     monkeypatch.setattr(drill.DrillSite, "possible", False)
     monkeypatch.setattr(apply, "acquire_for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
-    monkeypatch.setattr(stability, "SETTLE", 0.0)
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+    skip_settling(monkeypatch)
     _advance_clocks(monkeypatch, waits)
 
 

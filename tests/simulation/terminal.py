@@ -27,7 +27,7 @@ from invoke.exceptions import Exit
 from invoke.parser import Parser, ParserContext
 
 from etcdctl_remote.console.terminal.ask import TerminalAsker
-from etcdctl_remote.engine.rollout import apply, canary, stability
+from etcdctl_remote.engine.rollout import apply, canary
 from etcdctl_remote.engine.rollout.trials import new_certificates
 from etcdctl_remote.engine.session.observer import Observer
 from etcdctl_remote.errors import Problem
@@ -45,6 +45,7 @@ from etcdctl_remote.tasks.runner import checked_session
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in
 from tests.simulation.cluster import SimulatedClock
+from tests.simulation.settling import skip_settling
 from tests.simulation.site import SiteWorld, common_name
 
 CONTEXT = Context()
@@ -150,18 +151,6 @@ def _call(line: str) -> None:
     task(CONTEXT, **parsed.as_kwargs)
 
 
-class SimulatedTime:
-    """A clock on which every wait ends after one more observation, because the world does not change meanwhile."""
-
-    now = 0.0
-
-    def monotonic(self) -> float:
-        return self.now
-
-    def sleep(self, seconds: float) -> None:
-        self.now += 1000
-
-
 class SerialFleet(Fleet):
     """Hosts take turns, so that every run has the same order of steps."""
 
@@ -178,7 +167,7 @@ class SerialFleet(Fleet):
 def open_terminal(world: SiteWorld, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Terminal:
     terminal = Terminal(world, folder)
     folder.mkdir()
-    monkeypatch.setattr(stability, "time", SimulatedTime())
+    skip_settling(monkeypatch)
     monkeypatch.setenv(ENVIRONMENT, str(folder / "inventory.yaml"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(folder.parent / "cache"))
     for connect in (_connect_hosts, _connect_steps, _connect_etcd, _connect_checks, _answer_questions):

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.engine.rollout import stability
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.releases import put_back
 from etcdctl_remote.operations.releases.release_change import ReleaseChange
@@ -26,10 +25,8 @@ THIN = Stage(
 
 
 @pytest.fixture
-def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
+def two(tmp_path: Path) -> Deployment:
     """Return a cluster of two, in which every restart is an outage."""
-    monkeypatch.setattr(stability, "SETTLE", 0.0)
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
     return release_deployment(tmp_path, "3.6.14", size=2)
 
 

@@ -92,7 +92,6 @@ def test_status_advises_only_to_finish_the_removal(
 ) -> None:
     world = half_removed(want)
     monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     monkeypatch.setattr(lost_certificates, "store_is_lost", lambda session: False)
     assert status(fake_session(*map(CannedHost, world.machines), spec=want.cluster)).advice == (REMOVAL,)
 

@@ -71,7 +71,6 @@ def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
 def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     want, now = renamed(tmp_path, n2="n3", n3="n2")
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     advice = status(fake_session(*map(CannedHost, now.hosts), spec=want.cluster)).advice
     assert [line.partition(":")[0] for line in advice if "swapped" in line] == [
         "n3 is member n2, not n3",

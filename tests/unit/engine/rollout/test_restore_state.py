@@ -184,7 +184,6 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
         "n3 is not in the running cluster: run `sudo systemctl stop etcd` on n3, then `replace-node --name n3`",
     )
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     advice = status(fake_session(*map(CannedHost, now.hosts), spec=deployment.cluster)).advice
     assert "has not finished: run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)

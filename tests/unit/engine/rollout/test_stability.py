@@ -17,11 +17,12 @@ from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.fake_hosts import CannedHost, ReplaySession, cluster_spec, fake_session
+from tests.simulation.settling import settle_without_sleeping
 
 
 @pytest.fixture(autouse=True)
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(stability, "SETTLE", 10.0)
+    settle_without_sleeping(monkeypatch)
 
 
 @pytest.fixture

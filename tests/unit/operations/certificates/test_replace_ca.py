@@ -159,7 +159,6 @@ def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment:
 def test_status_reports_an_unfinished_ca_replacement(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     deployment = make_deployment()
     monkeypatch.setattr(Session, "observe", lambda self, *asked: deployment.world.observe())
     looking = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)

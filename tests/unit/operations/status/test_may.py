@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.console.views.may import verdict_document
-from etcdctl_remote.engine.rollout import stability
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
@@ -16,6 +15,7 @@ from etcdctl_remote.operations.status.may import may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.fake_hosts import replay_session
+from tests.simulation.settling import settle_without_sleeping
 
 
 def down(host: HostState) -> HostState:
@@ -30,7 +30,7 @@ def leaderless(host: HostState) -> HostState:
 
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without a leader, it looks as if there were no service to interrupt. A moment later, that member is needed."""
-    monkeypatch.setattr(stability, "SETTLE", 10.0)
+    settle_without_sleeping(monkeypatch)
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n3": down(now.hosts["n3"])})
