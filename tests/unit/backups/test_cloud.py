@@ -223,6 +223,7 @@ def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch
         Bucket("s3://backups", S3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("extensions", "why"),
     [

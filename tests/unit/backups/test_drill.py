@@ -107,6 +107,7 @@ def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: P
     assert theirs.exists()
 
 
+@pytest.mark.slow
 @runs("backups/drill")
 def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> None:
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')

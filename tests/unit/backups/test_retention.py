@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import astuple, replace
 from datetime import datetime, timedelta, timezone
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -102,6 +103,7 @@ def test_listing_order_does_not_affect_retention(
     assert decide_retention(shuffled, policy, LATER) == decide_retention(found, policy, LATER)
 
 
+@pytest.mark.slow
 def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
     year = [manifest(NOW - timedelta(hours=hours)) for hours in range(365 * 24)]
     stay = [each for each in decide_retention(year, KeepSpec(), LATER) if each.reasons]

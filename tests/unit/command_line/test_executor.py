@@ -176,6 +176,7 @@ def test_only_the_listed_tasks_count_as_reading():
     assert {name for name in CONTEXTS if not task_of(name, all_tasks()).writes} == READERS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [LOADED, CHECKOUT], ids=["installed", "invoke"])
 def test_words_after_two_dashes_exit_2(folder, program):
     done = run(

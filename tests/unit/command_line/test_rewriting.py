@@ -35,6 +35,7 @@ def test_typed_forms_become_invokes(typed, meant):
     assert rewritten(typed.split()) == meant.split()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [LOADED, CHECKOUT])
 def test_a_repeatable_flag_without_a_value_does_not_select_everything(program, tmp_path):
     done = run(

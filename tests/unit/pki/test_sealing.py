@@ -195,6 +195,7 @@ def test_file_path_as_recipient_is_refused_with_a_hint(tmp_path: Path) -> None:
     assert "SSH public key" in other.value.hint
 
 
+@pytest.mark.slow
 def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pyrage.passphrase, "encrypt", age_file.REAL)
     monkeypatch.setattr(keyring, "SEALINGS", 1)

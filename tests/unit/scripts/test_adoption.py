@@ -217,6 +217,7 @@ def test_data_changes_owner_only_while_etcd_is_stopped(host, tmp_path):
     ]
 
 
+@pytest.mark.slow
 @runs("observe/plain_clients")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root sees packets")
 @pytest.mark.parametrize(("data", "found"), [(b"GET / HTTP/1.1", "plain"), (b"\x17\x03\x03\0\1x", "tls")])

@@ -101,6 +101,7 @@ def texts(folder):
     return {path.name: path.read_text() for path in folder.iterdir()}
 
 
+@pytest.mark.slow
 @as_root
 @runs("clients/write")
 def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
@@ -117,6 +118,7 @@ def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
     assert list(roots_folder.glob("mounted.*")) == []
 
 
+@pytest.mark.slow
 @as_root
 @runs("clients/write", "clients/observe")
 def test_outdated_mounts_are_seen_and_those_of_other_users_get_no_key(host, roots_folder):

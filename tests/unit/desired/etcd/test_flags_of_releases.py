@@ -75,6 +75,7 @@ def sample(name: str) -> str:
     return kinds.get(flag.kind, URL if name.endswith("urls") or name == "cors" else "x")
 
 
+@pytest.mark.slow
 def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -> None:
     release = versions.parse_known(version)
     listed = set(re.findall(r"(?m)^\s+--([a-z0-9.-]+)", etcd("--help")))

@@ -136,6 +136,7 @@ $1")
 for firing in 0 1 2 3 4 5 6 7 8 9 10 11; do turn "$leader" "$well" $firing; done"""
 
 
+@pytest.mark.slow
 @EVERY
 @settings(
     max_examples=25,
@@ -210,6 +211,7 @@ def left(folder: Path) -> set[str]:
     return {path.name for path in folder.iterdir()}
 
 
+@pytest.mark.slow
 @settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     others=st.dictionaries(st.integers(-50, 1500), st.integers(1, 300), max_size=8),

@@ -101,6 +101,7 @@ def edited(path: Path, text: str, edit: Edit) -> tuple[ClusterSpec, ClusterSpec,
     return before, reader.load(path), path.read_bytes().decode()
 
 
+@pytest.mark.slow
 @given(layouts(), st.data())
 def test_drop_node_removes_only_the_lines_of_that_node(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
@@ -122,6 +123,7 @@ def test_drop_node_removes_only_the_lines_of_that_node(
         assert all(line.rstrip(",}") in now for line in (line.partition("#")[0].rstrip() for line in kept))
 
 
+@pytest.mark.slow
 @given(layouts(), st.data())
 def test_set_address_changes_exactly_one_line(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
@@ -136,6 +138,7 @@ def test_set_address_changes_exactly_one_line(
     assert len(changed) == 1
 
 
+@pytest.mark.slow
 @given(layouts(), st.data())
 def test_set_address_can_keep_the_old_address_as_a_name(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject

@@ -57,6 +57,7 @@ def test_bad_settings_of_the_last_member_stop_none(operator, task):
     operator.assert_serves("first", "second")
 
 
+@pytest.mark.slow
 def test_a_killed_restart_is_finished_by_the_next(operator):
     for killed in operator.killed_everywhere(Operator.restart):
         before = starts(killed)

@@ -43,6 +43,7 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
     assert size == 1 or (world.lowest_alive or 0) >= size - 1
 
 
+@pytest.mark.slow
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
     want, start = begun(tmp_path, 3, peer=12380)
     for cut, world in enumerate(killed_runs(start, lambda world: plan(want, world.observe()))):

@@ -119,6 +119,7 @@ def test_a_system_directory_as_data_directory_is_refused():
         cluster_of(installation(data_dir="/var/lib"))
 
 
+@pytest.mark.slow
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT.filter(lambda text: text and text.isprintable()))
 def test_any_value_reaches_our_flags_unchanged_or_is_refused(value):

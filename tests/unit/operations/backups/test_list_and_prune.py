@@ -212,6 +212,7 @@ STRANGERS = st.sampled_from(
 )
 
 
+@pytest.mark.slow
 @settings(deadline=None, max_examples=60)
 @given(st.sets(STRANGERS), st.lists(st.integers(0, 4000), unique=True, max_size=12), st.integers(0, 3))
 def test_prune_never_deletes_unrelated_files(

@@ -117,6 +117,7 @@ def test_without_a_terminal_a_lockout_keeps_its_exit_code_and_json_code(
         assert ca_state(deployment) is State.TRUST_BOTH
 
 
+@pytest.mark.slow
 def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:

@@ -44,6 +44,7 @@ def test_killed_at_every_step_the_next_run_finishes(
         deployment.assert_converged()
 
 
+@pytest.mark.slow
 def test_replacement_finishes_although_killed_repeatedly(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     for _ in range(40):

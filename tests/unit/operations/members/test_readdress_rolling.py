@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.engine.rollout import apply, stability
+from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.engine.session.local_certificates import StoreAccess
@@ -102,6 +102,7 @@ def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) 
         assert world.roster[world.who["n3"]].peer == url
 
 
+@pytest.mark.slow
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
     want, start = begun(tmp_path, **ALL)
     for cut, world in enumerate(killed_runs(start, lambda world: plan(want, world.observe()))):
@@ -226,6 +227,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     assert "every member already has the address given in inventory.yaml" in again.notes
 
 
+@pytest.mark.slow
 def test_a_new_address_is_in_the_inventory_before_the_first_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -239,7 +241,6 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
     monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
-    monkeypatch.setattr(stability, "SETTLE", 0.0)
     for cut in itertools.count():
         (tmp_path / str(cut)).mkdir()
         session, world = deployed_on_disk(tmp_path / str(cut))

@@ -59,6 +59,7 @@ def test_any_member_can_be_removed_without_restarting_the_others(
     assert not plan_removal(want, world.observe(), name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("leader", ["n1", "n3"])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: str) -> None:
     want = desired_cluster(tmp_path)

@@ -134,6 +134,7 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
     assert max(began) < 1 << 53
 
 
+@pytest.mark.slow
 def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     for cut, world in enumerate(killed_runs(struck(want), lambda world: recovering(want, world))):

@@ -88,6 +88,7 @@ def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: P
     assert ["first", "third"] in [log for _, log in world.kept.values()]
 
 
+@pytest.mark.slow
 @either
 def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, live: bool) -> None:
     want = desired_cluster(tmp_path)

@@ -55,6 +55,7 @@ def first(moments, title):
     return next(moment for moment in moments if title in moment.title)
 
 
+@pytest.mark.slow
 def test_advice_ends_a_killed_replacement_whose_learner_is_in_the_way_of_a_repair(tmp_path, monkeypatch):
     change = begin("replace-with", tmp_path, monkeypatch)
     change.assert_ends_well([first(change.kill_points, "after n4: start etcd")], lose_n1)

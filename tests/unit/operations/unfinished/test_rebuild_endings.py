@@ -105,12 +105,14 @@ def test_every_advised_command_ends_a_killed_rebuild(terminal, prepare):
     rebuild.assert_ends_well(rebuild.kill_points)
 
 
+@pytest.mark.slow
 def test_start_turns_auth_on_after_a_restore_that_was_killed_once_its_members_ran(terminal):
     rebuild = Rebuild(terminal, restore_before_auth(terminal))
     starts = [moment for moment in rebuild.kill_points if moment.title.endswith("start etcd")]
     rebuild.assert_ends_well(starts[-1:])
 
 
+@pytest.mark.slow
 def test_status_leaves_auth_to_the_command_that_ends_a_restore(terminal):
     moments = terminal.kill_points(restore_before_auth(terminal))
     terminal.return_to([moment for moment in moments if moment.title.endswith("start etcd")][-1])

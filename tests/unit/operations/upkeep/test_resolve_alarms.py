@@ -59,6 +59,7 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
     )
 
 
+@pytest.mark.slow
 def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
     steps = 3 + 4 + 1 + 3
     for cut in range(steps):
