@@ -78,7 +78,7 @@ def _measure_round(bench: Bench, wanted: argparse.Namespace, number: int) -> Non
     if wanted.part == "daily":
         bench.daily()
     if wanted.part in (None, "last-release"):
-        compare_with_last_release(bench, number)
+        compare_with_last_release(bench)
     if wanted.part in (None, "near"):
         bench.round()
     if wanted.part in (None, "far"):

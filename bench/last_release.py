@@ -14,22 +14,20 @@ from .rounds import TEXT, Bench
 LAST_RELEASE = list(released.COMMITS)[-1]
 THIS_VERSION = "this version"
 TASKS = ("deploy", "health", "rotate-certs", "backup")
-SHORT_RUNS = 3
-"""How often a round measures each task but `deploy`."""
 
 
-def compare_with_last_release(bench: Bench, round_number: int) -> None:
-    """Measure one round. The release begins every second one."""
+def compare_with_last_release(bench: Bench) -> None:
+    """Measure one round, in the order A B B A: the machine's speed drifts by the minute."""
     python = released.install(LAST_RELEASE, bench.watch.folder / "released").python
-    programs = [
-        (THIS_VERSION, bench.program),
-        (LAST_RELEASE, replace(bench.program, argv=(*python, *CHECKOUT[1:]))),
-    ]
-    if round_number % 2 == 0:
-        programs.reverse()
-    for version, program in programs:
+    programs = {
+        THIS_VERSION: bench.program,
+        LAST_RELEASE: replace(bench.program, argv=(*python, *CHECKOUT[1:])),
+    }
+    for program in programs.values():
         _compile(bench, program)
-        _measure_tasks(bench, program, version)
+    bench.watch.run(bench.program.deploy())  # the first deploy on new nodes is slower than the later ones
+    for version in (*programs, *reversed(programs)):
+        _measure_tasks(bench, programs[version], version)
 
 
 def _compile(bench: Bench, program: Program) -> None:
@@ -43,11 +41,9 @@ def _measure_tasks(bench: Bench, program: Program, version: str) -> None:
     program.forget()
     shutil.rmtree(program.inventory.with_name("backups"), ignore_errors=True)
     bench.measure(f"deploy, {version}", program.deploy())
+    bench.measure(f"health, {version}", program.health())
+    bench.measure(f"rotate-certs, {version}", program.rotate())
     with bench.client() as client:
         fill_with_text(client, TEXT)
     bench.watch.run(program.backup())  # the first one also makes the key that signs
-    for _ in range(SHORT_RUNS):
-        bench.measure(f"health, {version}", program.health())
-        bench.measure(f"backup, {version}", program.backup())
-    for _ in range(SHORT_RUNS):
-        bench.measure(f"rotate-certs, {version}", program.rotate())
+    bench.measure(f"backup, {version}", program.backup())
