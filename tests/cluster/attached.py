@@ -83,7 +83,7 @@ def forget(lab):
         shutil.rmtree(lab.inventory.with_name(name), ignore_errors=True)
 
 
-def look_with_every_task(lab, diagnosed="is elected leader"):
+def look_with_every_task(lab):
     """Return what each task printed. The hosts stay as they were, and none of their keys comes here."""
     before = adopting.files(lab), processes(lab)
     tasks = (
@@ -103,7 +103,7 @@ def look_with_every_task(lab, diagnosed="is elected leader"):
     assert len(said["logs"].out.splitlines()) == 3 * len(lab.nodes)
     said["diagnose"] = drive.run(lab, "diagnose")
     print(said["diagnose"])
-    assert diagnosed in said["diagnose"].out
+    assert "is elected leader" in said["diagnose"].out
     watch_until_healthy(lab)
     assert (adopting.files(lab), processes(lab)) == before
     stored = {path.name for path in (lab.inventory.parent / "certs").rglob("*") if path.is_file()}

@@ -47,7 +47,7 @@ def test_a_full_cluster(lab3, tmp_path):
         installers.etcdctl(node, installer, "put", "large", program="/usr/local/bin/fill")
         adopting.attach(lab3)
         assert set(follow_advice(lab3)) == {"alarms.resolve"}
-        attached.look_with_every_task(lab3, "it is read only from the journal, with `logger: zap`")
+        attached.look_with_every_task(lab3)
         adopt(lab3, installer)
 
 
