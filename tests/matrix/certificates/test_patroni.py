@@ -27,8 +27,9 @@ def base() -> Iterator[Path]:
 
 
 def obeyed(lab: Lab, said: drive.Done) -> list[str]:
-    """Run the commands that a refusal names, word for word."""
-    commands = re.findall(r"`(certs\.[^`]+)`", said.err)
+    """Run the commands that a refusal names, word for word. The plan above it has some of them in its notes too."""
+    refusal = said.err.rpartition("error: ")[2]
+    commands = re.findall(r"`(certs\.[^`]+)`", refusal)
     for command in commands:
         drive.must(lab, *shlex.split(command))
     return [command.split()[0] for command in commands]
