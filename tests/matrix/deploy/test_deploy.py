@@ -123,8 +123,17 @@ def test_health_json_has_the_expected_fields(largest: Cluster) -> None:
     assert found["cluster"] == largest.lab.name
     assert found["healthy"] is True
     for endpoint, node in zip(found["endpoints"], largest.lab.nodes, strict=True):
-        assert endpoint.keys() == {"node", "endpoint", "healthy", "took_ms", "error", "error_code"}
+        assert endpoint.keys() == {
+            "node",
+            "endpoint",
+            "healthy",
+            "took_ms",
+            "error",
+            "error_code",
+            "asked_at",
+        }
         assert (endpoint["node"], endpoint["endpoint"]) == (node.name, f"https://{node.address}:2379")
+        assert endpoint["asked_at"] == f"https://{node.address}:2379"
         assert endpoint["healthy"] is True
         assert 0 < endpoint["took_ms"] < 5000
         assert not endpoint["error"]
