@@ -91,10 +91,17 @@ def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
 def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     with drive.untouched(lab3, "/var/lib/etcd/"):
-        for words in (["destroy"], ["destroy", "-y"], ["destroy", "-y", "--confirm", "other"]):
+        for words, expected in (
+            (["destroy"], f"--confirm {lab3.name}"),
+            (["destroy", "-y"], f"--confirm {lab3.name}"),
+            (
+                ["destroy", "-y", "--confirm", "other"],
+                f"{lab3.inventory.name}, which holds the cluster {lab3.name}",
+            ),
+        ):
             done = drive.run(lab3, *words)
             assert done.code == 2, done
-            assert f"--confirm {lab3.name}" in done.err
+            assert expected in done.err
 
 
 def test_destroy_takes_away_what_deploy_brought_and_keeps_the_data(lab3: Lab) -> None:
