@@ -23,6 +23,8 @@ REFUSED = 4
 HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice that `status` rightly gives about a sound cluster."""
 UNFINISHED = "unfinished: "
+_LEFT_OUT_CLIENTS = "this folder lacks the current certificates or inventory"
+"""What `start` says, with exit code 1, if it cannot end a restore from an outdated folder."""
 NO_LAST_LINES = {
     "overview": "it has one row for a cluster",
     **dict.fromkeys(
@@ -167,7 +169,7 @@ class Life:
         self.log(f"$ {line}    # {done.seconds:.1f} s\n{done}")
         if done.code == 2 and follow_advice.confirming_flags(done) == self.confirm.split():
             return self.attempt(f"{line} {self.confirm}", program)
-        if done.code == REFUSED and "`certs.restore --from FILE" in done.err + done.out and self._catch_up():
+        if _needs_newer_store(done) and self._catch_up():
             return self.attempt(line, program)
         self._update_model(words, done)
         if done.code >= 0 and self.program == drive.PROGRAM and not self._reports_truly(words[0], done):
@@ -246,7 +248,7 @@ class Life:
         return any(f"`{name}" in report for name in self.change.tasks) or not self.change.is_open(self)
 
     def _catch_up(self):
-        """Bring the other folder's store here, as the refusal says. False if that has been done already."""
+        """Bring the other folder's store here, as the task says. False if that has been done already."""
         (other,) = (folder for folder in self.folders.values() if folder != self.here)
         file = self.place / f"store-{hash(str(drive.folder(other.state / 'certs')))}.age"
         if file.exists():
@@ -281,3 +283,11 @@ class Life:
         else:
             model.before_restore = model.keys
             model.keys = dict(restored)
+
+
+def _needs_newer_store(done):
+    """Whether a task was refused, or has left out the clients, because of this folder's store."""
+    said = done.err + done.out
+    if done.code == REFUSED:
+        return "`certs.restore --from FILE" in said
+    return done.code == 1 and _LEFT_OUT_CLIENTS in said
