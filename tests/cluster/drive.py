@@ -53,7 +53,8 @@ rm -rf /etc/etcd /var/lib/etcd /etc/systemd/system/etcd.service /usr/local/bin/e
 ERROR = {"error", "error_code", "hint", "hosts", "host_codes"}
 """The keys of an error as JSON."""
 
-_TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(("init", "lab.")))
+_NEED_NO_INVENTORY = ("init", "lab.", "salvage", "overview")
+_TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(_NEED_NO_INVENTORY))
 _PRINTED = re.compile(rf"`(?:{_TASKS})(?: -[^`]*)?`")
 
 # One line for each path: type, permissions, modification time, and checksum or link target. Files above 1 MiB (programs,

@@ -114,7 +114,9 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
             installers.etcdctl(lab3.nodes[0], installer, *words)
         assert "root_password: ask" in run(lab3, "backup", 4).err
         adopting.edit(lab3, attach={"root_password": "env:ROOT"})
-        assert "does not accept that password" in drive.run(lab3, "status", env={"ROOT": "wrong"}).err
+        refusal = drive.run(lab3, "status", env={"ROOT": "wrong"}).err
+        assert "does not accept that password" in refusal
+        assert "`restore --from saved.db --foreign -i NEW_INVENTORY`" in refusal
         for words in (
             ["backup"],
             ["move-leader", "-y"],

@@ -382,8 +382,9 @@ def _recovery_killed(lab: Lab) -> None:
     """Lose two of three members, and kill `recover` halfway. The next run must complete it."""
     others = lab.nodes[1:]
     words = ("recover", "--confirm", lab.name)
-    each(others, lambda node: execute(node, drive.BLANK))
-    drive.must(lab, *words)
+    for _ in range(2):  # a recovery has one more step if it finds the record of an earlier one
+        each(others, lambda node: execute(node, drive.BLANK))
+        drive.must(lab, *words)
     found = {
         cut.step: cut for cut in cuts(last_run(lab), "after") if cut.host == lab.nodes[cut.number % 3].name
     }

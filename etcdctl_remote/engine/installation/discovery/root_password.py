@@ -7,9 +7,9 @@ from ....values.secret import Login
 
 LOST_PASSWORD = (
     "If it is lost, move the data to a new cluster: stop the applications and etcd, copy the data directory of the "  # noqa: S105
-    "last leader to this computer, and run `salvage --from DIR --out saved.db`. Then run `restore --from FILE --foreign` "
-    "with that file and an inventory of other hosts. On one of those, `sudo /usr/local/bin/etcdctl.sh user passwd root` "
-    "then sets a new password"
+    "last leader to this computer, and run `salvage --from DIR --out saved.db`. Then write an inventory of other hosts, "
+    "and run `restore --from saved.db --foreign -i NEW_INVENTORY`. On one of those hosts, "
+    "`sudo /usr/local/bin/etcdctl.sh user passwd root` then sets a new password"
 )
 
 
