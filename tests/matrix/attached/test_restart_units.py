@@ -126,26 +126,28 @@ def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
             assert "EDITED=yes" in execute(node, "systemctl show -p Environment etcd")
 
 
-def test_the_trial_needs_no_data_directory(lab1, tmp_path):
-    restore = f"restore --from latest --confirm {lab1.name}"
+def test_the_trial_needs_no_data_directory(lab3, tmp_path):
+    """The other members keep the quorum: a cluster that is down is restored without a trial."""
     needs_data = (
         r"sed -i '1a WorkingDirectory=/var/lib/etcd\nReadWritePaths=/var/lib/etcd\nProtectSystem=strict' $1"
     )
-    with cluster(lab1, "percona", tmp_path) as node, changed(node, UNIT, needs_data):
-        run(lab1, "backup")
+    with cluster(lab3, "percona", tmp_path) as node, changed(node, UNIT, needs_data):
+        run(lab3, "backup")
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd")
-        assert "not tried" not in str(run(lab1, restore))
+        said = str(run(lab3, f"restore --from latest --confirm {lab3.name}"))
+        assert f"{node.name} | check that etcd accepts" in said
+        assert "not tried" not in said
 
 
-def test_the_trial_needs_no_room_on_the_data_disk(lab1, tmp_path):
+def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
     fill = "mount -t tmpfs -o size=4k,uid=$(id -u etcd) full $1; head -c 4096 /dev/zero >$1/filler"
-    with cluster(lab1, "percona", tmp_path) as node:
-        run(lab1, "backup")
+    with cluster(lab3, "percona", tmp_path) as node:
+        run(lab3, "backup")
         execute(node, "systemctl stop etcd")
         execute(node, fill, "/var/lib/etcd")
         try:
             attached.kill_after(
-                lab1, "check that etcd accepts *", f"restore --from latest --confirm {lab1.name}"
+                lab3, "check that etcd accepts *", f"restore --from latest --confirm {lab3.name}"
             )
         finally:
             execute(node, "umount /var/lib/etcd; systemctl start etcd")
