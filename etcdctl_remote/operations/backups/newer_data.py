@@ -3,6 +3,8 @@
 etcd keeps its IDs if a majority starts again without data, or with older data. The member that still has the newest data
 then looks like the broken one. Replacing it would leave the older state, and so might starting it: the leader overwrites
 its log.
+
+Every change loads this module, but few need `copy_survey`, which loads salvage and all backup stores.
 """
 
 from __future__ import annotations
@@ -25,7 +27,6 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.unsafe_starts import starting
 from ...values.codes import Coded
 from ..patroni import old_keys
-from .copy_survey import CopySurvey, outvoted_members, rank_if_in_doubt
 from .surviving_logs import Survivor, read_logs
 
 CODE = "newer-data"
@@ -74,6 +75,8 @@ def refuse_outvoting(session: Session, state: ClusterState) -> None:
     """Refuse to start a cluster in which a majority with older data could elect a leader, and overwrite a newer log."""
     if not is_down(state):
         return
+    from .copy_survey import outvoted_members, rank_if_in_doubt  # noqa: PLC0415 (see the module's docstring)
+
     outvoted = outvoted_members(session.cluster, state, read_logs(session, state, tell=False))
     if outvoted and (advice := rank_if_in_doubt(session, state)[0].rebuild_advice):
         message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
@@ -118,6 +121,8 @@ def _last_acceptance(session: Session) -> datetime | None:
 
 def rank_against_serving(session: Session, state: ClusterState, ahead: Collection[str]) -> CopyRanking:
     """Rank the copies of a cluster that serves, but has lost its history. Only the members `ahead` still have it."""
+    from .copy_survey import CopySurvey  # noqa: PLC0415 (see the module's docstring)
+
     logs = read_logs(session, replace(state, hosts={name: state.hosts[name] for name in ahead}), tell=False)
     with work_folder() as folder:
         return CopySurvey(session, state, logs, folder, anew=state.hosts.keys() - set(ahead)).ranking

@@ -16,7 +16,6 @@ from ....observed.state import ClusterState
 from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
 from ....plan.steps.node import RestartEtcd, WriteFiles
-from ...session.connectivity import follow_connections
 from ...session.session import Session
 
 
@@ -66,6 +65,8 @@ def broken_connections(
 
     Wrong certificates count only with `tls`. Connections that cannot be tested do not count.
     """
+    from ...session.connectivity import follow_connections  # noqa: PLC0415 (most changes restart no member)
+
     test = follow_connections(session, state, sides=[Port.PEER])
     in_network = [
         cause for cause in test.causes if not (cause.tls or cause.restart) and cause.victims & set(nodes)
