@@ -132,3 +132,12 @@ def test_advice_moves_the_last_member_which_has_its_new_data_but_its_old_unit(te
     rebuild.assert_ends_well(
         [moment for moment in rebuild.kill_points if "after n3: move" in moment.title], mishap
     )
+
+
+@pytest.mark.slow
+def test_the_last_line_of_an_undo_says_whether_it_has_replaced_data(terminal):
+    terminal.must(restore_before_auth(terminal))
+    moments = terminal.kill_points(restore_old_passwords(terminal))
+    terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
+    assert "this run has replaced no data" in terminal.must(UNDO).out
+    assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
