@@ -91,13 +91,18 @@ def source_of(dialled: Collection[End], accepted: Collection[End], explained: Co
 
     An end that is in both tables means no NAT. Otherwise it was rewritten on the way, and the unexplained
     ends are the candidates. Those with the dialler's port come first, because NAT keeps the port if it can.
+
+    The tables are not read at the same instant. So an end with another port and another dialler's address is that
+    dialler's connection, which its own table has missed.
     """
     if same := frozenset(dialled) & frozenset(accepted):
         return Source(frozenset(end.address for end in same))
     unexplained = [end for end in accepted if end not in explained]
     ports = {end.port for end in dialled}
     same_port = [end for end in unexplained if end.port in ports]
-    addresses = frozenset(end.address for end in same_port or unexplained)
+    of_others = {end.address for end in explained} - {end.address for end in dialled}
+    unknown = [end for end in unexplained if end.address not in of_others]
+    addresses = frozenset(end.address for end in same_port or unknown)
     return Source(addresses, certain=len(addresses) == 1)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from ipaddress import ip_address
+from itertools import product
 
 import pytest
 
@@ -77,6 +78,24 @@ def test_unmatched_endpoint_is_taken_as_the_nat_source() -> None:
     other = end("10.0.0.3", 6000)
     seen = end("192.0.2.1", 44444)
     assert source_of([mine], [seen, other], [mine, other]) == Source(frozenset({seen.address}))
+
+
+def test_without_nat_no_dialler_gets_anothers_address_whatever_the_tables_miss():
+    mine = end("10.0.0.4", 5000)
+    others = end("10.0.0.2", 6000)
+    others_to_a_third = end("10.0.0.2", 7000)
+    for dialled, also_dialled, first, second in product(
+        *(([], [each]) for each in (mine, others, mine, others))
+    ):
+        source = source_of(dialled, [*first, *second], [*dialled, *also_dialled, others_to_a_third])
+        assert source.addresses <= {mine.address}
+
+
+def test_a_node_that_does_nat_for_the_dialler_is_found_by_the_port():
+    mine = end("10.0.0.4", 5000)
+    gateway = end("10.0.0.2", 6000)
+    seen = end("10.0.0.2", 5000)
+    assert source_of([mine], [seen, gateway], [mine, gateway]) == Source(frozenset({gateway.address}))
 
 
 def test_preserved_port_picks_between_two_nat_sources() -> None:
