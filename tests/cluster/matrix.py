@@ -198,11 +198,11 @@ REAL_DEADLINES = {
     ("restart", PARTITIONED.name),
     ("rotate-certs", PARTITIONED.name),
     ("defrag", PARTITIONED.name),
-    ("add-node", PARTITIONED.name),
+    ("promote", PARTITIONED.name),
     ("remove-node", PARTITIONED.name),
     ("restart", "one other node down"),
 }
-"""One cell for each deadline that a fault can outlast. In the other cells, the run under the fault has short deadlines."""
+"""One cell for each kind of wait keeps the real deadlines. In the other cells, the run under the fault has short deadlines."""
 
 
 FORGET = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null; rm -rf /var/lib/etcd.big
