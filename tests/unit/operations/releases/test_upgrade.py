@@ -22,6 +22,7 @@ from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.simulation.releases import reload_inventory
+from tests.simulation.settling import settle_without_sleeping
 from tests.unit.operations.releases.upgrades import (
     NEWEST,
     assert_runs_release,
@@ -105,6 +106,7 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, start: str, agreed: str
 ) -> None:
     monkeypatch.setattr(restarts, "AGREEMENT", 5.0)
+    settle_without_sleeping(monkeypatch)
     deployment = deploy_release(start)
     there = release_world(deployment)
     there.agreed = agreed
