@@ -6,7 +6,9 @@ unexport PYTHONDONTWRITEBYTECODE
 BIN := .venv/bin
 WORKERS ?= 2
 PYTEST := $(BIN)/pytest -n $(WORKERS)
-QUICK := not slow and not long
+# Property tests count as slow: in a new checkout, Hypothesis needs seconds before its first example.
+SLOW := (slow or hypothesis)
+QUICK := not $(SLOW) and not long
 # `make check` runs the gate's mutation tests only if the gate or its tests have changed since they last passed.
 GATE_CHANGED := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo yes)
 # shellcheck reads the scripts in lib/ through the scripts that include them.
@@ -79,7 +81,7 @@ first-cluster:
 
 slow:
 	@scripts/setup test
-	$(PYTEST) -q -m "slow and not long" tests/contract tests/unit
+	$(PYTEST) -q -m "$(SLOW) and not long" tests/contract tests/unit
 
 journeys:
 	@scripts/setup check

@@ -202,7 +202,7 @@ REAL_DEADLINES = {
     ("remove-node", PARTITIONED.name),
     ("restart", "one other node down"),
 }
-"""One cell for each kind of wait keeps the real deadlines. In the other cells, the run under the fault has short deadlines."""
+"""One cell for each kind of wait keeps the real deadlines. Elsewhere, the run under the fault has short ones."""
 
 
 FORGET = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null; rm -rf /var/lib/etcd.big
