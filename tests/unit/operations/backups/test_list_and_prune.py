@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -13,14 +14,15 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.manifest import pki_of
+from etcdctl_remote.backups.listing import store_manifest
+from etcdctl_remote.backups.manifest import Drill, pki_of
 from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.backup_list import BackupsView, document
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.engine.session.consent import Declined
-from etcdctl_remote.errors import Refused
+from etcdctl_remote.errors import Damaged, Refused
 from etcdctl_remote.operations.backups.list import Listings, read_listings, write_metrics
 from etcdctl_remote.operations.backups.prune import PruneResult, prune
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
@@ -131,6 +133,41 @@ def test_prune_deletes_nothing_without_confirmation(full: Folder) -> None:
         prune(look_at(full), [full], lambda: False, lambda event: None)
     assert names(full) == before
     prune(look_at(full, keep=KeepSpec()), [full], lambda: pytest.fail("asked"), lambda event: None)
+
+
+@pytest.mark.parametrize("content", ["", "x" * len(manifest().name), "x" * 1000], ids=len)
+def test_prune_deletes_nothing_in_a_store_whose_newest_drilled_backup_is_damaged(full, tmp_path, content):
+    other = Folder(tmp_path / "other")
+    for hours in range(2):
+        store(other, manifest(NOW - hours * HOUR))
+    damaged = manifest(NOW - 2 * HOUR)
+    (full.path / damaged.name).write_text(content)
+    before = names(full)
+    done = pruned(full, other)
+    assert names(full) == before
+    assert [url for url, _ in done.deleted] == [other.url]
+    assert [type(problem) for problem in done.problems] == [Damaged]
+    assert damaged.name in done.problems[0].message
+
+    store_manifest(full, damaged.after(Drill(LATER, "laptop", ok=False, seconds=0.0)))
+    assert pruned(full).problems == ()
+    assert manifest(NOW - 3 * HOUR).name in names(full)
+    assert manifest(NOW - 4 * HOUR).name not in names(full)
+
+
+@pytest.mark.parametrize(("content", "deleted"), [(b"keys", 1), (b"kexs", 0), (None, 0)])
+def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp_path, content, deleted):
+    folder = Folder(tmp_path / "backups")
+    signer = with_signing_key(tmp_path / "certs")
+    for each in (manifest(NOW - HOUR), manifest(NOW)):
+        backup = replace(each, pki=pki_of(each.name), pki_sha256=hashlib.sha256(b"keys").hexdigest())
+        store(folder, signed(backup, signer))
+        (folder.path / backup.pki).write_bytes(b"keys")
+    folder.remove(backup.pki)
+    if content:
+        (folder.path / backup.pki).write_bytes(content)
+    done = pruned(folder)
+    assert (len(done.deleted), len(done.problems)) == (deleted, 1 - deleted)
 
 
 class Locked(Folder):
