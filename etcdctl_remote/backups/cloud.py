@@ -108,11 +108,15 @@ class Bucket:
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch an object; see `BackupStore.get`."""
-        metadata = self._head(name)
-        if metadata is None:
-            raise Failed(f"{self.url}: {name} was not found")
+        size = self._size(name)
         with open_new_file(into) as file:
-            self._read(name, metadata["size"], piece_writer(file, into, sent, check))
+            self._read(name, size, piece_writer(file, into, sent, check))
+
+    def checksum(self, name: str) -> str:
+        """Hash an object while it is downloaded; see `BackupStore.checksum`."""
+        checksum = hashlib.sha256()
+        self._read(name, self._size(name), checksum.update)
+        return checksum.hexdigest()
 
     def remove(self, name: str) -> None:
         """Delete an object; see `BackupStore.remove`."""
@@ -216,10 +220,8 @@ class Bucket:
             return False
         if size_is_enough or (metadata["e_tag"] or "").strip('"') == upload.tag():
             return True
-        checksum = hashlib.sha256()
-        self._read(name, upload.size, checksum.update)
         upload.file.seek(0)
-        return checksum.digest() == hashlib.file_digest(upload.file, "sha256").digest()  # type: ignore[arg-type]
+        return self.checksum(name) == hashlib.file_digest(upload.file, "sha256").hexdigest()  # type: ignore[arg-type]
 
     def _head(self, name: str) -> ObjectMeta | None:
         import obstore
@@ -230,6 +232,12 @@ class Bucket:
             )
         except Missing:
             return None
+
+    def _size(self, name: str) -> int:
+        metadata = self._head(name)
+        if metadata is None:
+            raise Failed(f"{self.url}: {name} was not found")
+        return int(metadata["size"])
 
     def _read(self, name: str, size: int, take: Callable[[bytes], object]) -> None:
         """Read an object in pieces. Each piece is a separate request, so it can be retried."""

@@ -112,6 +112,14 @@ class Folder:
                 while piece := origin.read(PIECE):
                     take(piece)
 
+    def checksum(self, name: str) -> str:
+        """Hash a file in place; see `BackupStore.checksum`."""
+        with (
+            explain_errors(f"{self.url}: {name} cannot be read"),
+            os.fdopen(os.open(self.path / name, _READING), "rb") as file,
+        ):
+            return hashlib.file_digest(file, "sha256").hexdigest()
+
     def remove(self, name: str) -> None:
         """Delete a file; see `BackupStore.remove`."""
         with explain_errors(

@@ -118,8 +118,9 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _Kept:
 def _policy_passes(
     newest_first: list[Manifest], keep: KeepSpec, unproven: Collection[str]
 ) -> Iterator[_Kept]:
-    """Apply the policy three times: to all backups, to the proven ones, and to the proven ones with no known fault."""
+    """Apply the policy to all backups and to the proven ones, each time also without those that have a known fault."""
     yield _apply_policy(newest_first, keep)
+    yield _apply_policy([backup for backup in newest_first if not backup.failed], keep)
     proven = [backup for backup in newest_first if backup.name not in unproven]
     kept_of_proven = _apply_policy(proven, keep)
     kept_of_proven[CERTIFICATES] = (

@@ -81,6 +81,12 @@ class SftpFolder:
             path = posixpath.join(self.folder, name)
             self._run_with_retries(lambda server: server.read(path, file.tell(), take), file.tell)
 
+    def checksum(self, name: str) -> str:
+        """Hash a file, on the server if it can; see `BackupStore.checksum`."""
+        path = posixpath.join(self.folder, name)
+        with self._reporting(f"{name} cannot be read"):
+            return self._run_with_retries(lambda server: self._hash_file(server, path))
+
     def remove(self, name: str) -> None:
         """Delete a file; see `BackupStore.remove`."""
         with self._reporting(f"{name} cannot be deleted"):

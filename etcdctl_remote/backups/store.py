@@ -69,6 +69,10 @@ class BackupStore(Protocol):
         """Fetch a file to a path that is free: whole, or Failed and nothing there."""
         ...
 
+    def checksum(self, name: str) -> str:
+        """Compute the SHA-256 of a stored file, without using this computer's disk."""
+        ...
+
     def remove(self, name: str) -> None:
         """Remove a file. A missing file is fine. Refused if the store forbids deletion."""
         ...

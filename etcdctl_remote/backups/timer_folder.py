@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -35,18 +37,26 @@ class TimerFolder:
         return self.files
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
-        command = Command(scripts.load("backups/send"), (self.path, name), f"send {name}", writes=False)
-        errors = ErrorTail()
         with open_new_file(into) as file:
-            if self.host.stream(command, None, piece_writer(file, into, sent, check), errors.take):
-                message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"
-                raise unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
+            self._read(name, piece_writer(file, into, sent, check))
+
+    def checksum(self, name: str) -> str:
+        checksum = hashlib.sha256()
+        self._read(name, checksum.update)
+        return checksum.hexdigest()
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         raise self._only_timer()
 
     def remove(self, name: str) -> None:
         raise self._only_timer()
+
+    def _read(self, name: str, take: Callable[[bytes], None]) -> None:
+        command = Command(scripts.load("backups/send"), (self.path, name), f"send {name}", writes=False)
+        errors = ErrorTail()
+        if self.host.stream(command, None, take, errors.take):
+            message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"
+            raise unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
 
     def _only_timer(self) -> Refused:
         return Refused(f"{self.url}: only the timer changes {self.path}")

@@ -181,7 +181,7 @@ def backup_prune(
     journal_flags = {"yes": yes, "dry_run": dry_run}
     with open_journal(choose_inventory(inventory), "backup.prune", journal_flags, ui) as (cluster, journal):
         stores = open_backup_stores(cluster, ui.password)
-        report = read_listings(cluster, stores, datetime.now(UTC))
+        report = read_listings(cluster, stores, datetime.now(UTC), check_files=True)
         for line in describe_unknown_files(report):
             out.warn(line)
         to_delete = BackupsView(report, only_to_delete=True)

@@ -5,6 +5,7 @@ Google's API is close to Amazon's, so the same server answers both. It does not 
 
 from __future__ import annotations
 
+import hashlib
 import os
 import shutil
 import signal
@@ -119,6 +120,7 @@ def test_large_small_and_empty_objects_round_trip(
         store.get(name, tmp_path / "back", sent.append)
         assert sum(sent) == path.stat().st_size
         assert (tmp_path / "back").read_bytes() == path.read_bytes()
+        assert store.checksum(name) == hashlib.sha256(path.read_bytes()).hexdigest()
         (tmp_path / "back").unlink()
     bucket(server, "/deeper").put("other", small, nothing)
     assert store.sizes() == {name: path.stat().st_size for name, path in sorted(files.items())}

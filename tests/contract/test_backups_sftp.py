@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import signal
 from datetime import timedelta
@@ -75,6 +76,7 @@ def test_file_round_trips_with_mode_600_and_full_progress(
     store.get(NAME, tmp_path / "back", sent.append)
     assert sum(sent) == SIZE
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
+    assert store.checksum(NAME) == hashlib.sha256(source.read_bytes()).hexdigest()
     store.remove(NAME)
     store.remove(NAME)
     assert there(server) == []

@@ -205,7 +205,8 @@ def pruned(report: Listings, result: PruneResult, *, dry_run: bool) -> tuple[str
         for backups, fate in groups
         if backups
     )
-    return f"prune backups of {report.cluster}: {text or 'nothing to delete'}", {
+    nothing = "nothing was deleted" if result.problems else "nothing to delete"
+    return f"prune backups of {report.cluster}: {text or nothing}", {
         "dry_run": dry_run,
         "deleted": [
             {

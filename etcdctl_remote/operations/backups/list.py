@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from functools import partial
 from pathlib import Path
 
+from ...backups.damaged_files import without_damaged
 from ...backups.listing import Listing, read_listing
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
@@ -117,22 +119,30 @@ class Listings:
         return not any(self.late(place) for place in self.places)
 
 
-def read_listings(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -> Listings:
-    """Read all stores in parallel. One that does not respond does not hide the others."""
+def read_listings(
+    cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime, *, check_files: bool = False
+) -> Listings:
+    """Read all stores in parallel. One that does not respond does not hide the others.
+
+    Whoever deletes what the policy does not keep must `check_files`.
+    """
     stores_by_url = {store.url: store for store in stores}
     provenance = read_provenance(cluster)
 
     def read(store: BackupStore) -> StoreListing:
         listing = read_listing(store, cluster.name, provenance)
         unproven = provenance.unproven(listing.doubts)
-        verdicts = decide_retention(
-            listing.manifests,
-            cluster.backup.keep,
-            now,
+        decide = partial(
+            decide_retention,
+            keep=cluster.backup.keep,
+            now=now,
             unproven=unproven,
             journal_order=provenance.journal_order,
             version=cluster.version,
         )
+        if check_files:
+            listing = without_damaged(store, listing, decide)
+        verdicts = decide(listing.manifests)
         place = StoreListing(
             store.url, listing, verdicts, unproven=unproven, hidden=hidden_backups(store, cluster.name)
         )

@@ -14,17 +14,16 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import store_manifest
-from etcdctl_remote.backups.manifest import Drill, pki_of
+from etcdctl_remote.backups.manifest import Content, pki_of
 from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.backup_list import BackupsView, document
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.engine.session.consent import Declined
-from etcdctl_remote.errors import Damaged, Refused
+from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.list import Listings, read_listings, write_metrics
-from etcdctl_remote.operations.backups.prune import PruneResult, prune
+from etcdctl_remote.operations.backups.prune import PruneResult, describe_unknown_files, prune
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
 from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
 from tests.unit.memory_folders import in_memory
@@ -41,7 +40,8 @@ def look_at(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, at: datetime = NOW)
 
 def pruned(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> PruneResult:
     messages = [] if events is None else events
-    return prune(look_at(*stores, keep=keep, at=LATER), stores, lambda: True, messages.append)
+    report = read_listings(retention_spec(keep), stores, LATER, check_files=True)
+    return prune(report, stores, lambda: True, messages.append)
 
 
 @pytest.fixture
@@ -135,24 +135,44 @@ def test_prune_deletes_nothing_without_confirmation(full: Folder) -> None:
     prune(look_at(full, keep=KeepSpec()), [full], lambda: pytest.fail("asked"), lambda event: None)
 
 
-@pytest.mark.parametrize("content", ["", "x" * len(manifest().name), "x" * 1000], ids=len)
-def test_prune_deletes_nothing_in_a_store_whose_newest_drilled_backup_is_damaged(full, tmp_path, content):
-    other = Folder(tmp_path / "other")
-    for hours in range(2):
-        store(other, manifest(NOW - hours * HOUR))
-    damaged = manifest(NOW - 2 * HOUR)
-    (full.path / damaged.name).write_text(content)
-    before = names(full)
-    done = pruned(full, other)
-    assert names(full) == before
-    assert [url for url, _ in done.deleted] == [other.url]
-    assert [type(problem) for problem in done.problems] == [Damaged]
-    assert damaged.name in done.problems[0].message
+@given(
+    backups=st.lists(
+        st.tuples(st.sampled_from([True, False, None]), st.booleans(), st.sampled_from([10, 1000])),
+        max_size=7,
+    ),
+    last=st.integers(0, 2),
+)
+def test_prune_keeps_the_newest_intact_backup_and_the_newest_intact_drilled_one(
+    tmp_path_factory, backups, last
+):
+    with in_memory(tmp_path_factory.mktemp("store")) as place:
+        folder = Folder(place / "backups")
+        intact = []
+        for hours, (drilled, is_damaged, keys) in enumerate(backups):
+            backup = replace(manifest(NOW - hours * HOUR, drilled=drilled), content=Content(1234, 0, keys, 1))
+            store(folder, backup)
+            if is_damaged:
+                (folder.path / backup.name).write_text(backup.name.upper())
+            elif not backup.failed:
+                intact.append(backup)
+        assert pruned(folder, keep=replace(KEEP_ONE, last=last)).problems == ()
+        best = intact[:1] + [backup for backup in intact if backup.drilled][:1]
+        assert {backup.name for backup in best} <= names(folder)
 
-    store_manifest(full, damaged.after(Drill(LATER, "laptop", ok=False, seconds=0.0)))
-    assert pruned(full).problems == ()
-    assert manifest(NOW - 3 * HOUR).name in names(full)
-    assert manifest(NOW - 4 * HOUR).name not in names(full)
+
+def test_prune_names_and_keeps_a_damaged_backup_and_still_deletes_old_ones(full):
+    damaged = manifest(NOW - 2 * HOUR).name
+    (full.path / damaged).write_text("")
+    (warning,) = describe_unknown_files(read_listings(retention_spec(), [full], LATER, check_files=True))
+    assert damaged in warning
+    assert [each.name for _, each in pruned(full).deleted] == [
+        manifest(NOW - hours * HOUR).name for hours in (4, 1)
+    ]
+
+
+def test_prune_reads_no_backup_if_it_has_nothing_to_delete(full, monkeypatch):
+    monkeypatch.setattr(Folder, "checksum", lambda *_: pytest.fail("read"))
+    assert pruned(full, keep=KeepSpec()) == PruneResult((), ())
 
 
 @pytest.mark.parametrize(("content", "deleted"), [(b"keys", 1), (b"kexs", 0), (None, 0)])
@@ -166,8 +186,7 @@ def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp
     folder.remove(backup.pki)
     if content:
         (folder.path / backup.pki).write_bytes(content)
-    done = pruned(folder)
-    assert (len(done.deleted), len(done.problems)) == (deleted, 1 - deleted)
+    assert len(pruned(folder).deleted) == deleted
 
 
 class Locked(Folder):

@@ -1,0 +1,55 @@
+"""Keep a file that was damaged after its drill from taking the place of a good backup.
+
+The policy reads only manifests. So before anything is deleted, the files that it relies on are compared with their
+checksums. A backup that differs stays, but no longer counts, and the policy decides again without it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from .listing import Listing
+from .manifest import Manifest
+from .retention import ALWAYS, BEFORE_LOSS, Decision
+from .store import BackupStore
+
+RELIED_ON = ALWAYS | {BEFORE_LOSS}
+"""The reasons that make a backup the best of its kind. To read all that stay would take too long."""
+
+
+def without_damaged(
+    store: BackupStore, listing: Listing, decide: Callable[[Sequence[Manifest]], Sequence[Decision]]
+) -> Listing:
+    """Move damaged backups to `unknown`, until those that the policy relies on are intact."""
+    sizes = store.sizes()
+    checked: set[Manifest] = set()
+    while unchecked := [each for each in _relied_on(decide(listing.manifests)) if each not in checked]:
+        checked.update(unchecked)
+        damage = {backup.name: why for backup in unchecked for why in _damage(store, sizes, backup)}
+        listing = replace(
+            listing,
+            manifests=tuple(backup for backup in listing.manifests if backup.name not in damage),
+            unknown={**listing.unknown, **damage},
+        )
+    return listing
+
+
+def _relied_on(decisions: Sequence[Decision]) -> list[Manifest]:
+    """List the backups for whose sake others are deleted; none if nothing is deleted."""
+    if all(decision.reasons for decision in decisions):
+        return []
+    best = (decision.manifest for decision in decisions if RELIED_ON.intersection(decision.reasons))
+    return [backup for backup in best if not backup.failed]
+
+
+def _damage(store: BackupStore, sizes: Mapping[str, int], backup: Manifest) -> Iterator[str]:
+    """Say which files of a backup are not as they were stored. Unsigned manifests have no checksum of the certificates."""
+    checksums = {backup.name: backup.stored_sha256}
+    if backup.pki:
+        checksums[backup.pki] = backup.pki_sha256
+    for name, expected in checksums.items():
+        if name not in sizes:
+            yield f"{name} is missing, so this backup replaces no older one"
+        elif expected and store.checksum(name) != expected:
+            yield f"{name} has changed since it was stored, so this backup replaces no older one"
