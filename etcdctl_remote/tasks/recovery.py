@@ -213,16 +213,18 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
 
 def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
     from ..operations.recovery.hints import hint_on_lost_host
+    from ..operations.recovery.undo import describe_success
     from ..operations.recovery.undo import undo as operation
-
-    def on_success(plan: Plan) -> str:
-        if not plan.dangers:
-            return "this run has replaced no data. Next: `health`"
-        return "the cluster runs with the data from before the restore. Next: `health`, `backup`"
 
     with work_folder() as folder, hint_on_lost_host("restore --undo", choose_inventory(flags.inventory)):
         run = functools.partial(operation, folder=folder)
-        change(rebuilding("restore", outdated=outdated), run, flags, on_success, journal_flags={"undo": True})
+        change(
+            rebuilding("restore", outdated=outdated),
+            run,
+            flags,
+            describe_success,
+            journal_flags={"undo": True},
+        )
 
 
 @changing

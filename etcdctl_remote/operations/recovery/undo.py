@@ -57,7 +57,7 @@ from ..patroni.rebuild_pause import Pause, changed_leaders, stale_leaders
 from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure
 from .rebuild import Rebuild
-from .undo_renames import undo_by_renames
+from .undo_renames import NO_DATA_CHANGED, undo_by_renames
 
 _FROM_BACKUP = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
 
@@ -119,6 +119,13 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     return undo_plan
 
 
+def describe_success(undo_plan: Plan) -> str:
+    """Say which data the cluster has after an undo."""
+    if NO_DATA_CHANGED in undo_plan.notes:
+        return "this run has replaced no data. Next: `health`"
+    return "the cluster runs with the data from before the restore. Next: `health`, `backup`"
+
+
 def _undo_preparation(
     installation: Installation, consent: Consent, note: RestoreNote, state: ClusterState
 ) -> Plan:
@@ -131,7 +138,8 @@ def _undo_preparation(
         ),
     )
     notes = (
-        "the last restore or recovery stopped before it had changed any data, so no data is replaced now",
+        "this undoes the last restore or recovery, which was interrupted",
+        NO_DATA_CHANGED,
         f"a further `restore --undo` would reach {describe_run(note, datetime.now(UTC))}",
     )
     undo_plan = Plan(

@@ -32,6 +32,8 @@ from . import rebuild, revisions
 _UNDONE = "-undone"
 WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 
+NO_DATA_CHANGED = "that run had not changed any data yet"
+
 
 def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequence[str] = ()) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
@@ -88,7 +90,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
             "if the last restore is undone already, the previous data is in use again: see `status`"
             f"{_advise_redo(installation.session, state)}",
         )
-    nothing_to_move = "that run had not changed any data yet"
+    nothing_to_move = NO_DATA_CHANGED
     if note.renaming_back:
         nothing_to_move = "an earlier undo has moved the previous data back already"
     note = note.without_undo()  # an interrupted undo starts again

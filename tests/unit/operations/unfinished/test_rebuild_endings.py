@@ -141,3 +141,11 @@ def test_the_last_line_of_an_undo_says_whether_it_has_replaced_data(terminal):
     terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
     assert "this run has replaced no data" in terminal.must(UNDO).out
     assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
+
+
+@pytest.mark.slow
+def test_the_run_that_finishes_an_undo_says_that_the_previous_data_is_back(terminal):
+    terminal.must(restore_before_auth(terminal))
+    moments = terminal.kill_points(UNDO)
+    terminal.return_to(next(moment for moment in moments if "after n3: start" in moment.title))
+    assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
