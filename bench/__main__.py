@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import shlex
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
@@ -27,7 +26,7 @@ from .timing import Stopwatch
 
 NAME = "bench"
 VERSION = releases.FOR_TESTS[0]
-PARTS = ("first-deploy", "daily", "near", "far", "sizes", "last-release")
+PARTS = ("daily", "near", "far", "sizes", "last-release")
 
 
 def arguments(argv: list[str] | None = None) -> argparse.Namespace:
@@ -38,7 +37,6 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     parser.add_argument("--sizes", nargs="+", choices=KEYS, default=list(KEYS), help="of the large databases")
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
-    parser.add_argument("--program", default="", help="measure this command instead of this checkout's")
     parser.add_argument("--quiet", action="store_true", help="print only the table")
     return parser.parse_args(argv)
 
@@ -55,26 +53,23 @@ def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
     far = Samples()
     sizes = Samples()
     owners.sweep(say)
-    command = tuple(shlex.split(wanted.program)) or CHECKOUT
     for number in range(1, wanted.rounds + 1):
         say(f"round {number} of {wanted.rounds}")
         if wanted.part != "sizes":
             with _new_lab(say) as watch:
-                program = Program(command, watch.lab.inventory)
+                program = Program(CHECKOUT, watch.lab.inventory)
                 _measure_round(
                     Bench(watch, program, floor_of(watch, archive), say, near, far), wanted, number
                 )
         if wanted.part in (None, "sizes"):
             with _new_lab(say) as watch:
-                program = Program(command, watch.lab.inventory)
+                program = Program(CHECKOUT, watch.lab.inventory)
                 floor = Floor(watch.lab, reader.load(watch.lab.inventory), archive, watch.folder)
                 measure_sizes(Bench(watch, program, floor, say, sizes), wanted.sizes)
     return {"near": near.by_name, "far": far.by_name, "sizes": sizes.by_name}
 
 
 def _measure_round(bench: Bench, wanted: argparse.Namespace, number: int) -> None:
-    if wanted.part == "first-deploy":
-        bench.first_deploy()
     if wanted.part == "daily":
         bench.daily()
     if wanted.part in (None, "last-release"):
