@@ -153,6 +153,8 @@ class Recorder:
         self.commit = _history(config)[0] if is_whole else ""
 
     def pytest_runtest_logreport(self, report):
+        if not report.user_properties:  # its worker has crashed, so the piece keeps its former result
+            return
         group, name, size = dict(report.user_properties)[_PROPERTY]
         reports = self.reports[group, name]
         reports.append(report)
