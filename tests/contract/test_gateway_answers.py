@@ -126,7 +126,9 @@ def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
         asked.open_ahead(etcd.cluster, {here.name: here})
         assert (asked.reaches(here, ADDRESS, port), asked.auth_seen) == (True, False)
         # etcd commits its database just after its start, which changes the size between two readings.
-        until(lambda: asked.ask(here, ADDRESS, port) == answers_of(etcd), "the same answers as etcdctl")
+        until(lambda: answers_of(etcd) == answers_of(etcd), "steady answers")
+        before = answers_of(etcd)
+        assert asked.ask(here, ADDRESS, port) in (before, answers_of(etcd))
         assert here.dialled == 1
 
 

@@ -146,8 +146,9 @@ def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
         execute(node, "systemctl stop etcd")
         execute(node, fill, "/var/lib/etcd")
         try:
-            attached.kill_after(
-                lab3, "check that etcd accepts *", f"restore --from latest --confirm {lab3.name}"
-            )
+            said = str(run(lab3, f"restore --from latest --confirm {lab3.name}", 1))
         finally:
             execute(node, "umount /var/lib/etcd; systemctl start etcd")
+        assert f"{node.name} | check that etcd accepts" in said
+        assert "not tried" not in said
+        assert "No space left" in said.partition("check that etcd accepts")[2]
