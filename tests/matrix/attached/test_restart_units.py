@@ -146,9 +146,9 @@ def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
         execute(node, "systemctl stop etcd")
         execute(node, fill, "/var/lib/etcd")
         try:
-            said = str(run(lab3, f"restore --from latest --confirm {lab3.name}", 1))
+            said = str(run(lab3, f"restore --from latest --confirm {lab3.name}", 4))
         finally:
             execute(node, "umount /var/lib/etcd; systemctl start etcd")
         assert f"{node.name} | check that etcd accepts" in said
         assert "not tried" not in said
-        assert "No space left" in said.partition("check that etcd accepts")[2]
+        assert "has 0 KiB free" in said.partition("check that etcd accepts")[2]
