@@ -211,9 +211,19 @@ class Life:
         """Return the advice of `status`, except that with these codes."""
         status = self.status or self.run("status -o json").json()
         self.status = status
-        assert set(status["advice_codes"]) - HARMLESS or status["state"] == "healthy", status
         advice = zip(status["advice_codes"], status["advice"], strict=True)
-        return [text for code, text in advice if code not in (*HARMLESS, *but)]
+        found = [(code, text) for code, text in advice if not self._is_about_revoked(code, text)]
+        assert {code for code, _ in found} - HARMLESS or status["state"] == "healthy", status
+        return [text for code, text in found if code not in (*HARMLESS, *but)]
+
+    def _is_about_revoked(self, code, text):
+        """Whether `status` has seen the check `revoked`, which connects from here with certificates of a former CA."""
+        return (
+            code == "client-rejected"
+            and bool(self.model.revoked)
+            and "certificate signed by unknown authority" in text
+            and not any(f" at {node.address} " in text for node in self.here.nodes)
+        )
 
     def repair(self):
         """After a mishap, do what `status` says. One command must be enough, unless a change is open."""
