@@ -192,12 +192,15 @@ class Life:
             assert len(waiting) + len(followed) <= follow_advice.LIMIT, f"too much advice: {chain}: {done}"
             self.run(command, chain)
             followed.append(command)
-        # `start` ends a restore even if it has to leave out a lost member.
-        partial_start = (
-            self.change and line == "start" and done.code == 1 and " is not started: " in str(done)
-        )
-        assert done.code == 0 or partial_start, f"{line}: {done}"
+        assert done.code == 0 or self._has_left_out_only_lost_members(done), f"{line}: {done}"
         return done
+
+    def _has_left_out_only_lost_members(self, done):
+        """During an open change, a task may do its work on the others, name the members that are down, and exit 1."""
+        names = set(done.out.partition("; left out: ")[2].partition("\n")[0].split())
+        if not (self.change and done.code == 1 and names):
+            return False
+        return names.isdisjoint(node.name for node in self.serving())
 
     def advised(self, message, followed=()):
         """Return the next task that a message advises; empty if there is none, or it is read-only."""
