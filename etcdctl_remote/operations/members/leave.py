@@ -13,11 +13,12 @@ from functools import partial
 
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...engine.rollout import membership
+from ...desired.layout import Layout
+from ...engine.rollout import membership, pending_change
 from ...engine.rollout.old_units import replace_old_unit
 from ...engine.rollout.restart_member import hand_over_stages, require_runner
 from ...engine.rollout.uninstall import uninstall_steps
-from ...engine.session.ownership import may_change
+from ...engine.session.ownership import identity_of, may_change
 from ...engine.session.session import Session
 from ...errors import Failed
 from ...observed import rows
@@ -92,6 +93,9 @@ def uninstall_stages(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
     if host and leaver.owns(host):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
         yield from once_stopped(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
+    elif host and Layout.PENDING_CHANGE in host.paths and identity_of(cluster, host) is None:
+        # An addition writes its note before any file that makes the host ours.
+        yield Stage(f"Give up the addition of {host.node}", (pending_change.deleting(host.node),))
 
 
 def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:

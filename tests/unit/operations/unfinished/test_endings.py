@@ -113,6 +113,17 @@ def test_adding_the_old_node_by_name_gives_up_its_replacement(tmp_path, monkeypa
     assert terminal.must("status -o json").json()["advice_codes"] == ["even-voters"]
 
 
+@pytest.mark.long
+def test_removing_the_new_node_gives_up_its_addition_at_any_step(tmp_path, monkeypatch):
+    change = begin("add", tmp_path, monkeypatch)
+    terminal = change.terminal
+    for moment in change.kill_points:
+        terminal.return_to(moment)
+        removed = terminal.must("remove-node --name n5")
+        assert "unfinished:" not in removed.err, moment.title
+        assert Layout.PENDING_CHANGE not in terminal.world.machines["n5"].paths, moment.title
+
+
 @pytest.mark.slow
 def test_status_has_advice_for_a_learner_that_no_note_explains(tmp_path, monkeypatch):
     """It was added by hand, or by a release that wrote no note."""
