@@ -23,6 +23,7 @@ REFUSED = 4
 HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice that `status` rightly gives about a sound cluster."""
 UNFINISHED = "unfinished: "
+_NO_CA_KEY = "it needs a certificate, but the CA's key is not on this computer"
 _LEFT_OUT_CLIENTS = "this folder lacks the current certificates or inventory"
 """What `start` says, with exit code 1, if it cannot end a restore from an outdated folder."""
 NO_LAST_LINES = {
@@ -192,15 +193,16 @@ class Life:
             assert len(waiting) + len(followed) <= follow_advice.LIMIT, f"too much advice: {chain}: {done}"
             self.run(command, chain)
             followed.append(command)
-        assert done.code == 0 or self._has_left_out_only_lost_members(done), f"{line}: {done}"
+        assert done.code == 0 or self._has_left_out_rightly(done), f"{line}: {done}"
         return done
 
-    def _has_left_out_only_lost_members(self, done):
-        """During an open change, a task may do its work on the others, name the members that are down, and exit 1."""
+    def _has_left_out_rightly(self, done):
+        """During an open change, a task may exit 1 for members that are down, or for clients while the CA's key is lost."""
         names = set(done.out.partition("; left out: ")[2].partition("\n")[0].split())
         if not (self.change and done.code == 1 and names):
             return False
-        return names.isdisjoint(node.name for node in self.serving())
+        down = {node.name for node in self.members} - {node.name for node in self.serving()}
+        return all(f"{name} is left out: {_NO_CA_KEY}" in done.err for name in names - down)
 
     def advised(self, message, followed=()):
         """Return the next task that a message advises; empty if there is none, or it is read-only."""
