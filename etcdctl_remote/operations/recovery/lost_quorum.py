@@ -24,9 +24,15 @@ def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> 
         raise Refused(
             f"etcd runs on {', '.join(silent)}, but does not report whether {cluster.name} has a quorum; nothing was "
             "changed",
-            "see `health` and `logs`. If the other members are lost for good, `recover --node NODE` rebuilds the cluster "
-            "from the data of that node",
+            "see `health` and `logs`. If the other members are lost for good, "
+            f"`recover --node {_only_host_with_data(state) or 'NODE'}` rebuilds the cluster from the data of that node",
         )
+
+
+def _only_host_with_data(state: ClusterState) -> str:
+    """Name the host with data if all others are seen to have none. Otherwise the operator must choose."""
+    names = [name for name, host in state.hosts.items() if not host.data.blank]
+    return names[0] if len(names) == 1 and not state.unreachable else ""
 
 
 def may_serve_unseen(state: ClusterState) -> list[str]:

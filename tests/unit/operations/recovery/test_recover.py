@@ -183,6 +183,22 @@ def test_recover_is_refused_while_a_quorum_exists_or_can_be_started(tmp_path: Pa
         refuse_alive(want, replace(now, hosts={**now.hosts, "n1": silent}), "")
 
 
+@pytest.mark.parametrize(
+    ("data", "named"), [(Data.EMPTY, "n1"), (Data.MEMBER, "NODE"), (Data.UNKNOWN, "NODE")]
+)
+def test_advice_names_a_silent_member_only_if_no_other_host_may_have_data(tmp_path, data, named):
+    want = desired_cluster(tmp_path)
+    now = struck(want).observe()
+    hosts = {
+        "n1": replace(now.hosts["n1"], endpoint=None, members=None),
+        "n2": replace(now.hosts["n2"], data=Data.EMPTY),
+        "n3": replace(now.hosts["n3"], data=data),
+    }
+    with pytest.raises(Refused) as caught:
+        refuse_alive(want, replace(now, hosts=hosts), "")
+    assert f"`recover --node {named}`" in caught.value.hint
+
+
 def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_path: Path) -> None:
     cluster = new_deployment(tmp_path)
     path = cluster.cluster.paths.restore_note
