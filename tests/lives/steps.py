@@ -7,6 +7,7 @@ A paused or killed change gives the fact `open`, which holds until the step `fin
 from __future__ import annotations
 
 import shutil
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -16,6 +17,7 @@ import pyrage
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.plan.journal import beside
+from etcdctl_remote.plan.quorum_view import JUST_BOOTED
 from tests.cluster import drive, follow_advice, invariants, killing, power_damage, secrets
 from tests.waiting import until
 
@@ -94,7 +96,14 @@ def command(name, *lines, needs="", gives=""):
 # -- tasks ---------------------------------------------------------------------------------
 
 command("restart", "restart")
-command("reboot", "reboot --node {node}", needs="!readdressed")  # a lab node forgets an added address
+
+
+@step("reboot", needs="!readdressed")  # a lab node forgets an added address
+def reboot(life, number):
+    life.run(f"reboot --node {life.member(number).name}")
+    time.sleep(JUST_BOOTED)  # until then, `may` rightly does not count that member
+
+
 command("stop-start", "stop {confirm}", "start")
 command("move-leader", "move-leader", needs="!alone")
 command("backup", "backup.save", needs="!restoring", gives="backup")
