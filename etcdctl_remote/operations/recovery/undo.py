@@ -57,7 +57,7 @@ from ..patroni.rebuild_pause import Pause, changed_leaders, stale_leaders
 from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure
 from .rebuild import Rebuild
-from .undo_renames import NO_DATA_CHANGED, undo_by_renames
+from .undo_renames import NO_DATA_CHANGED, SameData, undo_by_renames
 
 _FROM_BACKUP = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
 
@@ -121,7 +121,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
 
 def describe_success(undo_plan: Plan) -> str:
     """Say which data the cluster has after an undo."""
-    if NO_DATA_CHANGED in undo_plan.notes:
+    if any(isinstance(note, SameData) for note in undo_plan.notes):
         return "this run has replaced no data. Next: `health`"
     return "the cluster runs with the data from before the restore. Next: `health`, `backup`"
 

@@ -32,7 +32,14 @@ from . import rebuild, revisions
 _UNDONE = "-undone"
 WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 
-NO_DATA_CHANGED = "that run had not changed any data yet"
+
+class SameData(str):
+    """A note that marks an undo after which the cluster has the same data as before."""
+
+    __slots__ = ()
+
+
+NO_DATA_CHANGED = SameData("that run had not changed any data yet")
 
 
 def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequence[str] = ()) -> Plan:
@@ -90,7 +97,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
             "if the last restore is undone already, the previous data is in use again: see `status`"
             f"{_advise_redo(installation.session, state)}",
         )
-    nothing_to_move = NO_DATA_CHANGED
+    nothing_to_move: str = NO_DATA_CHANGED
     if note.renaming_back:
         nothing_to_move = "an earlier undo has moved the previous data back already"
     note = note.without_undo()  # an interrupted undo starts again
