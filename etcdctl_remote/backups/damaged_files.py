@@ -49,7 +49,8 @@ def _damage(store: BackupStore, sizes: Mapping[str, int], backup: Manifest) -> I
     if backup.pki:
         checksums[backup.pki] = backup.pki_sha256
     for name, expected in checksums.items():
+        file = "its file" if name == backup.name else f"its certificate file {name}"
         if name not in sizes:
-            yield f"{name} is missing, so this backup replaces no older one"
+            yield f"{file} is missing, so it does not count as a backup"
         elif expected and store.checksum(name) != expected:
-            yield f"{name} has changed since it was stored, so this backup replaces no older one"
+            yield f"{file} has changed since it was stored, so it does not count as a backup"

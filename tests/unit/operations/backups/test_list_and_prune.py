@@ -164,7 +164,7 @@ def test_prune_names_and_keeps_a_damaged_backup_and_still_deletes_old_ones(full)
     damaged = manifest(NOW - 2 * HOUR).name
     (full.path / damaged).write_text("")
     (warning,) = describe_unknown_files(read_listings(retention_spec(), [full], LATER, check_files=True))
-    assert damaged in warning
+    assert warning.startswith(f"{full.url}: keeping {damaged}: its file has changed")
     assert [each.name for _, each in pruned(full).deleted] == [
         manifest(NOW - hours * HOUR).name for hours in (4, 1)
     ]
