@@ -135,7 +135,7 @@ class Bench:
             lab.nodes,
             lambda node: execute(node, "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"),
         )
-        self.measure("status, peer ports closed", self.program.status(), exit_code=1)
+        self.measure("status, peer ports closed", self.program.status())
         faults.rejoin(lab)
         each(lab.nodes, lambda node: execute(node, "timeout 60 systemctl start etcd"))
 
@@ -238,8 +238,8 @@ class Bench:
     def reset_nodes(self) -> None:
         faults.reset(self.watch.lab)
 
-    def measure(self, name: str, argv: tuple[str, ...], *, exit_code: int = 0) -> Sample:
-        sample = self.watch.run(argv, exit_code=exit_code)
+    def measure(self, name: str, argv: tuple[str, ...]) -> Sample:
+        sample = self.watch.run(argv)
         self.samples.add(name, sample)
         self.say(f"{name}{', far' if self.watch.line else ''}: {sample.seconds:.2f} s")
         return sample

@@ -49,8 +49,8 @@ class Stopwatch:
     folder: Path
     line: Line | None = None
 
-    def run(self, argv: Sequence[str], *, exit_code: int = 0) -> Sample:
-        """Run a program to its end. If it has another exit code, fail with the end of its output."""
+    def run(self, argv: Sequence[str]) -> Sample:
+        """Run a program to its end; Failed with the end of what it said unless it exits with 0."""
         result = self.folder / "result.json"
         said = self.folder / "said.txt"
         before = self._burnt()
@@ -65,7 +65,7 @@ class Stopwatch:
                 check=True,
             )
         found = json.loads(result.read_text("ascii"))
-        if found["exit"] != exit_code:
+        if found["exit"]:
             tail = "\n".join(said.read_text("utf-8", "replace").splitlines()[-20:])
             raise Failed(f"{' '.join(argv)[:200]}: exit {found['exit']}\n{tail}")
         sample = Sample(
