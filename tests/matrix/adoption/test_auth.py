@@ -9,12 +9,15 @@ import pytest
 
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
 from tests.cluster import adopting, declared_clients, drive, installers
 from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
 SOURCE = ("--root-password", "env:ROOT_PASSWORD")
+WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
 PIGSTY = replace(
     INSTALLERS["kubespray"], version="3.6.18", user="etcd", settings={"client-cert-auth": "false"}
 )
@@ -76,6 +79,30 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         assert declared_clients.ask(lab, node, "app", "put", "/app/a", "1") == "OK"
         assert "permission denied" in declared_clients.ask(lab, node, "app", "get", "precious")
         drive.assert_converged(lab)
+
+
+@pytest.mark.parametrize("task", ["adopt", "attach"])
+def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tmp_path, monkeypatch, task):
+    lab = lab_factory(version=PIGSTY.version)
+    survivor, *others = lab.nodes
+    monkeypatch.setenv("ROOT_PASSWORD", "secret")
+    with installed(lab, PIGSTY, tmp_path):
+        for words in ("user add root:secret", "user grant-role root root", "auth enable"):
+            installers.etcdctl(survivor, PIGSTY, *words.split())
+        assert adopting.look(lab, *SOURCE, task=task).code == 0
+        if task == "adopt":
+            drive.must(lab, "adopt", "-y", *SOURCE)
+        each(others, lambda node: execute(node, WIPE))
+
+        def error_of_the_survivor():
+            members = drive.run(lab, "status", "-o", "json").json()["members"]
+            return next(member["error"] for member in members if member["node"] == survivor.name)
+
+        until(lambda: "has no leader" in error_of_the_survivor(), "the survivor's state", pause=1.0)
+        drive.must(lab, "recover", "--confirm", lab.name)
+        assert drive.must(lab, "status", "-o", "json").json()["state"] == "healthy"
+        read = installers.etcdctl(others[0], PIGSTY, "--user=root:secret", "get", "precious")
+        assert read.split() == ["precious", "kept"]
 
 
 def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factory, tmp_path, monkeypatch):
