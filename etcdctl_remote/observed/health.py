@@ -31,6 +31,8 @@ class Health:
     read: bool
     """Whether a linearizable read through it returned the member list."""
     denied: Mapping[str, str]
+    leaderless: bool = False
+    """Whether it gave no status, but its metrics say that it has no leader."""
 
     @property
     def serves_reads(self) -> bool:
@@ -50,7 +52,8 @@ class Health:
     @property
     def may_vote(self) -> bool:
         """Whether its process may be voting: it runs, and does not report that it has no leader."""
-        return self.unit.running and not (self.status and self.status.leader == 0)
+        lacks_leader = self.status.leader == 0 if self.status else self.leaderless
+        return self.unit.running and not lacks_leader
 
     @property
     def uncertain(self) -> bool:

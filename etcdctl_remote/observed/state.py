@@ -14,13 +14,14 @@ from enum import StrEnum
 from functools import cached_property
 
 from ..etcd_api.denial import DENIAL
+from ..values.codes import code_of
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart, Obstacle
 from .health import Health
 from .host.file_state import Disk, Marker, Mount, PathState
 from .host.foreign import Foreign
 from .host.unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
-from .member.member_state import Endpoint, Member, Wire
+from .member.member_state import NO_LEADER, Endpoint, Member, Wire
 
 FRESH = 2.0
 """Seconds after which the members' answers are too old for a gate, unless the operator has confirmed an outage."""
@@ -166,7 +167,8 @@ class HostState:
 
     @cached_property
     def health(self) -> Health:
-        return Health(self.unit, self.endpoint, self.members is not None, self.denied)
+        leaderless = code_of(self.endpoint_error) == NO_LEADER.code
+        return Health(self.unit, self.endpoint, self.members is not None, self.denied, leaderless)
 
     @property
     def shows_keys(self) -> bool:

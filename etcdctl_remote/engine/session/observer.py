@@ -28,6 +28,7 @@ from ...observed.host.addresses import AddressFault
 from ...observed.member.answers import SECONDS, TIMEOUT
 from ...observed.member.links import LinkProbe
 from ...observed.member.matching import case_matched
+from ...observed.member.member_state import NO_LEADER
 from ...observed.member.ports import as_running
 from ...observed.observe import Question, observe, same_activity
 from ...observed.state import FRESH, AllLinks, ClusterState, HostState, clock
@@ -283,7 +284,11 @@ class Observer:
         asked_right_listener = observed.node(host.name).bind == address and observed.tls == running.tls
         if asked_right_listener:  # otherwise its address or its use of TLS has just changed
             connections.given_up.add(host.name)
-        return observe(self.cluster, question, host)
+        lacks_leader = start_in_background(connections.lacks_leader, host, address, running.ports.client)
+        host_state = observe(self.cluster, question, host)
+        if at_expected_endpoint and host_state.endpoint is None and result_within(SECONDS, lacks_leader):
+            return replace(host_state, endpoint_error=NO_LEADER)
+        return host_state
 
     def _same_activity(self, earlier: ClusterState) -> bool:
         """Whether nothing has happened on the hosts since the `earlier` observation.

@@ -48,6 +48,7 @@ TIMEOUT = 2.0
 """Seconds to wait for each answer of a busy member. A later answer would be too old for the safety check."""
 MEMBERS = "/v3/cluster/member/list"
 READ = "/v3/kv/range"
+_NO_LEADER_METRIC = "etcd_server_has_leader 0"
 _IDS = {"ID", "cluster_id", "member_id", "leader"}
 _NUMBERS = _IDS | {
     "revision",
@@ -95,6 +96,11 @@ class MemberConnections:
         self._refused: Denied | None = None
         self.given_up: set[str] = set()
         """Hosts where the last request failed. `etcdctl` is used there until one succeeds."""
+
+    @property
+    def logs_in(self) -> bool:
+        """Whether requests may need a password."""
+        return self._login() is not None
 
     @property
     def auth_seen(self) -> bool:
@@ -165,6 +171,10 @@ class MemberConnections:
         return self._for_metrics.use(
             (host.name, address, port), connect, lambda gateway: gateway.get("/metrics")
         )
+
+    def lacks_leader(self, host: Host, address: str, port: int) -> bool:
+        """Whether a member's metrics say that it has no leader. Its status cannot, because a login needs a quorum."""
+        return self.logs_in and _NO_LEADER_METRIC in (self.metrics(host, address, port) or "").splitlines()
 
 
 def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answers:

@@ -7,6 +7,8 @@ import re
 import ssl
 from dataclasses import dataclass
 
+from ...values.codes import Coded
+
 
 @dataclass(frozen=True)
 class Member:
@@ -37,6 +39,8 @@ CORRUPT = "CORRUPT"
 """The alarm of a member whose data differs from the others'."""
 NO_ID = 0
 """The member id of an alarm that names no member."""
+NO_LEADER = Coded("no-leader", "etcd has no leader, and accepts no login without one")
+"""Why a member gives no status, if its metrics say that it has no leader."""
 
 
 @dataclass(frozen=True)

@@ -174,6 +174,7 @@ def judges_health(gate: Gate) -> None:
         ((ready, None, True, {}), "may_vote uncertain stalled"),
         ((ready, follows, False, {}), "may_vote uncertain stalled"),
         ((ready, alone, True, {}), "stalled"),
+        ((ready, None, False, {}, True), "stalled"),
         ((ready, learner, False, {}), "learning ok may_vote uncertain"),
         ((ready, replace(learner, leader=0), False, {}), ""),
         ((starting, None, False, {}), "may_vote stalled"),

@@ -58,7 +58,6 @@ class AttachedConnections(MemberConnections):
 
     @property
     def logs_in(self) -> bool:
-        """Whether requests may need root's password."""
         return self._token is not None
 
     def context(self, node: str, speaks: str) -> SSLContext | None:

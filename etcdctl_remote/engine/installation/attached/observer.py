@@ -31,7 +31,7 @@ from ....observed.host.file_state import Marker
 from ....observed.host.unit_state import UnitConfig
 from ....observed.member import answers
 from ....observed.member.matching import case_matched
-from ....observed.member.member_state import Served, Wire
+from ....observed.member.member_state import NO_LEADER, Served, Wire
 from ....observed.state import ClusterState, Data, HostState, clock
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod, Unit
@@ -231,8 +231,11 @@ class AttachedObserver(Observer):
                 return silence, None
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
             answer = answers.ask_status_and_members(etcd, quorum=False)
-        except (ConnectionRefusedError, TimeoutError):
+        except ConnectionRefusedError:
             return silence, None
+        except TimeoutError:
+            lacks_leader = self.connections.lacks_leader(host, *member.place)
+            return (replace(observed, endpoint_error=NO_LEADER) if lacks_leader else silence), None
         except ERRORS as error:
             return replace(observed, endpoint_error=in_full(host.name, error)), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
