@@ -31,8 +31,8 @@ class Health:
     read: bool
     """Whether a linearizable read through it returned the member list."""
     denied: Mapping[str, str]
-    leaderless: bool = False
-    """Whether it gave no status, but its metrics say that it has no leader."""
+    leaderless_by_metrics: bool = False
+    """Metrics are read only if it gives no status."""
 
     @property
     def serves_reads(self) -> bool:
@@ -50,10 +50,14 @@ class Health:
         return self.serves_reads or self.learning
 
     @property
+    def lacks_leader(self) -> bool:
+        """Whether it reports that it has no leader."""
+        return self.status.leader == 0 if self.status else self.leaderless_by_metrics
+
+    @property
     def may_vote(self) -> bool:
         """Whether its process may be voting: it runs, and does not report that it has no leader."""
-        lacks_leader = self.status.leader == 0 if self.status else self.leaderless
-        return self.unit.running and not lacks_leader
+        return self.unit.running and not self.lacks_leader
 
     @property
     def uncertain(self) -> bool:

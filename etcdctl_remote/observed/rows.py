@@ -12,7 +12,7 @@ from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow
 from .member.auth import denial
 from .member.matching import member_at_url, member_of, peer_url
-from .member.member_state import Member
+from .member.member_state import NO_LEADER, Member
 from .state import ClusterState, HostState
 
 
@@ -62,6 +62,8 @@ def _why_no_status(node: str, state: ClusterState) -> Coded:
         return Coded("not-running", f"etcd is {activity} ({result})")
     if host.denied:
         return Coded("auth-denied", denial(node, host))
+    if host.health.lacks_leader:
+        return NO_LEADER
     return Coded("no-response", host.endpoint_error or "etcd does not respond")
 
 

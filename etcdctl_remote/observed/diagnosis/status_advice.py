@@ -139,7 +139,7 @@ def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[
         yield Coded("not-installed", f"etcd is not installed on {' '.join(state.hosts)}: run `deploy`")
     elif not state.hosts:
         yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
-    elif not state.endpoints:
+    elif not (state.endpoints or any(host.health.lacks_leader for host in state.hosts.values())):
         fix = data_loss.advise_start_or_replace(cluster, state)
         if isinstance(fix, data_loss.NoneToStart):
             yield Coded("no-quorum", "no member responds, although all of them run")

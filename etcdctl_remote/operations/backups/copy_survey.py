@@ -106,7 +106,7 @@ class CopySurvey:
     def _with_database(self, copy: DataCopy) -> DataCopy:
         """Read the database of a member that runs but does not answer. It has applied all that it knows as committed."""
         database = old_keys.on_host(self.session, copy.name, self.state.installed[copy.name].data)
-        copy = replace(copy, condition="running, without an answer")
+        copy = replace(copy, condition="running, without an answer", members=len(database.cluster.peer_urls))
         return copy if database.revision is None else _at_revision(copy, database.revision, database.count)
 
     def _with_files(self, copy: DataCopy, node: str, places: tuple[str, str]) -> DataCopy:

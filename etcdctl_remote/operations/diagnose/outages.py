@@ -81,7 +81,7 @@ def _outage(state: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None
         return CRASHING, f"etcd has failed, and systemd has restarted it {counted(host.unit.crashes, 'time')}"
     if not host.unit.running:
         return STOPPED, row.error
-    if host.endpoint and not host.endpoint.leader:
+    if host.health.lacks_leader:
         return NO_QUORUM, "it has no leader: it does not reach a majority of the voters, and takes no writes"
     if host.health.stalled:
         return NO_RESPONSE, row.error or host.members_error

@@ -6,6 +6,7 @@ import base64
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
@@ -99,9 +100,14 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
             return next(member["error"] for member in members if member["node"] == survivor.name)
 
         until(lambda: "has no leader" in error_of_the_survivor(), "the survivor's state", pause=1.0)
+        if task == "attach":  # only the survivor's data then says how many members there were
+            nodes = yaml.safe_load(lab.inventory.read_text())["nodes"]
+            adopting.edit(
+                lab, nodes={survivor.name: nodes[survivor.name]}, attach={"root_password": SOURCE[1]}
+            )
         drive.must(lab, "recover", "--confirm", lab.name)
         assert drive.must(lab, "status", "-o", "json").json()["state"] == "healthy"
-        read = installers.etcdctl(others[0], PIGSTY, "--user=root:secret", "get", "precious")
+        read = installers.etcdctl(survivor, PIGSTY, "--user=root:secret", "get", "precious")
         assert read.split() == ["precious", "kept"]
 
 

@@ -10,7 +10,7 @@ from etcdctl_remote.desired.host.identity import member_id
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusRow
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.member.member_state import Member
+from etcdctl_remote.observed.member.member_state import NO_LEADER, Member
 from etcdctl_remote.observed.report import Status, status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from tests.unit.observed.host_states import (
@@ -118,6 +118,17 @@ def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
     assert [row.id for row in report.members] == [0xA1, 0xA2, None]
     assert report.members[0].error == "etcdserver: no leader"
     assert report.advice[0].startswith("there is no leader: a majority of the voters must run")
+
+
+def test_members_whose_metrics_show_no_leader_get_the_same_advice_as_those_with_a_status() -> None:
+    with_status = {name: serving_host(name, None, leader=0) for name in NAMES}
+    by_metrics = {
+        name: replace(host, endpoint=None, endpoint_error=NO_LEADER) for name, host in with_status.items()
+    }
+    report = status_of(by_metrics)
+    assert (report.state, report.tolerates) == ("down", -1)
+    assert report.advice[0] == status_of(with_status).advice[0]
+    assert {row.error.code for row in report.members} == {"no-leader"}
 
 
 def test_fresh_hosts_get_advice_to_deploy() -> None:
