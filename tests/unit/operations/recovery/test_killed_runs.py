@@ -18,6 +18,9 @@ from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"
 only_attached = pytest.mark.parametrize("operator", ["attached"], indirect=True)
+attached_in_the_matrix = pytest.mark.parametrize(
+    "operator", ["ours", pytest.param("attached", marks=pytest.mark.long)], indirect=True
+)
 
 
 @pytest.fixture
@@ -48,6 +51,7 @@ def is_done(operator):
 
 
 @pytest.mark.slow
+@attached_in_the_matrix
 @pytest.mark.parametrize("size", [1, 3])
 def test_a_killed_restore_is_finished_by_the_next_and_can_then_be_undone(operator):
     for killed in operator.killed_everywhere(Operator.restore):
@@ -69,6 +73,7 @@ def test_a_killed_restore_is_undone(operator):
 
 
 @pytest.mark.slow
+@attached_in_the_matrix
 def test_a_killed_undo_is_finished_by_the_next(operator):
     operator.restore()
     for killed in operator.killed_everywhere(Operator.undo):

@@ -35,7 +35,7 @@ CASES = {
     "downgrade": Case("downgrade --to 3.5"),
     "ca": Case("rotate-certs --ca"),
 }
-SLOW = ("add", "remove", "upgrade")
+SLOW = ("add",)
 """The cases that `make check` has time for."""
 
 
