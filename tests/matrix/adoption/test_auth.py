@@ -91,6 +91,7 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
             installers.etcdctl(survivor, PIGSTY, *words.split())
         assert adopting.look(lab, *SOURCE, task=task).code == 0
+        adopting.edit(lab, release={"archive": releases.pattern()})
         if task == "adopt":
             drive.must(lab, "adopt", "-y", *SOURCE)
         each(others, lambda node: execute(node, WIPE))
