@@ -466,9 +466,16 @@ def killed_replacement(life, number):
 
 @step("add-node", needs="!four !open", gives="four open resizing")
 def killed_addition(life, number):
-    line = f"add-node --name {_add_spare(life)}"
-    _open(life, changes.MEMBER_CHANGE, line, lambda: True)
-    _kill(life, number, line)
+    name = _add_spare(life)
+
+    def complete():
+        """The advice after a mishap may have given the addition up. Later steps need four members, so it begins anew."""
+        spare = name if name in life.inventory["nodes"] else _add_spare(life)
+        life.run(f"add-node --name {spare}")
+
+    life.change = changes.MEMBER_CHANGE
+    life.complete = complete
+    _kill(life, number, f"add-node --name {name}")
 
 
 @step("remove-node", needs="four !open", gives="!four open resizing")
