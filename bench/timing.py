@@ -50,7 +50,7 @@ class Stopwatch:
     line: Line | None = None
 
     def run(self, argv: Sequence[str]) -> Sample:
-        """Run a program to its end; Failed with the end of what it said unless it exits with 0."""
+        """Run a program to its end. Unless it exits with 0, fail with the end of its output."""
         result = self.folder / "result.json"
         said = self.folder / "said.txt"
         before = self._burnt()

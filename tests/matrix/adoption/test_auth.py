@@ -121,7 +121,8 @@ def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factor
         for words in ("user add root:lost", "user grant-role root root", "auth enable"):
             installers.etcdctl(old, PIGSTY, *words.split())
         monkeypatch.setenv("ROOT_PASSWORD", "wrong")
-        assert "restore --from FILE --foreign" in adopting.look(theirs, *SOURCE).err
+        refusal = adopting.look(theirs, *SOURCE).err
+        assert "`restore --from saved.db --foreign -i NEW_INVENTORY`" in refusal
         database = execute(old, "systemctl stop etcd; base64 /var/lib/etcd/member/snap/db")
     (tmp_path / "db").write_bytes(base64.b64decode(database))
     lab.inventory.write_text(inventory)
