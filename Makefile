@@ -15,7 +15,7 @@ GATE_CHANGED := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha
 SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
 FIRST_CLUSTER := tests/journeys/test_first_cluster.py
 # The longest journeys start first, so that the workers end at about the same time.
-LONGEST := $(patsubst %,tests/journeys/test_%.py,life members adopt upgrade)
+LONGEST := $(patsubst %,tests/journeys/test_%.py,members adopt upgrade)
 JOURNEYS := $(LONGEST) $(filter-out $(LONGEST) $(FIRST_CLUSTER),$(sort $(wildcard tests/journeys/test_*.py)))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
