@@ -22,6 +22,7 @@ from etcdctl_remote.operations.recovery.key_source import keys_in_backup
 from etcdctl_remote.operations.status.usage import usage
 from etcdctl_remote.plan.steps.keys import SkipReason, WriteKeys
 from tests.contract.tls_member import LoopbackHost, running_member
+from tests.waiting import until
 
 pytestmark = pytest.mark.contract
 
@@ -47,6 +48,16 @@ def values(some):
 def saved(etcd, path):
     etcd.etcdctl("snapshot", "save", str(path))
     return path
+
+
+def status_of(etcd):
+    return json.loads(etcd.etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]
+
+
+def has_released_pages(etcd):
+    """Write a new key. etcd counts freed pages only some commits later, when their last reader has ended."""
+    etcd.etcdctl("put", f"/later/{status_of(etcd)['header']['revision']}", "x")
+    return status_of(etcd)["dbSizeInUse"] < MAX_WRITE_BYTES
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
@@ -88,9 +99,9 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         etcd.etcdctl("del", "/large")
         etcd.etcdctl("put", "/last", "x")
         etcd.etcdctl("compact", "--physical", str(usage(saved(etcd, tmp_path / "second.db")).revision))
-        etcd.etcdctl("put", "/later", "so that the pages are released")
+        until(lambda: has_released_pages(etcd), "etcd still counts the deleted value", pause=0.2)
         measured = usage(saved(etcd, tmp_path / "third.db"))
-        status = json.loads(etcd.etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]
+        status = status_of(etcd)
         assert (measured.history, measured.tree.keys) == (0, len(read(connect)))
         assert measured.size == status["dbSize"] + 32
         assert measured.live + measured.other == pytest.approx(
