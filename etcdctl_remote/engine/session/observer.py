@@ -22,9 +22,11 @@ from ...observed.certificates.wire import (
 from ...observed.connectivity.setup import MemberSetup, Port, Subject, names_in_inventory
 from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
+from ...observed.diagnosis.next_start import NextStart
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
 from ...observed.diagnosis.split import several_serve_alone, without_answers
 from ...observed.host.addresses import AddressFault
+from ...observed.host.owners_files import with_groups
 from ...observed.member.answers import SECONDS, TIMEOUT
 from ...observed.member.links import LinkProbe
 from ...observed.member.matching import case_matched
@@ -192,12 +194,13 @@ class Observer:
         if Port.CLIENT.advertise not in flags or (observed and observed.old_unit):
             return None
         generation = self.certs.readable()
+        start = observed.next_start if observed else NextStart()
         return MemberSetup(
             node,
             flags,
             place=lambda flag: f"--{flag} in {OUR_UNIT}",
             addresses=names_in_inventory(spec),
-            user=(observed.next_start.user.name if observed else "") or self.cluster.user,
+            user=with_groups(start.user.name or self.cluster.user, (start.group.name, *start.more_groups)),
             client=credential_to_present(generation, (node, Kind.CLIENT)),
             client_cas=generation.ca_bundle if generation else b"",
             stored_peer=credential_to_present(generation, (node, Kind.PEER)),

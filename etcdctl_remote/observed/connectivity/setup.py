@@ -118,6 +118,7 @@ class MemberSetup:
     """The names and addresses that the inventory has for its host, and those that the host is known to have."""
     runner: Runner = OUR_UNIT
     user: str = "0"
+    """Who reads its files, spelled `with_groups`."""
     pid: int = 0
     own_network: bool = False
     """Whether it runs in a container that has other addresses and names than its host."""

@@ -52,6 +52,8 @@ class NextStart:
 
     user: SystemAccount = SystemAccount()
     group: SystemAccount = SystemAccount()
+    more_groups: tuple[str, ...] = ()
+    """The unit's `SupplementaryGroups`."""
     denied: str = ""
     """The first path that etcd needs and its user may not use."""
     in_data: bool = False
@@ -84,6 +86,7 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
     return NextStart(
         user=account("user"),
         group=account("group"),
+        more_groups=tuple(facts.get("more-groups", "").split()),
         denied=facts.get("denied") or facts.get("denied-data", ""),
         in_data="denied-data" in facts,
         read_only=facts.get("read-only", ""),

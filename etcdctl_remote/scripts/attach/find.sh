@@ -74,7 +74,7 @@ print_engine_lines() {
 print_edited_settings() {
   is_about_etcd "$1" && is_edited "$1" || return 0
   print_unit_files "$1" | one_setting_a_line "$1" |
-    grep -E '^(User|WorkingDirectory|Environment(File)?|ExecStart(Pre)?|ExecStop(Post)?)=' |
+    grep -E '^(User|Group|SupplementaryGroups|WorkingDirectory|Environment(File)?|ExecStart(Pre)?|ExecStop(Post)?)=' |
     sed "s/%%/%_/g; s/%H/$(uname -n)/g; s/%m/$(cat /etc/machine-id)/g; s/%_/%%/g" |
     sed -E -e "s/($secret=|-token[= ]|-secret-key[= ])(\"[^\"]*\"|'[^']*')/\\1/g" -e "s/('[A-Z0-9_]*$secret=)[^']*'/\\1' /g"
 }
@@ -105,7 +105,7 @@ is_about_etcd() {
 describe_service() {
   shown=$(systemctl show -p Id -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
     -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost \
-    -p Names -p NeedDaemonReload -- "$1") || return 0
+    -p Group -p SupplementaryGroups -p Names -p NeedDaemonReload -- "$1") || return 0
   unit_user=$(word_after User=)
   engine_lines=$(print_engine_lines "$(word_after 'ExecStart={ path=')")
   if ! is_about_etcd "$1"; then

@@ -7,7 +7,8 @@ next_start() {
   account=$value
   find_value "$unit" Group=
   account_group=${value:-$account}
-  printf '%s\n' "user=$account" "group=$account_group" "flags=$flag_names"
+  find_value "$unit" SupplementaryGroups=
+  printf '%s\n' "user=$account" "group=$account_group" "more-groups=$value" "flags=$flag_names"
   denied || accounts
   for path in "$data" $wal; do
     [ ! -d "$path" ] || [ -w "$path" ] || findmnt -n -O ro -o TARGET -T "$path" | sed 's/^/read-only=/'

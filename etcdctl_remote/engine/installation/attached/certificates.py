@@ -23,7 +23,7 @@ from ....observed.certificates.leaf_checks import parse_bundle
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.certificates.report_model import CLIENT_CA, PEER_CA
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS
-from ....observed.host.owners_files import UNREACHABLE, read_files
+from ....observed.host.owners_files import UNREACHABLE, read_files, with_groups
 from ....pki import chain
 from ....pki.authority import Credential
 from ....pki.inspect import Leaf, is_ca
@@ -91,6 +91,7 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
         return Access()
     flags = member.etcd.flags
     user = "0" if attach.cert else member.etcd.user
+    reader = with_groups(user, member.etcd.groups)
     server_path = flags.get(
         "cert-file", f"{member.data}/fixtures/client/cert.pem"
     )  # the default of `auto-tls`
@@ -98,7 +99,7 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     pairs = {attach.cert: attach.key} if attach.cert and attach.key else _key_paths(flags)
     files = {
         path: parse_bundle(pem)
-        for path, pem in read_files(host, user, "certificates", [server_path, ca, *pairs]).items()
+        for path, pem in read_files(host, reader, "certificates", [server_path, ca, *pairs]).items()
     }
     trusted = chain.pem(leaf.certificate for leaf in files.get(ca, ()))
     server = chain.pem(leaf.certificate for leaf in files.get(server_path, ())) + trusted
@@ -108,7 +109,7 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
         return Access(server)
     for path, key_path in pairs.items():
         if files.get(path) and _accepted(files[path], trusted):
-            key = read_files(host, user, "whole", [key_path], secret=True).get(key_path)
+            key = read_files(host, reader, "whole", [key_path], secret=True).get(key_path)
             if key:
                 client = Credential(chain.pem(leaf.certificate for leaf in files[path]), Secret(key))
                 return Access(
@@ -148,9 +149,9 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         paths["client"] = f"{folder}/healthcheck-client.crt"
         paths["apiserver"] = f"{posixpath.dirname(folder)}/apiserver-etcd-client.crt"
     paths = {role: path for role, path in paths.items() if not path.startswith(UNREACHABLE)}
-    files = read_files(host, etcd.user, "certificates", list(paths.values()))
+    files = read_files(host, etcd.reader, "certificates", list(paths.values()))
     cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
-    keys = read_files(host, etcd.user, "exists", key_names(cas))
+    keys = read_files(host, etcd.reader, "exists", key_names(cas))
 
     def described(role: str, path: str) -> OwnersCertificate:
         leaves = parse_bundle(files.get(path))

@@ -132,7 +132,7 @@ class AttachedObserver(Observer):
         etcd = self.connections.members[host.name].etcd
         member_files = read_certificates(host, etcd)
         return NodeCertificates(
-            host.name, owners=member_files, other_clients=read_other_clients(host, etcd.user, member_files)
+            host.name, owners=member_files, other_clients=read_other_clients(host, etcd.reader, member_files)
         )
 
     def address_faults(
@@ -199,7 +199,7 @@ class AttachedObserver(Observer):
             if isinstance(etcd.runner, Unit) and etcd.program:
                 ask = Command(
                     scripts.load("attach/version"),
-                    (etcd.user, etcd.program),
+                    (etcd.reader, etcd.program),
                     "read etcd's version",
                     writes=False,
                 )
@@ -310,7 +310,7 @@ def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
         place=etcd.place_of,
         addresses=names_in_inventory(cluster.node(node)).union(own),
         runner=etcd.runner,
-        user=etcd.user,
+        user=etcd.reader,
         pid=etcd.pid,
         own_network=etcd.own_network,
         former_data=remembered if remembered and remembered != etcd.data else "",

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, option
 
 _COMMANDS = ("ExecStartPre", "ExecStart", "ExecStop", "ExecStopPost")
-_PLAIN = ("User", "WorkingDirectory", "Environment")
+_PLAIN = ("User", "Group", "SupplementaryGroups", "WorkingDirectory", "Environment")
 _FROM_FILES = (*_COMMANDS, *_PLAIN, "EnvironmentFiles")
 
 

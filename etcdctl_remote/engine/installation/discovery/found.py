@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from ....observed.host.addresses import Addresses, HostNetwork
+from ....observed.host.owners_files import with_groups
 from ....remote.runners import ContainerUnit, Runner
 from . import config
 from .platforms import KnownPlatform
@@ -20,6 +21,8 @@ class FoundEtcd:
     flags: config.Flags
     user: str = "0"
     """The name or ID of the user who reads its files. A container's user may be unable to reach them, so root does."""
+    groups: tuple[str, ...] = ()
+    """The groups that its unit adds to those of that user."""
     cwd: str = "/"
     pid: int = 0
     mounts: Mapping[str, str] | None = None
@@ -66,6 +69,11 @@ class FoundEtcd:
     @property
     def data(self) -> str:
         return self.flags["data-dir"]
+
+    @property
+    def reader(self) -> str:
+        """The user and the groups with which its files are read."""
+        return with_groups(self.user, self.groups)
 
     @property
     def has_volume(self) -> bool:

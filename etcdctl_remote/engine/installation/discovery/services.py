@@ -60,6 +60,11 @@ class FoundService:
         return self.shown("ActiveState") in ("inactive", "failed")
 
     @property
+    def groups(self) -> tuple[str, ...]:
+        lists = (value for key, value in self._loaded.options if key in ("Group", "SupplementaryGroups"))
+        return tuple(" ".join(lists).split())
+
+    @property
     def cwd(self) -> str:
         return untrusted.clean(self.shown("WorkingDirectory").lstrip("!-") or "/")
 
@@ -106,6 +111,7 @@ def _declared(service: FoundService) -> FoundEtcd:
         service.unit,
         config.from_process(words, (), strict=False),
         user=untrusted.clean(service.shown("User") or "0"),
+        groups=service.groups,
         cwd=service.cwd,
         mounts={} if has_unknown_engine else None,
         program=program[0] if program else "",

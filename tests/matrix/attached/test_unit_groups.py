@@ -1,0 +1,37 @@
+"""An etcd that can read its certificates only through the groups that its unit gives it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+WITH_GROUPS = replace(
+    INSTALLERS["how-to"],
+    clients="https://{address}:2379",
+    service="Type=notify\nGroup=certificates\nSupplementaryGroups=adm keys",
+    afterwards="""groupadd -f certificates; groupadd -f keys
+        chown root:certificates /etc/etcd/cert; chmod 750 /etc/etcd/cert
+        chown root:keys /etc/etcd/cert/*-key.pem; chmod 640 /etc/etcd/cert/*-key.pem""",
+)
+
+
+def test_files_are_read_with_the_groups_of_the_unit(lab3, tmp_path):
+    with installed(lab3, WITH_GROUPS, tmp_path):
+        adopting.attach(lab3)
+        assert attached.status(lab3)["state"] == "healthy"
+        attached.run(lab3, "restart -y")
+
+        execute(lab3.nodes[0], 'systemctl stop "$1"', WITH_GROUPS.unit)
+        assert "cannot be read" not in " ".join(attached.status(lab3)["advice"])
+        attached.run(lab3, "start -y")
+        attached.await_healthy(lab3)
+
+        execute(lab3.nodes[0], "chgrp root /etc/etcd/cert/*-key.pem")
+        assert "etcd-key.pem cannot be read by etcd's user" in " ".join(attached.status(lab3)["advice"])
