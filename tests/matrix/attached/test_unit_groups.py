@@ -34,4 +34,6 @@ def test_files_are_read_with_the_groups_of_the_unit(lab3, tmp_path):
         attached.await_healthy(lab3)
 
         execute(lab3.nodes[0], "chgrp root /etc/etcd/cert/*-key.pem")
-        assert "etcd-key.pem cannot be read by etcd's user" in " ".join(attached.status(lab3)["advice"])
+        (advice,) = attached.status(lab3)["advice"]
+        assert advice.startswith("n1: /etc/etcd/cert/etcd-key.pem ")
+        assert "cannot be read by etcd's user" in advice
