@@ -1,6 +1,6 @@
 #!/bin/sh
 # Print the paths of up to 50 files that are named like certificates.
-# Arguments: $1 the user who reads, by name or id; then the directories.
+# Arguments: $1 the `USER[:GROUP]...` who reads; then the directories.
 # Writes: nothing.
 #
 # Links are left out: a system's own directory of certificates has hundreds of them.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Print files, one line of base64 each; an empty line for one that cannot be read.
-# Arguments: $1 the user who reads, by name or id; $2 `whole`, `certificates` for only those in each file, or `exists` for
+# Arguments: $1 the `USER[:GROUP]...` who reads; $2 `whole`, `certificates` for only those in each file, or `exists` for
 # no content; then the files.
 # Writes: nothing.
 #

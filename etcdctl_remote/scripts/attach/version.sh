@@ -1,6 +1,6 @@
 #!/bin/sh
 # Print the version of the etcd that a unit starts, when no member can be asked.
-# Arguments: $1 the unit's user, $2 the program.
+# Arguments: $1 the unit's `USER[:GROUP]...`, $2 the program.
 # Writes: nothing.
 #
 # A script is never run: it may start a container, whatever its arguments are.

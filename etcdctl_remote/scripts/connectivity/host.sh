@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print what decides whether others can connect to a member: addresses, listeners, limits, proxies and files.
-# Arguments: $1 etcd's user; $2 its process id, or 0; $3 its unit, or nothing; $4 its data directory; $5 the one that
-# it had before, or nothing; then its certificates and keys.
+# Arguments: $1 etcd's `USER[:GROUP]...`; $2 its process id, or 0; $3 its unit, or nothing; $4 its data directory; $5 the
+# one that it had before, or nothing; then its certificates and keys.
 # Writes: nothing.
 
 . lib/as_user.sh

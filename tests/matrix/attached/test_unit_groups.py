@@ -22,7 +22,7 @@ WITH_GROUPS = replace(
 )
 
 
-def test_files_are_read_with_the_groups_of_the_unit(lab3, tmp_path):
+def test_tasks_act_with_the_groups_of_the_unit(lab3, tmp_path):
     with installed(lab3, WITH_GROUPS, tmp_path):
         adopting.attach(lab3)
         assert attached.status(lab3)["state"] == "healthy"
@@ -31,6 +31,10 @@ def test_files_are_read_with_the_groups_of_the_unit(lab3, tmp_path):
         execute(lab3.nodes[0], 'systemctl stop "$1"', WITH_GROUPS.unit)
         assert "cannot be read" not in " ".join(attached.status(lab3)["advice"])
         attached.run(lab3, "start -y")
+        attached.await_healthy(lab3)
+
+        execute(lab3.nodes[2], 'systemctl stop "$1"; rm -r "$2/member"', WITH_GROUPS.unit, WITH_GROUPS.data)
+        attached.run(lab3, "replace-node --name n3 -y")
         attached.await_healthy(lab3)
 
         execute(lab3.nodes[0], "chgrp root /etc/etcd/cert/*-key.pem")

@@ -61,8 +61,8 @@ class FoundService:
 
     @property
     def groups(self) -> tuple[str, ...]:
-        lists = (value for key, value in self._loaded.options if key in ("Group", "SupplementaryGroups"))
-        return tuple(" ".join(lists).split())
+        lists = (value for key, value in self._loaded.options if key == "SupplementaryGroups")
+        return tuple(" ".join((self.shown("Group"), *lists)).split())
 
     @property
     def cwd(self) -> str:

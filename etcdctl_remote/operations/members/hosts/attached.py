@@ -233,7 +233,7 @@ class AttachedHost(MemberHosts):
             until=membership.listed_at(urls[0], node, state),
             deadline=membership.CONFIRM_SECONDS,
         )
-        receive = ReceiveData(node, self.located.etcd.user, data, self._command(members, urls))
+        receive = ReceiveData(node, self.located.etcd.reader, data, self._command(members, urls))
         yield Stage(f"Copy the cluster's data to {node}", (receive,), gate=stopped)
         places = Places(
             data, wal="", config="", old_data_stamp=change.old.stamp, superseded_stamp=change.old.stamp
