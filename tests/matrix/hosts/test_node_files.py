@@ -219,9 +219,11 @@ def host(lab: Lab, node: LabNode) -> Iterator[Any]:
         fleet.close()
 
 
-LINKS = (
-    'for s in $(seq 0 60); do ln -s /srv/theirs "moved-aside.$(date -u -d "$s seconds" +%Y%m%dT%H%M%S)"; done'
-)
+# One link for every second of the next minute. The clock is read once, or a slow loop would skip seconds.
+LINKS = """now=$(date +%s)
+for second in $(seq "$now" $((now + 60))); do
+  ln -s /srv/theirs "moved-aside.$(date -u -d "@$second" +%Y%m%dT%H%M%S)"
+done"""
 
 
 def test_moving_a_first_start_aside_does_not_follow_planted_links(lab3: Lab) -> None:
