@@ -24,6 +24,7 @@ OPTIONS = {
     "MemoryMax": ("MemoryMax", "infinity"),
     "CPUQuota": ("CPUQuotaPerSecUSec", "infinity"),
     "CPUAffinity": ("CPUAffinity", "all"),
+    "SupplementaryGroups": ("SupplementaryGroups", "none"),
 }
 """The options of a unit whose change is reported: their name in `systemctl show`, and systemd's default."""
 IO_CLASSES = {"0": "best-effort", "1": "realtime", "2": "best-effort", "3": "idle"}

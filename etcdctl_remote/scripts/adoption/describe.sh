@@ -29,7 +29,7 @@ for place in "${program%/*}" /usr/local/bin /usr/bin; do
 done | say tools
 systemctl show -p MainPID -p FragmentPath -p DropInPaths -p EnvironmentFiles -p RequiredBy -p BoundBy -p ExecStart \
   -p ExecStartPre -p ExecStartPost -p ExecStop -p ExecStopPost -p OOMScoreAdjust -p Nice -p Restart \
-  -p IOSchedulingClass -p MemoryMax -p CPUQuotaPerSecUSec -p CPUAffinity -- "$unit" | say show
+  -p IOSchedulingClass -p MemoryMax -p CPUQuotaPerSecUSec -p CPUAffinity -p SupplementaryGroups -- "$unit" | say show
 if owned "$program"; then
   # shellcheck disable=SC2016 # dpkg's variable
   dpkg-query -W -f '${Version}' etcd-server | say build

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import adopting, attached
+from tests.cluster import adopting, attached, drive
 from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
@@ -41,3 +41,12 @@ def test_tasks_act_with_the_groups_of_the_unit(lab3, tmp_path):
         (advice,) = attached.status(lab3)["advice"]
         assert advice.startswith("n1: /etc/etcd/cert/etcd-key.pem ")
         assert "cannot be read by etcd's user" in advice
+
+
+def test_adopt_says_that_our_unit_drops_the_groups(lab_factory, tmp_path):
+    lab = lab_factory(1, version=WITH_GROUPS.version)
+    with installed(lab, WITH_GROUPS, tmp_path):
+        adopting.written(lab)
+        adopted = drive.must(lab, "adopt", "--confirm", lab.name)
+        assert "SupplementaryGroups from adm keys to none" in adopted.err
+        drive.assert_converged(lab)
