@@ -173,8 +173,16 @@ def replace_ca(life, number):
             return
         checks.clients(life)
         if any("run `deploy`" in line for line in follow_advice.error_lines(done)):
-            life.run("deploy")
+            _deploy_during_ca_replacement(life)
     life.run(f"rotate-certs --ca {life.confirm}")
+
+
+def _deploy_during_ca_replacement(life):
+    """The replacement counts as open for this run, whose last lines must therefore name it."""
+    earlier = life.change
+    life.change = earlier or changes.CA_REPLACEMENT
+    life.run("deploy")
+    life.change = earlier
 
 
 @step("certs.issue certs.export certs.revoke", needs="!http !auth !restoring")
