@@ -13,6 +13,7 @@
 
 . lib/client.sh
 . lib/etcd_log.sh
+. lib/free_kib.sh
 . lib/temporary_root.sh
 
 sweep() {
@@ -36,11 +37,7 @@ enter_own_directory() {
   )
   mkdir -p -- "$place" && cd -- "$place" || exit 1
   sweep
-  free=$(df -Pk . | {
-    read -r _
-    read -r _ _ _ free _
-    echo "$free"
-  })
+  free=$(free_kib .)
   [ "$free" -ge "$((need / 1024))" ] || {
     echo "$place has $free KiB free, $((need / 1024)) KiB are needed" >&2
     exit 28

@@ -5,6 +5,7 @@
 . lib/client.sh
 . lib/durable.sh
 . lib/etcd_log.sh
+. lib/free_kib.sh
 . lib/temporary_root.sh
 
 # Creates the directory, in place of a killed run's. It is removed at the end.
@@ -26,11 +27,7 @@ remove_place() {
 
 # $1 the KiB that have to be free there.
 require_room() {
-  free=$(df -Pk -- "$place" | {
-    read -r _
-    read -r _ _ _ free _
-    echo "$free"
-  })
+  free=$(free_kib "$place")
   [ "$free" -ge "$1" ] || {
     echo "${place%/*} has $free KiB free, but the copy needs $1 KiB" >&2
     exit 1

@@ -4,6 +4,7 @@
 # Writes: `etcdctl-remote.restored.new`, then `etcdctl-remote.restored`; removes former ones.
 
 . lib/durable.sh
+. lib/free_kib.sh
 
 failed() {
   code=$?
@@ -18,6 +19,14 @@ failed() {
   esac
 }
 
+# Unlike GNU's, the `mv` of uutils must pass every directory above its files, even if a descriptor names them.
+move_failed() {
+  if named=$(readlink -- "$data") && [ ! -e "$named" ]; then
+    echo "this mv needs the owner of $named to pass every directory above it: allow that, or install GNU coreutils" >&2
+  fi
+  exit 1
+}
+
 data=$1
 wal=$2
 size=$4
@@ -28,11 +37,7 @@ prepared=etcdctl-remote.restored
 new=$data/$prepared.new
 log=${wal:+$wal/$prepared.new}
 durable_remove_tree "${data:?}/$prepared" "$new" ${wal:+"$wal/$prepared" "$log"} || exit 1
-free=$(df -Pk -- "$data/" | {
-  read -r _
-  read -r _ _ _ free _
-  echo "$free"
-})
+free=$(free_kib "$data")
 need=$(((size * 2 + margin) / 1024))
 [ "$free" -ge "$need" ] || {
   echo "$data has $free KiB free, $need KiB are needed" >&2
@@ -63,6 +68,7 @@ for word; do
 done
 said=$("$@" "$new/snapshot" --data-dir="$new/data" ${wal:+"--wal-dir=$log/wal"} 2>&1) || failed
 rm -f -- "$new/snapshot"
-mv -T -- "$new/data/member" "$new/member" && rmdir -- "$new/data" || exit 1
+mv -T -- "$new/data/member" "$new/member" || move_failed
+rmdir -- "$new/data" || exit 1
 [ -z "$wal" ] || durable_publish "$log" "$wal/$prepared" || exit 1
 durable_publish "$new" "$data/$prepared"

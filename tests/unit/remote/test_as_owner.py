@@ -194,6 +194,24 @@ def test_such_a_directory_without_data_belongs_to_the_user_that_a_restore_names(
     assert (data / "made").stat().st_uid == ETCD.pw_uid
 
 
+def test_a_restore_below_a_closed_directory_is_prepared_or_names_the_mv_that_cannot(data):
+    data.parent.chmod(0o700)
+    tool = ("sh", "-c", 'mkdir -p "${1#--data-dir=}/member"')
+    done = run(scripts.load("restore/prepare"), data, "", ETCD.pw_uid, 0, 0, *tool)
+    if "GNU" in run("mv --version").stdout:
+        assert (data / "etcdctl-remote.restored/member").is_dir(), done
+    else:
+        assert f"this mv needs the owner of {data} to pass" in done.stderr
+        assert (done.returncode, list(data.iterdir())) == (1, [])
+
+
+def test_free_space_is_read_below_a_closed_directory(data):
+    (data / "member/snap").mkdir(parents=True)
+    os.chown(data / "member", ETCD.pw_uid, ETCD.pw_gid)
+    data.parent.chmod(0o700)
+    assert int(run(scripts.load("data/defrag_room"), data).stdout) > 0
+
+
 @runs("attach/copy_data", "attach/copy_data.owner")
 def test_a_copy_replaces_only_that_of_the_same_log_and_holds_only_what_the_owner_can_read(data):
     def copy():

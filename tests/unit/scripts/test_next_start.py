@@ -66,11 +66,11 @@ def test_a_pod_is_ended_only_while_kubelet_runs(host, tmp_path):
     names = tmp_path / "names"
     manifest = tmp_path / "etcd.yaml"
     manifest.touch()
-    etcd = subprocess.Popen(["sleep", "60"], executable=shutil.copy("/bin/sleep", tmp_path / "etcd"))
 
     def restart():
         return host.run("attach/restart_pod", manifest, etcd.pid, 0, swapped={"/proc/[0-9]*/comm": names})[0]
 
-    assert (restart(), etcd.poll()) == (1, None)
-    names.write_text("kubelet\n")
-    assert (restart(), etcd.wait(PATIENCE)) == (0, -signal.SIGTERM)
+    with subprocess.Popen([shutil.copy("/bin/sh", tmp_path / "etcd")], stdin=subprocess.PIPE) as etcd:
+        assert (restart(), etcd.poll()) == (1, None)
+        names.write_text("kubelet\n")
+        assert (restart(), etcd.wait(PATIENCE)) == (0, -signal.SIGTERM)
