@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from urllib.parse import urlsplit
 
 from ...desired.inventory.abilities import allows, has_store
@@ -14,7 +15,7 @@ from ..state import EMPTY_DATABASE, ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
 from .remedies import RESTORE, RESTORE_BEST, Remedy, by_hand, wording_of
 from .split import describe_split
-from .start_obstacles import current_obstacle, damaged_database, just_failed, obstacles
+from .start_obstacles import Obstacle, current_obstacle, damaged_database, just_failed, obstacles
 
 _PAGE = page("docs/troubleshooting.md")
 NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
@@ -289,10 +290,9 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     able = len(able_hosts)
     if state.rebuild_advice and not state.unreachable:
         return state.rebuild_advice
-    blocked = {host.node: obstacle for host in able_hosts if (obstacle := current_obstacle(host))}
+    blocked = _blocked(able_hosts)
     if able - len(blocked) < needed <= able:
-        first = min(blocked)
-        return f"fix what keeps {', '.join(sorted(blocked))} from running. For {first}: {blocked[first].fix}"
+        return _advise_unblocking(blocked)
     is_new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
     task = "run `deploy`" if is_new else wording_of(cluster, state).say(Remedy.START, node)
     waiting = [
@@ -306,7 +306,24 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         if able + len(state.unreachable) < needed:
             task = state.rebuild_advice or "run `recover`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
+    if _never_started(cluster, state) and (blocked := _blocked(state.hosts.values())):
+        return _advise_unblocking(blocked)
     return advise_recovery(state)
+
+
+def _never_started(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether no host has any of etcd's files, and nothing shows that the cluster has ever served."""
+    all_blank = all(host.data.blank for host in state.hosts.values())
+    return all_blank and cluster.cluster_id is None and not state.formed
+
+
+def _blocked(hosts: Iterable[HostState]) -> dict[str, Obstacle]:
+    return {host.node: obstacle for host in hosts if (obstacle := current_obstacle(host))}
+
+
+def _advise_unblocking(blocked: Mapping[str, Obstacle]) -> str:
+    first = min(blocked)
+    return f"fix what keeps {', '.join(sorted(blocked))} from running. For {first}: {blocked[first].fix}"
 
 
 def _advise_missing_files(cluster: ClusterSpec, state: ClusterState, missing_paths: list[str]) -> str:

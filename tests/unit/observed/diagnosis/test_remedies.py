@@ -200,3 +200,17 @@ def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
     survivor = replace(state.hosts["n3"], own_members=tuple(m for m in before.members if m.name != "n1"))
     state = replace(state, hosts={**state.hosts, "n3": survivor})
     assert "`recover`" in status(cluster, state, {}).advice[0]
+
+
+@pytest.mark.parametrize("kind", RUNNERS)
+@pytest.mark.parametrize("fault", ["wrong flag", "full"])
+def test_members_that_never_started_need_no_restore(healthy, kind, fault):
+    cluster, before = healthy
+    state = faulty(before, kind, fault, fault, fault)
+    blank = {"data": Data.ABSENT, "marker": None, "written_by": None}
+    state = replace(state, hosts={name: replace(host, **blank) for name, host in state.hosts.items()})
+
+    never_ran = status(replace(cluster, cluster_id=None), state, {}).advice
+    assert "fix what keeps n1, n2, n3 from running" in never_ran[0]
+    assert "`restore" not in " ".join(never_ran)
+    assert "`restore --from latest`" in status(replace(cluster, cluster_id=7), state, {}).advice[0]
