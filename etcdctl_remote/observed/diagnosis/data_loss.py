@@ -13,9 +13,10 @@ from ..health import StatusRow
 from ..host.disk import hidden_data
 from ..state import EMPTY_DATABASE, ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
+from .next_start import Obstacle
 from .remedies import RESTORE, RESTORE_BEST, Remedy, by_hand, wording_of
 from .split import describe_split
-from .start_obstacles import Obstacle, current_obstacle, damaged_database, just_failed, obstacles
+from .start_obstacles import current_obstacle, damaged_database, just_failed, obstacles
 
 _PAGE = page("docs/troubleshooting.md")
 NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
@@ -24,6 +25,10 @@ GUIDE = f'{_PAGE}, "A member lost its data"'
 BLANK = (
     "The cluster's data is lost or not mounted. Do not create a new cluster: "
     f'see {_PAGE}, "All hosts lost their data"'
+)
+_UNLESS_NEW = (
+    "all data directories are empty. If this cluster has ever served, start nothing: "
+    "mount its disks, or restore a backup"
 )
 
 HOLDS = {
@@ -306,12 +311,12 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         if able + len(state.unreachable) < needed:
             task = state.rebuild_advice or "run `recover`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
-    if _never_started(cluster, state) and (blocked := _blocked(state.hosts.values())):
-        return _advise_unblocking(blocked)
+    if _may_be_new(cluster, state) and (blocked := _blocked(state.hosts.values())):
+        return f"{_UNLESS_NEW}. If it is new, {_advise_unblocking(blocked)}"
     return advise_recovery(state)
 
 
-def _never_started(cluster: ClusterSpec, state: ClusterState) -> bool:
+def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether no host has any of etcd's files, and nothing shows that the cluster has ever served."""
     all_blank = all(host.data.blank for host in state.hosts.values())
     return all_blank and cluster.cluster_id is None and not state.formed

@@ -140,7 +140,7 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
         return
     start = wording_on(host).say(Remedy.START)
     serves = host.health.serves_reads
-    reassurance = "" if serves else "its data is not lost: "
+    reassurance = "its data is not lost: " if host.data is Data.MEMBER and not serves else ""
     then_start = "" if serves else f", then {start}"
     and_start = "" if serves else ", and `start`"
     if mount := host.next_start.read_only:

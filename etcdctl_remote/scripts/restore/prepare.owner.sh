@@ -68,7 +68,6 @@ for word; do
 done
 said=$("$@" "$new/snapshot" --data-dir="$new/data" ${wal:+"--wal-dir=$log/wal"} 2>&1) || failed
 rm -f -- "$new/snapshot"
-mv -T -- "$new/data/member" "$new/member" || move_failed
-rmdir -- "$new/data" || exit 1
+{ mv -T -- "$new/data/member" "$new/member" && rmdir -- "$new/data"; } || move_failed
 [ -z "$wal" ] || durable_publish "$log" "$wal/$prepared" || exit 1
 durable_publish "$new" "$data/$prepared"

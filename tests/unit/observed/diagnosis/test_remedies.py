@@ -204,13 +204,16 @@ def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
 
 @pytest.mark.parametrize("kind", RUNNERS)
 @pytest.mark.parametrize("fault", ["wrong flag", "full"])
-def test_members_that_never_started_need_no_restore(healthy, kind, fault):
+def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, kind, fault):
     cluster, before = healthy
     state = faulty(before, kind, fault, fault, fault)
     blank = {"data": Data.ABSENT, "marker": None, "written_by": None}
     state = replace(state, hosts={name: replace(host, **blank) for name, host in state.hosts.items()})
 
     never_ran = status(replace(cluster, cluster_id=None), state, {}).advice
-    assert "fix what keeps n1, n2, n3 from running" in never_ran[0]
+    warning, fix = never_ran[0].split(" If it is new, ")
+    assert "has ever served, start nothing" in warning
+    assert fix.startswith("fix what keeps n1, n2, n3 from running")
     assert "`restore" not in " ".join(never_ran)
+    assert "not lost" not in " ".join(never_ran)
     assert "`restore --from latest`" in status(replace(cluster, cluster_id=7), state, {}).advice[0]
