@@ -1,0 +1,72 @@
+"""Steps in which the operator changes the inventory, and applies the change."""
+
+from __future__ import annotations
+
+import pyrage
+
+from tests.cluster import secrets
+
+from .. import access
+from .registry import step
+
+
+def _deploy(life, **sections):
+    life.edit(**sections)
+    life.run("deploy")
+
+
+@step("deploy", gives="small-quota")
+def quota(life, number):
+    _deploy(life, settings={"quota-backend-bytes": (16 + number) << 20})
+
+
+@step("deploy")
+def client_port(life, number):
+    _deploy(life, ports={"client": 12379 + number})
+
+
+@step("deploy", needs="!auth", gives="auth")
+def auth_on(life, number):
+    _deploy(life, auth=True)
+
+
+@step("deploy", needs="auth", gives="!auth")
+def auth_off(life, number):
+    _deploy(life, auth=False)
+
+
+@step("deploy", needs="!clients", gives="clients")
+def declare_clients(life, number):
+    _deploy(life, clients=access.usual_clients(life))
+
+
+@step("deploy", needs="!guest", gives="guest")
+def add_guest(life, number):
+    _deploy(life, clients={"guest": access.client(life, prefix="/guest/")})
+
+
+@step("deploy certs.revoke", needs="guest !http", gives="!guest")
+def revoke_guest(life, number):
+    life.model.revoked.append(access.delivered(life, "guest"))
+    _deploy(life, clients={"guest": None})
+    life.run("certs.revoke --name guest")
+
+
+@step("deploy", needs="root", gives="!root")
+def user_etcd(life, number):
+    _deploy(life, user="etcd")
+
+
+@step("deploy", needs="http", gives="!http")
+def tls_on(life, number):
+    _deploy(life, tls={"peers": "on", "clients": "both"})
+    _deploy(life, tls={"clients": "on"})
+
+
+@step("certs.init", needs="!encrypted-ca", gives="encrypted-ca")
+def encrypt_ca(life, number):
+    life.attempt("plan")
+    key = {"protect": "age", "recipients": [life.recipient], "identity": f"{life.place}/identity"}
+    secrets.opened_by(pyrage.x25519.Identity.from_str((life.place / "identity").read_text()))
+    life.edit(pki={"ca_key": key})
+    life.run("certs.init")
