@@ -22,7 +22,7 @@ from .last_release import compare_with_last_release
 from .program import CHECKOUT, Program
 from .rounds import Bench, Samples, floor_of
 from .sizes import KEYS, measure_sizes
-from .timing import Stopwatch
+from .timing import ROUNDS, Stopwatch
 
 NAME = "bench"
 VERSION = releases.FOR_TESTS[0]
@@ -32,7 +32,7 @@ PARTS = ("daily", "near", "far", "sizes", "last-release")
 def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     """Read the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3, help="how often everything is measured")
+    parser.add_argument("--rounds", type=int, default=ROUNDS, help="how often everything is measured")
     parser.add_argument("--part", choices=PARTS, help="measure only that")
     parser.add_argument("--sizes", nargs="+", choices=KEYS, default=list(KEYS), help="of the large databases")
     parser.add_argument("--json", type=Path, help="write all samples to this file")

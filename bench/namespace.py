@@ -9,6 +9,7 @@ import os
 import tarfile
 import tempfile
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 from etcdctl_remote.lab import nodes as labs
@@ -21,7 +22,7 @@ from tests.simulation.kube_values import Stored, claim_and_volume, definition, s
 from .program import CHECKOUT
 from .sizes import KEYS
 from .snapshots import VALUE, snapshot_of
-from .timing import Sample, Stopwatch
+from .timing import Sample, Stopwatch, medians
 
 NAME = "bench-namespace"
 VERSION = releases.FOR_TESTS[0]
@@ -62,26 +63,44 @@ def snapshot(folder: Path) -> Path:
     return snapshot_of("kubernetes", pairs(), next(folder.glob("etcd-v*")))
 
 
-def measure(watch: Stopwatch, source: Path) -> Iterator[str]:
-    def task(*words: str) -> Sample:
-        os.sync()  # nobody pays for the writes of the task before
-        return watch.run((*CHECKOUT, *words, "-i", str(watch.lab.inventory)))
+def run_task(watch: Stopwatch, *words: str) -> Sample:
+    os.sync()  # nobody pays for the writes of the task before
+    return watch.run((*CHECKOUT, *words, "-i", str(watch.lab.inventory)))
 
-    task("deploy", "--confirm", NAME)
-    task("restore", "--from", str(source), "--foreign", "--confirm", NAME)
-    task("backup")
-    for namespace in OWNERS:
-        objects = [each for each in objects_of(namespace) if each.kind != "PersistentVolume"]
-        for prefix in {each.key.decode().removesuffix(each.name if each.home else "") for each in objects}:
-            execute(watch.lab.nodes[0], 'etcdctl.sh del --prefix "$1"', prefix)
-        usage = task("usage", "--from", "latest")
-        restore = task("restore", "--from", "latest", "--namespace", namespace, "-y")
-        seconds = restore.seconds - WAIT
+
+def list_usage(watch: Stopwatch) -> tuple[float, float]:
+    """Return the seconds and the CPU seconds of `usage --from`."""
+    usage = run_task(watch, "usage", "--from", "latest")
+    return usage.seconds, usage.cpu
+
+
+def namespaced(namespace: str) -> list[Stored]:
+    return [each for each in objects_of(namespace) if each.kind != "PersistentVolume"]
+
+
+def delete_and_restore(watch: Stopwatch, namespace: str) -> tuple[float, float, float]:
+    """Return the seconds of the restore without its wait, its CPU seconds, and its MiB."""
+    prefixes = {
+        each.key.decode().removesuffix(each.name if each.home else "") for each in namespaced(namespace)
+    }
+    for prefix in prefixes:
+        execute(watch.lab.nodes[0], 'etcdctl.sh del --prefix "$1"', prefix)
+    restore = run_task(watch, "restore", "--from", "latest", "--namespace", namespace, "-y")
+    return restore.seconds - WAIT, restore.cpu, restore.peak / 2**20
+
+
+def measure(watch: Stopwatch, source: Path) -> Iterator[str]:
+    run_task(watch, "deploy", "--confirm", NAME)
+    run_task(watch, "restore", "--from", str(source), "--foreign", "--confirm", NAME)
+    run_task(watch, "backup")
+    usage_seconds, cpu = medians(partial(list_usage, watch))
+    yield f"usage --from {source.stat().st_size / 2**30:.2f} GiB: {usage_seconds:.1f} s ({cpu:.1f} s of CPU)"
+    for namespace, outside in OWNERS.items():
+        seconds, cpu, memory = medians(partial(delete_and_restore, watch, namespace))
         yield (
-            f"{len(objects)} objects{' with an owner outside' if OWNERS[namespace] else ''}, from "
-            f"{source.stat().st_size / 2**30:.2f} GiB: {seconds:.1f} s without the wait ({restore.cpu:.1f} s of CPU), "
-            f"{restore.peak / 2**20:.0f} MiB. usage --from: {usage.seconds:.1f} s ({usage.cpu:.1f} s of CPU). "
-            f"Ratio: {seconds / usage.seconds:.2f}"
+            f"{len(namespaced(namespace))} objects{' with an owner outside' if outside else ''}: "
+            f"{seconds:.1f} s without the wait ({cpu:.1f} s of CPU), {memory:.0f} MiB. "
+            f"Ratio: {seconds / usage_seconds:.2f}"
         )
 
 

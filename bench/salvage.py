@@ -18,7 +18,7 @@ from tests.contract.plain_member import running_etcd, wait_for_leader
 from .program import CHECKOUT
 from .sizes import KEYS
 from .snapshots import snapshot_with
-from .timing import LAUNCH
+from .timing import LAUNCH, medians
 
 
 def restore_and_start(programs: Path, snapshot: Path, data: Path) -> float:
@@ -32,8 +32,11 @@ def restore_and_start(programs: Path, snapshot: Path, data: Path) -> float:
         return time.monotonic() - began
 
 
-def measure(folder: Path) -> str:
-    """The newest root page is zeroed, and the last thousand writes are only in the log."""
+def measure(folder: Path) -> tuple[float, float, float]:
+    """Return the seconds and the MiB of `salvage`, and the seconds of the plain way.
+
+    The newest root page is zeroed, and the last thousand writes are only in the log.
+    """
     with tarfile.open(releases.ensure(releases.FOR_TESTS[0])) as tar:
         tar.extractall(folder, filter="data")
     programs = next(folder.glob("etcd-v*"))
@@ -50,13 +53,20 @@ def measure(folder: Path) -> str:
     command = [sys.executable, "-IS", str(LAUNCH), "used.json", *CHECKOUT, "salvage", *flags]
     result = json.loads(subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE).stdout)
     used = json.loads((folder / "used.json").read_text())
-    return (
-        f"salvage of {snapshot.stat().st_size / 2**30:.2f} GiB ({result['outcome']}, {result['keys']:,} keys): "
-        f"{used['seconds']:.1f} s, {used['own_peak'] / 2**20:.0f} MiB of our own. Restore and start of the sound file: "
-        f"{plain:.1f} s. Ratio: {used['seconds'] / plain:.1f}"
-    )
+    print(f"{result['outcome']}, {result['keys']:,} keys", flush=True)
+    return used["seconds"], used["own_peak"] / 2**20, plain
+
+
+def measure_in_new_folder() -> tuple[float, float, float]:
+    with tempfile.TemporaryDirectory() as place:
+        return measure(Path(place))
+
+
+def main() -> None:
+    seconds, memory, plain = medians(measure_in_new_folder)
+    print(f"salvage of 1 GiB: {seconds:.1f} s, {memory:.0f} MiB of our own")
+    print(f"restore and start of the sound file: {plain:.1f} s. Ratio: {seconds / plain:.1f}")
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as place:
-        print(measure(Path(place)))
+    main()

@@ -5,15 +5,24 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from statistics import median
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster.slow_line import Line
 
 LAUNCH = Path(__file__).with_name("launch.py")
+ROUNDS = 3
+"""A published figure is the median of this many measurements."""
+
+
+def medians(measure: Callable[[], Sequence[float]]) -> list[float]:
+    """Measure `ROUNDS` times, and return the median of each figure."""
+    rounds = [measure() for _ in range(ROUNDS)]
+    return [median(figure) for figure in zip(*rounds, strict=True)]
 
 
 @dataclass(frozen=True)

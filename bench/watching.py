@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -16,10 +17,13 @@ import yaml
 from tests.cluster.screen import screen
 
 from .program import CHECKOUT
+from .timing import medians
 
 LAB = "bench-watching"
 CLUSTERS = 20
 ROUNDS = 5
+WATCHED = 20.0
+"""Seconds of one round of watching, unless the command line gives others."""
 
 
 def run(folder: Path, *words: str) -> float:
@@ -39,8 +43,8 @@ def usage(pid: int) -> tuple[float, int, float]:
     return cpu, carried, int(stat[21]) * os.sysconf("SC_PAGESIZE") / 2**20
 
 
-def watch(folder: Path, seconds: float) -> str:
-    """Watch the three nodes of `inventory.yaml` on a terminal."""
+def watch(folder: Path, seconds: float) -> tuple[float, float, float, float]:
+    """Watch `inventory.yaml` on a terminal. Return the share of a core, bytes a second, and the MiB before and after."""
     with screen(folder, 120) as shown:
         shown.type("exec etcdctl-remote status --watch", "Enter")
         shown.wait_for("certificates:")
@@ -49,9 +53,7 @@ def watch(folder: Path, seconds: float) -> str:
         time.sleep(seconds)
         after = usage(pid)
     cpu, carried = ((after[number] - before[number]) / seconds for number in (0, 1))
-    return (
-        f"{cpu:.1%} of a core, {carried / 3000:.1f} KB/s a host, from {before[2]:.0f} to {after[2]:.0f} MiB"
-    )
+    return cpu, carried, before[2], after[2]
 
 
 def measure(folder: Path, seconds: float) -> None:
@@ -63,8 +65,10 @@ def measure(folder: Path, seconds: float) -> None:
             yaml.safe_dump({**lab, "nodes": dict(nodes[:3]), "auth": auth})
         )
         run(folder, "deploy", "--confirm", LAB)
+        cpu, carried, before, after = medians(partial(watch, folder, seconds))
         print(
-            f"status --watch, {seconds:g} s, auth {'on' if auth else 'off'}: {watch(folder, seconds)}",
+            f"status --watch, {seconds:g} s, auth {'on' if auth else 'off'}: {cpu:.1%} of a core, "
+            f"{carried / 3000:.1f} KB/s a host, from {before:.0f} to {after:.0f} MiB",
             flush=True,
         )
     run(folder, "destroy", "--confirm", LAB, "--delete-data")
@@ -82,6 +86,6 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as place:
         try:
             run(Path(place), "lab.up", "--name", LAB, "--nodes", str(CLUSTERS))
-            measure(Path(place), float(sys.argv[1]) if sys.argv[1:] else 60.0)
+            measure(Path(place), float(sys.argv[1]) if sys.argv[1:] else WATCHED)
         finally:
             run(Path(place), "lab.down", "--name", LAB)
