@@ -194,15 +194,8 @@ FAULTS = (
     Fault("disk full from the start", _fill, _free, _small, early=True, starts=None),
     Fault("struck after each step", each=True),
 )
-REAL_DEADLINES = {
-    ("restart", PARTITIONED.name),
-    ("rotate-certs", PARTITIONED.name),
-    ("defrag", PARTITIONED.name),
-    ("promote", PARTITIONED.name),
-    ("remove-node", PARTITIONED.name),
-    ("restart", "one other node down"),
-}
-"""One cell for each kind of wait keeps the real deadlines. Elsewhere, the run under the fault has short ones."""
+REAL_DEADLINES = {(task, PARTITIONED.name) for task in ("restart", "rotate-certs", "defrag")}
+"""One cell for each deadline that a fault outlasts. Elsewhere, the run under the fault has short deadlines."""
 
 
 FORGET = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null; rm -rf /var/lib/etcd.big
