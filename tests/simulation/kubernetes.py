@@ -6,6 +6,7 @@ The controllers are as quick as they can be: they act after every transaction. W
 - It does not notice that an overwritten owner has another UID. We assume that it does after a restart.
 - It also deletes an object with a formerly deleted owner, if a dependent follows that object without a pause.
 - A namespace gets a default service account, and a Service gets Endpoints, if these are missing.
+- Endpoints are deleted with their Service.
 - A volume without its claim is deleted, and so is every object in a terminating namespace.
 """
 
@@ -69,7 +70,8 @@ class KubeEtcd:
 
     def delete(self, *objects):
         self.deleted_owners |= {each.uid for each in objects}
-        self.commit(dict.fromkeys(each.key for each in objects))
+        endpoints = [each.but(kind="Endpoints") for each in objects if each.kind == "Service"]
+        self.commit(dict.fromkeys(each.key for each in (*objects, *endpoints)))
 
     def commit(self, values):
         keys = dict(self.history[-1])

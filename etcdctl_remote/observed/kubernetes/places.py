@@ -66,6 +66,11 @@ class KubePlace(NamedTuple):
         return self.related(NAMESPACES, self.namespace) if self.namespace else b""
 
     @property
+    def service_key(self) -> bytes:
+        """The key of the Service to which Endpoints belong; empty for any other resource."""
+        return self.related(SERVICES, self.name, self.namespace) if self.resource == ENDPOINTS else b""
+
+    @property
     def definition_key(self) -> bytes:
         """The key of a custom resource's definition; empty for a built-in resource."""
         group, _, plural = self.resource.rpartition(b"/")

@@ -143,11 +143,10 @@ class _Waiting:
 def _needed(each: KubeObject, index: OwnerIndex) -> set[bytes]:
     """Return the keys that must not be written later than this object."""
     place = each.place
-    keys = {place.namespace_key, place.definition_key, *(owner.key for owner in index.owners_of(each))}
+    keys = {place.namespace_key, place.definition_key, place.service_key}
+    keys.update(owner.key for owner in index.owners_of(each))
     if place.resource == places.VOLUMES:
         keys.add(each.bound_to)
-    if place.resource == places.ENDPOINTS:
-        keys.add(place.related(places.SERVICES, place.name, place.namespace))
     return keys - {each.key}
 
 

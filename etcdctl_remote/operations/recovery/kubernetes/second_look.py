@@ -60,7 +60,7 @@ class SecondLook:
         gone = self._gone(objects, present)
         # Once its owner is written again, such a Job would look like one that has ended.
         collected_jobs = obstacles.orphans(_only(gone, _is_job), objects, self.live)
-        if taken := self._could_stay(_only(gone, _may_be_taken_by_mistake), objects):
+        if taken := _with_endpoints(self._could_stay(_only(gone, _may_be_taken_by_mistake), objects), gone):
             self._write_again({key: replace(written[key], modified=0) for key in taken}, taken)
             present = self._look_later(objects)
         alive = _only(present, lambda now: not now.deleting)
@@ -166,6 +166,11 @@ def _may_be_taken_by_mistake(each: KubeObject) -> bool:
 
 def _is_job(each: KubeObject) -> bool:
     return each.place.resource == places.JOBS
+
+
+def _with_endpoints(some: Objects, among: Objects) -> Objects:
+    """Add the Endpoints of the Services here. They have no owner, but their controller deletes them with the Service."""
+    return {**some, **_only(among, lambda each: each.place.service_key in some)}
 
 
 def _with_dependents(owners: Objects, among: Objects) -> Objects:

@@ -18,6 +18,7 @@ KINDS = [
     "Widget",
     "ServiceAccount",
     "PersistentVolumeClaim",
+    "Service",
     "Deployment",
     "ReplicaSet",
     "Job",
@@ -47,4 +48,5 @@ def generated_objects(draw, encrypted):
         )
         key = draw(encrypted) if kind == "Secret" else ""
         objects.setdefault((kind, name), Stored(kind, name, owners=tuple(owners), encrypted=key))
-    return [*BASE, *objects.values()]
+    endpoints = [Stored("Endpoints", name) for kind, name in objects if kind == "Service"]
+    return [*BASE, *objects.values(), *endpoints]

@@ -180,6 +180,16 @@ def test_an_operators_workload_with_an_encrypted_dependent_stays_at_the_second_w
     assert kube.etcd.transactions[-2:] == [[database.key], [secret.key]]
 
 
+def test_a_collected_service_is_written_once_more_with_its_own_endpoints(kube):
+    owned = service("mail", "10.96.0.9", owners=(WIDGET,))
+    endpoints = Stored("Endpoints", "mail")
+    backup = deleted(kube, WIDGET, owned, endpoints)
+    kube.meanwhile = [lambda: kube.etcd.delete(owned)]
+    kube.restore(backup)
+    assert kube.etcd.transactions[-1] == [owned.key, endpoints.key]
+    assert kube.contents()[endpoints.key] == endpoints
+
+
 def test_a_replica_set_that_its_controller_has_made_anew_is_named_but_is_no_failure(kube):
     backup = deleted(kube, WEB, WEB_1)
     kube.meanwhile = [lambda: (kube.etcd.delete(WEB_1), kube.etcd.put(WEB_1.but(life="new")))]

@@ -62,8 +62,9 @@ def test_only_an_owner_with_an_owner_is_followed_by_a_pause(objects):
         key: number for number, batches in enumerate(in_waves(objects)) for batch in batches for key in batch
     }
     for each in objects:
-        assert wave[each.key] == max(
-            (wave[owner.key] + bool(owner.owners) for owner in each.owners), default=0
+        after_owners = max((wave[owner.key] + bool(owner.owners) for owner in each.owners), default=0)
+        assert wave[each.key] == (
+            wave[each.but(kind="Service").key] if each.kind == "Endpoints" else after_owners
         )
 
 
