@@ -21,7 +21,7 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError
 from ...pki.clients import client_certificates
 from ...pki.clients.issued import read_register
-from ...plan.step import Plan
+from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ...remote.host import Host
@@ -35,6 +35,9 @@ from .state import ClientState, Place
 
 GRANT = "Give the clients access in etcd"
 RESTRICT = "Limit access to etcd"
+UNREAD_USERS = Fact(
+    "etcd's users cannot be read before a member serves: steps for auth that are then done already are skipped"
+)
 STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)
 """The kinds of steps that `deliver` runs."""
 
@@ -94,6 +97,8 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
     plan = plan.with_dangers(notes.dangers(desired, observed))
     if not desired.auth or observed.accounts.enabled:
         return plan
+    if observed.admin is None and observed.cluster_state.formed:
+        plan = plan.with_notes([UNREAD_USERS])
     if ENABLE not in restrictions:
         plan = plan.with_notes(["etcd's auth stays off until every client with a password has its files"])
     elif observed.admin:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
+from etcdctl_remote.operations.clients.deliver import GRANT, UNREAD_USERS
 from tests.simulation.addresses import AddressWorld
 from tests.simulation.endings import (
     UNDO,
@@ -118,6 +119,17 @@ def test_status_leaves_auth_to_the_command_that_ends_a_restore(terminal):
     terminal.return_to([moment for moment in moments if moment.title.endswith("start etcd")][-1])
     status = terminal.must("status -o json").json()
     assert commands_in([status["advice"][status["advice_codes"].index("auth-off")]]) == ["start"]
+
+
+@pytest.mark.slow
+def test_start_says_that_it_may_skip_its_steps_for_auth_only_while_it_cannot_read_the_users(terminal):
+    moments = terminal.kill_points(restore_before_auth(terminal))
+    starts = [place for place, moment in enumerate(moments) if moment.title.endswith("start etcd")]
+    for place, is_down in ((starts[0] - 1, True), (starts[-1], False)):
+        terminal.return_to(moments[place])
+        plan = terminal.must("start -n -o json").json()
+        assert GRANT in [stage["title"] for stage in plan["stages"]]
+        assert (UNREAD_USERS in plan["notes"]) == is_down
 
 
 def boot(terminal):
