@@ -98,7 +98,7 @@ METHODS: Mapping[str, Method] = {
             "serializable": (7, bool),
             "keys_only": (8, bool),
         },
-        {"kvs": (2, [_KEY_VALUE]), "more": (3, bool), "count": (4, int)},
+        {**_HEADER, "kvs": (2, [_KEY_VALUE]), "more": (3, bool), "count": (4, int)},
     ),
     "/v3/kv/put": Method("KV/Put", _PUT),
     "/v3/kv/deleterange": Method("KV/DeleteRange", {**_KEY, "range_end": (2, bytes)}),

@@ -56,7 +56,8 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), to)
     run = functools.partial(operation, to=to)
     on_success = f"{to or 'another member'} is the leader"
-    change(upkeep("move-leader"), run, flags, on_success, journal_flags={"to": to})
+    duties = replace(upkeep("move-leader"), repairs_data=True)
+    change(duties, run, flags, on_success, journal_flags={"to": to})
 
 
 @changing
@@ -122,7 +123,7 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     run = functools.partial(operation, name=name)
     journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
-    duties = replace(_member_change("remove-node", leaving=name), writes_units=False)
+    duties = replace(_member_change("remove-node", leaving=name), writes_units=False, repairs_data=True)
     change(duties, run, flags, on_success, journal_flags=journal_flags)
 
 
@@ -149,7 +150,9 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     journal_flags = {"name": name, "with": with_}
     on_success = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""
-    duties = replace(_member_change("replace-node", leaving=leaving), during_adoption=not leaving)
+    duties = replace(
+        _member_change("replace-node", leaving=leaving), during_adoption=not leaving, repairs_data=True
+    )
     change(duties, run, flags, on_success, journal_flags=journal_flags)
 
 

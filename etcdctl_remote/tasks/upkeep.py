@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from dataclasses import replace
 
 from invoke.collection import Collection
 from invoke.context import Context
@@ -116,7 +117,7 @@ def alarms_resolve(context: Context, flags: ChangeFlags) -> None:
     from ..operations.upkeep.resolve_alarms import resolve as operation
 
     on_success = "the cluster accepts writes"
-    change(upkeep("alarms.resolve"), operation, flags, on_success)
+    change(replace(upkeep("alarms.resolve"), repairs_data=True), operation, flags, on_success)
 
 
 TASKS = (defrag, compact)

@@ -9,6 +9,8 @@ from ..terminal.tables import Cell, Table
 
 _DESPITE_ANSWER = (
     "revision-fell",
+    "data-differs",
+    "newer-data",
     "new-address",
     "wrong-certificate",
     "needs-repair",

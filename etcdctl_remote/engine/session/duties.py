@@ -88,6 +88,8 @@ class Duties:
     """Whether the task brings the nodes' backup schedule up to date, if they have one."""
     changes_members: bool = False
     """Whether the task brings the units' member lists up to date too, so that it can end any member change."""
+    repairs_data: bool = False
+    """Whether the task is a step in the repair of members with different data, so that others may differ after it."""
     sets_recipients: bool = False
     """Whether the task may revert another folder's change of `pki.shared.recipients`."""
     needs_users: bool = True

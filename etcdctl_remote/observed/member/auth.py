@@ -6,9 +6,12 @@ etcd uses the common name of a client certificate as the user name.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 from ...pki.profiles import common_name
-from ..state import ClusterState, HostState
+
+if TYPE_CHECKING:
+    from ..state import ClusterState, HostState
 
 GIVE_PASSWORD = "add `attach: {root_password: ask}` to the inventory, so that tasks ask for the password of etcd's root user"  # noqa: S105
 """The advice when the auth of a cluster that we do not manage denies us."""

@@ -131,6 +131,12 @@ def healthy(text: str) -> bool:
     return succeeded
 
 
+def revision_of(answer: dict[str, Any]) -> int:
+    """Read the revision from the answer to a read. ValueError on anything else."""
+    with _strict("get"):
+        return _number(answer["header"], "revision", most=SIGNED)
+
+
 def hashed(text: str) -> tuple[int, int, int]:
     """Read `endpoint hashkv -w json` of one endpoint: its revision, its compacted revision, and the hash.
 

@@ -14,6 +14,7 @@ from ...observed.state import ClusterState, Data, HostState
 from .comparison import Comparison
 from .databases import Databases
 from .hashes import group_by_hashes
+from .revisions import observed_gap
 
 
 def compare(session: Session, state: ClusterState) -> Comparison:
@@ -23,7 +24,10 @@ def compare(session: Session, state: ClusterState) -> Comparison:
     serving_without_hash = comparison.serving.intersection(comparison.skipped)
     if comparison.differs or stopped or serving_without_hash:
         with work_folder() as folder:
-            return Databases(session, state, folder, saved={}).complete(comparison, stopped)
+            comparison = Databases(session, state, folder, saved={}).complete(comparison, stopped)
+    if comparison.differing and (gap := observed_gap(session.fleet, state)):
+        is_ahead = gap.higher.keys().isdisjoint(comparison.majority)
+        return replace(comparison, ahead=tuple(gap.higher) if is_ahead else ())
     return comparison
 
 

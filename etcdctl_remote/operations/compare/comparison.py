@@ -38,6 +38,8 @@ class Comparison:
     wording: Wording = OURS
     spared: frozenset[str] = frozenset()
     """The serving members that were not asked for a hash, so that their writes do not wait."""
+    ahead: Group = ()
+    """The differing members whose revision is above the majority's. Only `compare` looks for them."""
 
     @property
     def compared(self) -> Group:
@@ -97,7 +99,15 @@ def advise(comparison: Comparison) -> str:
             "not start beside a member that differs. To give every member "
             f"the data of {source}, with an outage, {stop_all}, then {_recover_command(source)}"
         )
-    return advise_replacement(comparison, comparison.differing)
+    replacement = advise_replacement(comparison, comparison.differing)
+    if not comparison.ahead:
+        return replacement
+    source = comparison.ahead[0]
+    return (
+        f"{source} has a higher revision, so it may have writes that the majority has lost. To keep its data, run "
+        f"`backup`, {comparison.wording.say(Remedy.STOP_ALL)}, then {_recover_command(source)}. If the majority is "
+        f"right, {replacement}"
+    )
 
 
 def advise_replacement(comparison: Comparison, names: Group) -> str:

@@ -18,6 +18,7 @@ from ..backups.newer_data import NewerDataPart
 from ..backups.schedule_part import SchedulePart
 from ..clients.endpoint_change import EndpointChange
 from ..clients.part import ClientsPart
+from ..compare.part import RevisionsPart
 from ..members.ending import MemberNotesPart
 from ..patroni.part import PatroniPart
 from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
@@ -57,6 +58,8 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
             yield ClosingPart(session, unfinished, is_outdated=managed and has_clients and not duties.clients)
         if duties.changes_members:
             yield MemberNotesPart()
+        if not new_data:  # a rebuild compares the members' hashes
+            yield RevisionsPart(duties.repairs_data)
 
     change = ChangeRun(session, consent, list(parts()))
     if managed and duties.needs_users and not session.access.behind:

@@ -21,6 +21,7 @@ from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, remember_fall, reported_fall
+from ..compare.revisions import find_gap
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
@@ -45,8 +46,9 @@ def health(session: Session) -> HealthReport:
     statuses = {name: status for name, (_, status) in replies.items() if status}
     writes_proven = by_etcdctl and all(_proves_writes(*answer) for answer in replies.values())
     split = _describe_clusters(statuses)
-    faults: dict[str, Coded] = {}
-    if not writes_proven:
+    if writes_proven:
+        faults = _differing_members(session, replies, statuses)
+    else:
         from .health_faults import find_faults  # noqa: PLC0415 (needed only if the answers prove too little)
 
         observed = find_faults(session.without(silent), replies)
@@ -75,6 +77,14 @@ def health(session: Session) -> HealthReport:
 def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
     """Whether `etcdctl endpoint health` has passed our test write too: from 3.5 on, it lists the alarms."""
     return read.healthy and not (status and status.version.startswith("3.4."))
+
+
+def _differing_members(
+    session: Session, replies: Mapping[str, HealthAnswer], statuses: Mapping[str, Endpoint]
+) -> dict[str, Coded]:
+    clients = {name: session.cluster.paths.argv(read.asked_at) for name, (read, _) in replies.items()}
+    gap = find_gap(session.fleet, statuses, clients)
+    return dict.fromkeys(gap.minority, gap.advice) if gap else {}
 
 
 def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Coded]) -> EndpointHealth:

@@ -15,6 +15,7 @@ from ...observed.health import HealthAnswer
 from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.codes import Coded
+from ..compare.revisions import observed_gap
 from .former_addresses import address_faults
 from .write_trial import write_faults
 
@@ -35,6 +36,7 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     """Observe the hosts, and test a write through each member that serves reads."""
     trying_urls = None if has_programs(session.cluster) else start_in_background(try_client_urls, session)
     state = session.observe()
+    comparing = start_in_background(observed_gap, session.fleet, state)
     split = ""
     if trying_urls:
         split = describe_split(state)
@@ -43,6 +45,8 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
         if doubts_client_urls(state, trying_urls.result()):
             answers = _with_client_faults(session, state, answers, [fault.node for fault in former])
     faults = {fault.node: fault.advice for fault in write_faults(session, state)}
+    if gap := comparing.result():
+        faults |= dict.fromkeys(gap.minority, gap.advice)
     for name, host in state.hosts.items():
         if serves_alone(host):
             faults[name] = Coded("serves-alone", f"{host.endpoint_error}: see `status`")

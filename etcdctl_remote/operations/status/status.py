@@ -37,6 +37,7 @@ from ...pki.rotation import unfinished_ca_notes
 from ...plan import fault_tolerance
 from ...values.codes import Coded, coded
 from ..backups.baselines import Fall, local_baselines, observed_fall, remember_fall
+from ..compare.revisions import RevisionGap, observed_gap
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
@@ -66,6 +67,7 @@ class _Findings:
     logs: Mapping[str, Log]
     write_faults: Sequence[WriteFault]
     fall: Fall | None
+    gap: RevisionGap | None
     auth_is_missing: bool
 
     @property
@@ -111,6 +113,7 @@ def _look(session: Session) -> _Findings:
     trying_urls = start_in_background(try_client_urls, session)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
     trying_writes = start_in_background(write_faults, session, state)
+    comparing = start_in_background(observed_gap, session.fleet, state)
     reading_logs = start_in_background(read_recent_logs, session, state)
     certificates = reading_certificates.result()
     state = with_unusable(state, generation, certificates)
@@ -138,6 +141,7 @@ def _look(session: Session) -> _Findings:
         logs=reading_logs.result(),
         write_faults=trying_writes.result(),
         fall=fall,
+        gap=comparing.result(),
         auth_is_missing=state.has_quorum and asking_auth.result(),
     )
 
@@ -183,6 +187,8 @@ def _with_open_changes(
 def _with_doubtful_data(result: Status, cluster: ClusterSpec, found: _Findings) -> Status:
     """What concerns the data comes before all other advice."""
     doubt = found.doubt
+    if found.gap:
+        result = _put_first(result, [found.gap.advice], found.gap.minority)
     if found.fall:
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
         result = _put_first(result, [found.fall.advice(cluster.name, rebuild)])

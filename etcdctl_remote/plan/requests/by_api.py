@@ -31,6 +31,7 @@ from .interface import (
     LEADERLESS,
     LINK_SECONDS,
     MAX_WAIT,
+    READ_WAIT,
     UNHEALTHY,
 )
 
@@ -63,6 +64,10 @@ class ByApi:
             request["range_end"] = encoded(key[:-1] + chr(ord(key[-1]) + 1) if key else "\0")
         with self._reading(wait) as etcd:
             return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.SIGNED)
+
+    def revision(self) -> int:
+        with self._reading(READ_WAIT) as etcd:
+            return etcdctl.revision_of(etcd.ask(READ, {"key": encoded("health"), "keys_only": True}))
 
     def hash(self, revision: int) -> tuple[int, int, int]:
         with suppress(CommandFailed), self._reading() as etcd:  # it fails under the alarm CORRUPT

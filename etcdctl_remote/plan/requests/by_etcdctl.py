@@ -17,7 +17,7 @@ from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...values import untrusted
-from .interface import BEHIND, HASH_WAIT, IN_SYNC, LINK_SECONDS, MAX_WAIT, UNHEALTHY
+from .interface import BEHIND, HASH_WAIT, IN_SYNC, LINK_SECONDS, MAX_WAIT, READ_WAIT, UNHEALTHY
 
 _LONG_TIMEOUT = f"--command-timeout={MAX_WAIT}s"
 
@@ -47,6 +47,11 @@ class ByEtcdctl:
             text = self._read(*words, "-w", "json", f"--command-timeout={wait}s", timeout=wait + 30)
         with self._parsing("get", text):
             return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.SIGNED)
+
+    def revision(self) -> int:
+        text = self._read("get", "health", "--keys-only", "-w", "json", timeout=READ_WAIT + 10)
+        with self._parsing("get", text):
+            return etcdctl.revision_of(json.loads(text[text.index("{") :]))
 
     def hash(self, revision: int) -> tuple[int, int, int]:
         values = (str(revision), *self.argv)

@@ -11,6 +11,8 @@ MAX_WAIT = 3600
 """Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""
 HASH_WAIT = 600
 """Seconds to wait until a member has hashed its keys."""
+READ_WAIT = 5
+"""Seconds to wait for the read of one key: etcdctl's own default."""
 COMPACTED = "required revision has been compacted"
 
 UNHEALTHY = "etcdserver: unhealthy cluster"
@@ -41,6 +43,10 @@ class Requests(Protocol):
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         """Count the keys with this name or prefix. Revision 0 is the newest, and `wait` is in seconds."""
+        ...
+
+    def revision(self) -> int:
+        """Return the revision that a linearizable read shows."""
         ...
 
     def hash(self, revision: int) -> tuple[int, int, int]:

@@ -1,0 +1,32 @@
+"""The last check of every change: the members must not serve different data."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ...engine.change import ChangeRun, Part
+from ...errors import Failed
+from ...plan.step import Plan
+from ...plan.unsafe_starts import starting
+from ...values.codes import Coded
+from .revisions import COMPARE, observed_gap
+
+
+@dataclass(eq=False)
+class RevisionsPart(Part):
+    """Compare the members' revisions after a plan has run. It has no steps."""
+
+    is_repair: bool
+    """A repair may take several tasks. Each fails only for a member that it has started, and warns of the others."""
+
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
+        session = change.session
+        last_revisions = {status.revision for status in session.observer.last_seen.endpoints.values()}
+        if not plan or len(last_revisions) < 2:
+            return Plan("")
+        # Observe again, because the last answer from a host may be that of a member which the plan has removed.
+        if gap := observed_gap(session.fleet, session.observe()):
+            if not self.is_repair or starting(plan.steps).intersection(gap.minority):
+                raise Failed(Coded("data-differs", f"the plan ran, but {gap.description}"), COMPARE)
+            session.ui.warn(gap.advice)
+        return Plan("")

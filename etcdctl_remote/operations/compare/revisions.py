@@ -1,0 +1,82 @@
+"""Find members with different data by their revisions, whatever the cause. Only reads, and hashes nothing.
+
+In a sound cluster, a linearizable read never shows a lower revision than any member had reported before it began. So
+neither writes nor a slow member raise a false alarm. But writes can hide a small difference, and different values at
+the same revision do not show.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ...errors import split_answers
+from ...observed.member.member_state import Endpoint
+from ...remote.fleet import Fleet
+from ...values.codes import Coded
+
+if TYPE_CHECKING:
+    from ...observed.host.unit_state import Client
+    from ...observed.state import ClusterState
+
+COMPARE = "run `compare`, which shows the keys that differ, and the repair"
+
+
+@dataclass(frozen=True)
+class RevisionGap:
+    """The revisions of members that have different data, by node."""
+
+    higher: Mapping[str, int]
+    lower: Mapping[str, int]
+
+    @property
+    def minority(self) -> tuple[str, ...]:
+        """The smaller side, or in a tie the lower one. Its data may still be the right one."""
+        return tuple(min(self.lower, self.higher, key=len))
+
+    @property
+    def description(self) -> str:
+        revisions = sorted({**self.higher, **self.lower}.items())
+        listed = ", ".join(f"{revision} on {name}" for name, revision in revisions)
+        return f"the members serve different data (revision {listed})"
+
+    @property
+    def advice(self) -> Coded:
+        return Coded("data-differs", f"{self.description}: {COMPARE}")
+
+
+def observed_gap(fleet: Fleet, state: ClusterState) -> RevisionGap | None:
+    """Compare the members that serve in an observation."""
+    clients = {name: host.installed.client for name, host in state.serving.items() if host.installed}
+    return find_gap(fleet, state.endpoints, clients)
+
+
+def find_gap(
+    fleet: Fleet, statuses: Mapping[str, Endpoint], clients: Mapping[str, Client]
+) -> RevisionGap | None:
+    """Read the members again whose status has a lower revision than another's. One that is still lower has other data.
+
+    Only voters with a client are compared, and not those whose read fails, as when etcd's auth denies it.
+    """
+    voters = {name: status for name, status in statuses.items() if name in clients and not status.learner}
+    if len({status.cluster_id for status in voters.values()}) != 1:
+        return None
+    highest = max(status.revision for status in voters.values())
+    behind = {name: clients[name] for name, status in voters.items() if status.revision < highest}
+    if not behind:
+        return None
+    revisions = {name: highest for name in voters if name not in behind} | _read_revisions(fleet, behind)
+    lower = {name: revision for name, revision in revisions.items() if revision < highest}
+    higher = {name: revision for name, revision in revisions.items() if revision >= highest}
+    return RevisionGap(higher, lower) if lower else None
+
+
+def _read_revisions(fleet: Fleet, clients: Mapping[str, Client]) -> dict[str, int]:
+    from ...plan.requests.choice import member_on  # noqa: PLC0415 (equal revisions need no request)
+
+    members = {
+        name: member_on(fleet.hosts[name], client, "read the revision") for name, client in clients.items()
+    }
+    revisions, _ = split_answers(fleet.spread(members, lambda member: member.revision()), "read the revision")
+    return revisions
