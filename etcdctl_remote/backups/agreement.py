@@ -8,6 +8,9 @@ from enum import StrEnum
 from ..values.untrusted import line
 from .manifest_fields import MESSAGE_LENGTH, Message, NodeName
 
+NEVER_TRUE = "The cluster never had this state"
+"""Marks a partial salvage in `why`. Stored manifests have no other sign of one: never change these words."""
+
 
 class Confirmation(StrEnum):
     """How far the other members confirm a backup's data. Manifests store the values: never change one."""
@@ -39,6 +42,12 @@ class Agreement:
         """Say why the backup does not count; empty if the comparison does not speak against it."""
         doubted = self.verdict in (Confirmation.DISPUTED, Confirmation.UNCONFIRMED)
         return f"it is {self.verdict}: {self.why}" if doubted else ""
+
+    @property
+    def lacks_only_quorum(self) -> bool:
+        """Whether the data is unconfirmed, but is a state that its member had, and most compared members share it."""
+        is_shared = len(self.members) > len(self.others)
+        return self.verdict is Confirmation.UNCONFIRMED and is_shared and NEVER_TRUE not in self.why
 
     def document(self) -> dict[str, object]:
         """Return JSON values that read back unchanged."""

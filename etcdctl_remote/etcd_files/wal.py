@@ -24,6 +24,8 @@ ENTRY = 2
 STATE = 3
 CRC = 4
 SNAPSHOT = 5
+RESTORED = 1
+"""The term of a log that comes from a snapshot. The first election starts the next term."""
 _FRAME = 8
 _SIZE_BITS = (1 << 56) - 1
 """The bits of a frame's length that are the size of its record. The top byte holds the size of any padding."""
@@ -65,6 +67,8 @@ class Tail:
     """Whether the file has entries. If not, it was just started, and the previous file shows where the log ends."""
     cluster: int = 0
     """The id of the log's cluster. Terms and indexes of different clusters cannot be compared."""
+    restored: bool = False
+    """Whether the file records a snapshot from before the first election, which only a restore makes."""
 
     def after(self, before: Tail) -> Tail:
         """Return where the log ends, given the tail of the previous file."""
@@ -104,6 +108,7 @@ class Reading:
     """Where the last record ends, with its padding."""
     _last_by_type: dict[int, bytes] = field(default_factory=dict)
     """The last record of each type, not counting `_last`."""
+    _restored: bool = False
 
     def take(self, data: bytes) -> None:
         """Read the next piece."""
@@ -123,6 +128,8 @@ class Reading:
             if size < 2 or self._is_torn(record):
                 self.ended = True
                 break
+            if record[_TYPE_BYTE] == SNAPSHOT and number_at(_data_fields(record), 2) == RESTORED:
+                self._restored = True
             if self._last:
                 self._last_by_type[self._last[_TYPE_BYTE]] = self._last
             self._before_last = self._last
@@ -163,6 +170,7 @@ class Reading:
             member=number_at(metadata, 1),
             entries=ENTRY in last_by_type,
             cluster=number_at(metadata, 2),
+            restored=self._restored,
         )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .canary import CanaryReport
-from .journal_entries import Baseline
+from .journal_entries import Baseline, NewerMember
 from .step import StageKind
 
 
@@ -132,6 +132,7 @@ Event = (
     | AtRevision
     | BackedUp
     | Baseline
+    | NewerMember
 )
 Listener = Callable[[Event], None]
 

@@ -29,7 +29,7 @@ from ..observed.state import clock
 from ..values.secret import redacted_all
 from . import events
 from .events import Event
-from .journal_entries import Baseline
+from .journal_entries import Baseline, NewerMember
 from .journal_entries import beside as beside
 from .step import Plan
 
@@ -128,6 +128,9 @@ class Journal:
                 self._write("backup", **asdict(event))
             case Baseline(cluster_id):
                 self._write("baseline", **{**asdict(event), "cluster_id": f"{cluster_id:x}"})
+            case NewerMember(host, cluster_id, member_id, log_id, revision, decision=decision):
+                ids = {"cluster_id": f"{cluster_id:x}", "member_id": f"{member_id:x}", "log_id": log_id}
+                self._write("newer-data", host=host, **ids, revision=revision, decision=decision.value)
 
     def end(self, status: int, message: str = "", code: str = "") -> None:
         """Record how the run ended, with the message and code of its error; a run without this line was killed."""

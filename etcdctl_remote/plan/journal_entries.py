@@ -10,6 +10,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
+from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,7 @@ Tell = Callable[[str], None]
 
 _NAMES_BY_TYPE: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
-    "kind code",
+    "kind code member_id log_id decision",
     int: "pid exit changes number total revision before after acknowledged lost fell_from",
     bool: "accepted",
     (int, float): "clock seconds longest_gap",
@@ -32,6 +33,7 @@ _FIELD_TYPES = {name: kind for kind, names in _NAMES_BY_TYPE.items() for name in
 _REQUIRED_FIELDS = {
     "revision": ("at", "cluster_id", "revision"),
     "baseline": ("at", "cluster_id", "revision", "name", "accepted", "fell_from"),
+    "newer-data": ("at", "host", "cluster_id", "member_id", "log_id", "revision", "decision"),
     "reached": ("at", "release"),
     "defragmented": ("host", "before", "after", "seconds"),
     "backup": ("manifest",),
@@ -63,6 +65,32 @@ class Baseline:
     def is_sighting(self) -> bool:
         """Whether it records a fall, and no backup."""
         return bool(self.fell_from) and not self.name
+
+
+class Decision(StrEnum):
+    """What has become of a member's newer data. The journal stores the values: never change one."""
+
+    OPEN = "open"
+    GIVEN_UP = "given-up"
+    """The operator has accepted the other members' data, so this member must be replaced."""
+    AGREES = "agrees"
+    """The member served the accepted data, so nothing is left to do."""
+
+
+@dataclass(frozen=True)
+class NewerMember:
+    """A member that was seen with acknowledged writes which the other members lacked."""
+
+    host: str
+    cluster_id: int
+    member_id: int
+    log_id: str
+    """See `HostState.log_id`. A restore by hand keeps both IDs, but not this."""
+    revision: int
+    """The revision of its database; 0 if unknown."""
+    at: datetime
+    """When this was recorded."""
+    decision: Decision = Decision.OPEN
 
 
 def beside(inventory: Path) -> Path:

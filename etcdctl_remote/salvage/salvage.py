@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from ..backups.agreement import NEVER_TRUE
 from ..backups.drill import ROOM, DrillResult, drill_locally
 from ..backups.spool import refuse_full
 from ..errors import Refused, unchanged
@@ -104,7 +105,7 @@ class Salvaged:
             )
         if self.outcome is Outcome.PARTIAL:
             auth = "on" if self.proof.auth else "off"
-            return f"The cluster never had this state: {PARTIAL}. In this data, etcd's auth is {auth}"
+            return f"{NEVER_TRUE}: {PARTIAL}. In this data, etcd's auth is {auth}"
         lost = "The cluster really had this state, but any later write is lost"
         if not self.is_committed:
             lost = "The member's log leads to this state, whose last write may be unacknowledged. Any later write is lost"

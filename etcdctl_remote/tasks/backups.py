@@ -22,7 +22,7 @@ from .schedule import backup_schedule
     drill="skip the drill, which restores the backup as a test and compares it with the member's data",
     with_pki="also save all certificates and keys, encrypted for `backup.encrypt`; "
     "a restore on blank hosts then needs the backup, the inventory and the key in `backup.identity`",
-    accept="accept the cluster's present data although its revision has fallen, as after a restore by hand",
+    accept="accept the cluster's present data although its revision has fallen, or a member has newer data",
 )
 def backup_save(
     context: Context,

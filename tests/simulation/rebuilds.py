@@ -16,10 +16,10 @@ from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.session.duties import rebuilding, upkeep
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.observed.host.change_record import HostRecord
-from etcdctl_remote.operations.backups import copy_survey, drill, newer_data
+from etcdctl_remote.operations.backups import copy_survey, drill, newer_advice, newer_data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.connect.perform import perform
-from etcdctl_remote.operations.deploy import never_ran
+from etcdctl_remote.operations.deploy import empty_members, never_ran, start_refusals
 from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.members import readdress_rebuild
@@ -44,7 +44,19 @@ from tests.simulation.settling import skip_settling
 from tests.simulation.snapshots import SnapshotWorld
 
 RESTORE = rebuilding("restore", outdated=False)
-LOG_READERS = (recover, from_survivor, resume, undo, readdress_rebuild, newer_data, copy_survey, never_ran)
+LOG_READERS = (
+    recover,
+    from_survivor,
+    resume,
+    undo,
+    readdress_rebuild,
+    newer_data,
+    newer_advice,
+    copy_survey,
+    never_ran,
+    empty_members,
+    start_refusals,
+)
 """The modules that import `read_logs`."""
 WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
 

@@ -185,6 +185,8 @@ def _row(entry: Entry) -> tuple[Cell | str, ...]:
             return when, host, f"{freed}, unavailable for {seconds(float(entry.get('seconds') or 0))}"
         case "revision" | "baseline":
             return when, "", f"the cluster is at revision {entry.get('revision')}"
+        case "newer-data":
+            return when, host, f"was seen with writes that the other members lack ({entry.get('decision')})"
         case "end":
             message = f": {entry['message']}" if entry.get("message") else ""
             return when, "", _coloured(_outcome(entry), message)

@@ -17,7 +17,7 @@ from math import inf
 
 ANEW = "anew"
 """The `side` of members that serve although they have lost the cluster's history, and of backups taken from them."""
-_ENDED = "ended"
+ENDED = "ended"
 """The `side` of copies from before a fall that the operator has accepted."""
 _CLOCK_TOLERANCE = timedelta(minutes=5)
 
@@ -61,6 +61,8 @@ class DataCopy:
     """Whether that state is all that its member had received."""
     members: int = 0
     """How many members its own data lists; 0 if unknown."""
+    unconfirmed: bool = False
+    """Whether it is a backup that was taken without a quorum. Its member may have been far behind."""
     is_latest: bool = False
     """Whether it is the backup that `--from latest` takes."""
 
@@ -112,7 +114,7 @@ def rank(copies: Sequence[DataCopy], last_id: int = 0) -> CopyRanking:
     An earlier history with another ID is no candidate: a restore has ended it on purpose.
     """
     histories = [CopyHistory(_best_first(group)) for group in _group(_with_ended_sides(copies))]
-    usable = [history for history in histories if history.best and history.best.side != _ENDED]
+    usable = [history for history in histories if history.best and history.best.side != ENDED]
     current_ids = _current_ids(usable, last_id)
     candidates = [history for history in usable if history.copies[0].cluster_id in current_ids] or usable
     if len({history.copies[0].cluster_id for history in candidates}) > 1:
@@ -150,14 +152,15 @@ def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
 
 def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
     """Set apart what is older than a backup that counts, but has a higher revision. Such a backup was accepted."""
-    counting = [copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision]
+    stored = (copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision)
+    counting = [copy for copy in stored if not copy.unconfirmed and copy.side != ANEW]
     for copy in copies:
         tolerance = 0 if copy.kind is CopyKind.BACKUP else _CLOCK_TOLERANCE.total_seconds()
         later = (backup for backup in counting if written_at(backup) > written_at(copy) + tolerance)
         has_ended = not copy.is_member and any(
             backup.cluster_id == copy.cluster_id and is_provably_newer(copy, backup) for backup in later
         )
-        yield replace(copy, side=_ENDED) if has_ended else copy
+        yield replace(copy, side=ENDED) if has_ended else copy
 
 
 def _group(copies: Iterable[DataCopy]) -> list[list[DataCopy]]:
@@ -194,8 +197,9 @@ def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, bool, str]:
     return copy.position, copy.is_member, not copy.damaged, copy.complete, copy.name if copy.is_member else ""
 
 
-def _revision_order(copy: DataCopy) -> tuple[bool, int, int, float]:
-    return copy.usable, copy.revision or 0, -list(CopyKind).index(copy.kind), written_at(copy)
+def _revision_order(copy: DataCopy) -> tuple[bool, int, int, bool, float]:
+    kind = -list(CopyKind).index(copy.kind)
+    return copy.usable, copy.revision or 0, kind, not copy.unconfirmed, written_at(copy)
 
 
 def _last_written(history: CopyHistory) -> float:

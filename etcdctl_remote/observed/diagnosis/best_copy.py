@@ -7,7 +7,8 @@ cluster that is down. It downloads the databases only if the hosts or the logs s
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
@@ -27,9 +28,8 @@ class DataDoubt:
 
     state: ClusterState
     copies: CopyRanking | None = None
-    ahead: tuple[str, ...] = ()
-    """The members that are down with data that the serving members have lost. The usual advice would give it up."""
-    advice: tuple[Coded, ...] = ()
+    advice: Mapping[str, Coded] = field(default_factory=dict)
+    """By node, for the members whose data is not that of the others. The usual advice would start or replace them."""
 
 
 def is_down(state: ClusterState) -> bool:

@@ -42,7 +42,9 @@ def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCo
     """If a log has entries that no sound database leads to, offer the newest backup of its cluster as their base."""
     if not findings.has_unused_entries:
         return
-    of_this_log = [copy for copy in backups if copy.usable and copy.cluster_id == findings.log.cluster_id]
+    # An unconfirmed backup may come from a temporary etcd, whose log has other entries.
+    bases = (copy for copy in backups if copy.usable and not copy.unconfirmed and copy.side != ANEW)
+    of_this_log = [copy for copy in bases if copy.cluster_id == findings.log.cluster_id]
     for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:TRIED]:
         try:
             with single_stage(session, f"fetch and check {copy.name}") as sent:
@@ -99,7 +101,10 @@ def _stored_backups(session: Session, recent: int) -> list[Manifest]:
 def copy_of_backup(manifest: Manifest) -> DataCopy:
     count = manifest.key_count
     condition = "drilled" if manifest.drilled else "not drilled"
-    if manifest.failed or manifest.objection:
+    unconfirmed = _lacks_only_quorum(manifest)
+    if unconfirmed:
+        condition = "drilled, taken without a quorum"
+    elif manifest.failed or manifest.objection:
         condition = "its drill failed" if manifest.failed else "does not count"
     return DataCopy(
         manifest.name,
@@ -111,8 +116,14 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
         proven_revision=count.revision if count else 0,
         keys=count.keys if count else None,
         written=manifest.taken_at,
-        usable=not (manifest.failed or manifest.objection),
+        usable=unconfirmed or not (manifest.failed or manifest.objection),
+        unconfirmed=unconfirmed,
     )
+
+
+def _lacks_only_quorum(manifest: Manifest) -> bool:
+    """Whether a backup that does not count is still as good as the member that it was taken from."""
+    return manifest.drilled and bool(manifest.agreement and manifest.agreement.lacks_only_quorum)
 
 
 def _timer_copies(session: Session, state: ClusterState, recent: int) -> Iterator[DataCopy]:

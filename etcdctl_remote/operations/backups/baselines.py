@@ -32,6 +32,7 @@ from ...observed.member.member_state import Endpoint
 from ...plan.journal_entries import Baseline, beside, entries, read_lines
 from ...values.codes import Coded
 from ...values.untrusted import HEX
+from .sightings import record_sighting
 
 if TYPE_CHECKING:
     from ...engine.session.session import Session
@@ -119,21 +120,9 @@ def remember_fall(session: Session, task: str, baselines: Sequence[Baseline], fa
 
     The members are asked again first. Their first answers may be older than a baseline, or from before they caught up.
     """
-    from ...plan.journal import Journal  # noqa: PLC0415 (a healthy cluster needs no journal)
-
     confirmed = observed_fall(baselines, session.observe()) if fall.sighting else None
-    if not (confirmed and confirmed.sighting):
-        return
-    journal = Journal(beside(session.cluster.source), warn=session.ui.tell)
-    try:
-        journal.start(task, session.cluster.name, {})
-    except Problem as problem:
-        session.ui.warn(
-            f"{problem.message}. So the fallen revision is reported only until new writes raise it"
-        )
-        return
-    journal(confirmed.sighting)
-    journal.end(0, confirmed.advice(session.cluster.name))
+    if confirmed and confirmed.sighting:
+        record_sighting(session, task, confirmed.sighting, confirmed.advice(session.cluster.name))
 
 
 def observed_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:

@@ -7,7 +7,7 @@ A copy that cannot be read is reported, and the survey goes on.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
@@ -19,19 +19,22 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem
-from ...observed.data.copies import ANEW, CopyKind, CopyRanking, DataCopy, rank
+from ...observed.data.copies import ANEW, ENDED, CopyKind, CopyRanking, DataCopy, rank, written_at
 from ...observed.diagnosis.best_copy import advise_rebuild, is_down, shows_loss, start_is_enough
-from ...observed.diagnosis.data_loss import describe_damage, voter_count, with_remains
+from ...observed.diagnosis.data_loss import describe_damage, with_remains
 from ...observed.diagnosis.split import describe_split
 from ...observed.member.member_state import Endpoint
-from ...observed.state import ClusterState, Data, quorum
+from ...observed.state import ClusterState, Data
+from ...plan.journal_entries import Decision
 from ...salvage.findings import Examination
 from ...salvage.method import Outcome
 from ..patroni import old_keys
 from .backup_copies import bridge_gap, list_backups
 from .damaged_members import examine_files
 from .host_copies import read_moved_folders
-from .surviving_logs import Survivor, read_logs, same_cluster
+from .newer_data import outvoted_members, remember_outvoted
+from .newer_records import NewerMembers, remembered, undecided
+from .surviving_logs import Survivor, read_logs
 
 
 @dataclass
@@ -42,8 +45,8 @@ class CopySurvey:
     state: ClusterState
     logs: Mapping[str, Survivor]
     folder: Path
-    anew: Collection[str] = ()
-    """The members that have lost the cluster's history, and went on with another."""
+    newer: NewerMembers = field(default_factory=dict)
+    """The members that were seen with writes which the others lack."""
     examined: dict[str, Examination] = field(default_factory=dict)
     """What was found in the files of each stopped member, so that a salvage need not download them again."""
 
@@ -53,8 +56,24 @@ class CopySurvey:
         return rank([*copies, *self._moved_aside(copies)], self._last_id())
 
     @cached_property
+    def anew(self) -> set[str]:
+        """The members that have lost the cluster's history, and went on with another.
+
+        Stopped members that are still behind may never have served, so their logs decide as usual.
+        """
+        ahead = set(undecided(self.newer))
+        if not self.state.has_quorum:
+            ahead -= set(outvoted_members(self.session.cluster, self.state, self.logs))
+        return self.state.hosts.keys() - self.newer.keys() if ahead else set()
+
+    @cached_property
     def _backups(self) -> list[DataCopy]:
-        return list_backups(self.session, self.state)
+        """List the backups. A timer knows of no loss, so those since a loss was seen belong to the other history."""
+        backups = list_backups(self.session, self.state)
+        if not self.anew:
+            return backups
+        seen_at = min(self.newer[name].at for name in undecided(self.newer)).timestamp()
+        return [replace(copy, side=ANEW) if written_at(copy) >= int(seen_at) else copy for copy in backups]
 
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
@@ -85,6 +104,8 @@ class CopySurvey:
             copy = self._with_files(copy, name, (config.data, config.wal))
         if name in self.anew:
             return replace(copy, side=ANEW)
+        if name in self.newer and self.newer[name].decision is Decision.GIVEN_UP:
+            return replace(copy, side=ENDED)
         return replace(copy, side=name) if describe_split(self.state) else copy
 
     def _by_log(self, name: str) -> DataCopy:
@@ -132,9 +153,10 @@ def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterStat
     if not (shows_loss(session.cluster, state) or _logs_show_loss(session.cluster, state, logs)):
         return state, None
     with work_folder() as folder:
-        ranking = CopySurvey(session, state, logs, folder).ranking
+        ranking = CopySurvey(session, state, logs, folder, remembered(session.cluster, state)).ranking
     if not start_is_enough(session.cluster, state, ranking):
         state = replace(state, rebuild_advice=advise_rebuild(ranking))
+        remember_outvoted(session, state, logs)
     return state, ranking if ranking.copies else None
 
 
@@ -142,18 +164,6 @@ def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str
     """Whether members that look sound have started empty, or could outvote one with newer data."""
     has_started_empty = not (has_start_guard(cluster) or all(log.had_leader for log in logs.values()))
     return has_started_empty or bool(outvoted_members(cluster, state, logs))
-
-
-def outvoted_members(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> list[str]:
-    """Name the stopped members whose committed entries a majority of the logs lacks."""
-
-    def is_outvoted(log: Survivor) -> bool:
-        behind = [
-            other for other in same_cluster(logs, log).values() if other.tail.index < log.tail.state.commit
-        ]
-        return len(behind) >= quorum(voter_count(cluster, state))
-
-    return [name for name, log in logs.items() if not state.hosts[name].unit.running and is_outvoted(log)]
 
 
 def _as_answered(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:

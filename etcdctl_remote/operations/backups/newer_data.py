@@ -1,141 +1,145 @@
-"""Find members that are down with data that the serving members have lost, and keep tasks from giving that data up.
+"""Find the members that have data which the other members have lost.
 
 etcd keeps its IDs if a majority starts again without data, or with older data. The member that still has the newest data
-then looks like the broken one. Replacing it would leave the older state, and so might starting it: the leader overwrites
-its log.
-
-Every change loads this module, but few need `copy_survey`, which loads salvage and all backup stores.
+then looks like the broken one. Replacing it would leave the older state. If it is started, the leader overwrites its data,
+or it serves other keys than the rest. So each such member is recorded (`newer_records.py`), and the operator decides.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from dataclasses import dataclass, replace
-from datetime import datetime
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from datetime import UTC, datetime
 
-from ...engine.change import Part
-from ...engine.session.cache import work_folder
+from ...backups.agreement import Agreement, Confirmation
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
-from ...errors import Refused, unchanged
-from ...observed.data.copies import CopyRanking
-from ...observed.diagnosis.best_copy import advise_rebuild, is_down
+from ...observed.diagnosis.data_loss import voter_count
 from ...observed.member.matching import member_of
-from ...observed.state import ClusterState, Data, HostState
-from ...plan.step import Plan
-from ...plan.steps.data import MoveAside
-from ...plan.steps.membership import RemoveMember
-from ...plan.unsafe_starts import starting
-from ...values.codes import Coded
+from ...observed.state import ClusterState, Data, HostState, quorum
+from ...plan.journal_entries import Decision, NewerMember
 from ..patroni import old_keys
-from .surviving_logs import Survivor, read_logs
-
-CODE = "newer-data"
-
-
-@dataclass(eq=False)
-class NewerDataPart(Part):
-    """Refuse a plan that removes such a member, moves its data aside, or starts it. It has no steps."""
-
-    session: Session
-
-    def forecast(self, plan: Plan) -> Plan:
-        state = self.session.observer.last_seen
-        replaced = {step.host for step in plan.steps if isinstance(step, MoveAside)}
-        removed = {step.target for step in plan.steps if isinstance(step, RemoveMember)}
-        # An ordinary start should not wait for a log to be read.
-        started = starting(plan.steps) & _listed_as_never_started(state)
-        if ahead := members_ahead(self.session, state, replaced | removed | started):
-            ranking = rank_against_serving(self.session, state, ahead)
-            raise unchanged(Refused(describe_ahead(ahead), advise(ranking)))
-        return Plan("")
+from .newer_records import NewerMembers, remembered
+from .sightings import record_sighting
+from .surviving_logs import Survivor, read_logs, same_cluster
 
 
-def members_ahead(session: Session, state: ClusterState, nodes: Collection[str]) -> list[str]:
-    """Name those `nodes` that are down, and have acknowledged writes which the serving members lack."""
+def newer_members(
+    session: Session, state: ClusterState, nodes: Collection[str] | None = None
+) -> NewerMembers:
+    """Return those `nodes` (default: all) that are or were seen with acknowledged writes which the others lack."""
+    nodes = {node.name for node in session.cluster.nodes} if nodes is None else nodes
+    known = {name: record for name, record in remembered(session.cluster, state).items() if name in nodes}
     down = {
         name: host
         for name, host in state.hosts.items()
-        if name in nodes and not (host.endpoint or host.denied)
+        if name in nodes and name not in known and not (host.health.ok or host.denied)
     }
     if not (down and state.has_quorum):
-        return []
-    logs = read_logs(session, replace(state, hosts=down), tell=False)
-    logs = {name: log for name, log in logs.items() if _is_ahead(state, log)}
-    without_log = [name for name, host in down.items() if _has_forgotten_database(session, state, host)]
-    if not (logs or without_log):
-        return []
-    state = session.observe()  # a member that only we cannot reach may have gone on since `state`
-    ahead = [name for name, log in logs.items() if _is_ahead(state, log)]
-    if accepted := _last_acceptance(session):
-        return [name for name in ahead if logs[name].written > accepted]
-    return [*ahead, *without_log]
+        return known
+    databases = (_forgotten_database(session, state, host) for host in down.values())
+    return {
+        **known,
+        **_logs_ahead(session, state, down),
+        **{record.host: record for record in databases if record},
+    }
 
 
-def refuse_outvoting(session: Session, state: ClusterState) -> None:
-    """Refuse to start a cluster in which a majority with older data could elect a leader, and overwrite a newer log."""
-    if not is_down(state):
-        return
-    from .copy_survey import outvoted_members, rank_if_in_doubt  # noqa: PLC0415 (see the module's docstring)
+def outvoted_members(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> list[str]:
+    """Name the stopped members whose committed entries a majority of the logs lacks."""
 
-    outvoted = outvoted_members(session.cluster, state, read_logs(session, state, tell=False))
-    if outvoted and (advice := rank_if_in_doubt(session, state)[0].rebuild_advice):
-        message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
-        raise unchanged(Refused(Coded(CODE, message), advice))
+    def is_outvoted(log: Survivor) -> bool:
+        behind = [
+            other for other in same_cluster(logs, log).values() if other.tail.index < log.tail.state.commit
+        ]
+        return len(behind) >= quorum(voter_count(cluster, state))
+
+    return [name for name, log in logs.items() if not state.hosts[name].unit.running and is_outvoted(log)]
 
 
-def _has_forgotten_database(session: Session, state: ClusterState, host: HostState) -> bool:
-    """Whether a member without a log has keys, although the cluster says that it has never started."""
-    member = member_of(session.cluster, state, session.cluster.node(host.node))
-    if not (host.data is Data.NO_LOG and host.installed and member) or member.started:
-        return False
-    return old_keys.on_host(session, host.node, host.installed.data).count > 0
+def remember_outvoted(session: Session, state: ClusterState, logs: Mapping[str, Survivor]) -> None:
+    """Record the outvoted members of a cluster that is down: systemd may start the others at any time."""
+    known = remembered(session.cluster, state)
+    for name in outvoted_members(session.cluster, state, logs):
+        if name not in known:
+            _remember(session, _record_of(session, state, logs[name]))
+
+
+def accept_serving_data(session: Session, records: NewerMembers, agreement: Agreement | None) -> None:
+    """Record that the operator has chosen the data of a backup with this `agreement`, by `backup --accept`."""
+    agreeing = agreement.members if agreement and agreement.verdict is Confirmation.CONFIRMED else ()
+    for name, record in records.items():
+        session.announce(replace(record, decision=Decision.AGREES if name in agreeing else Decision.GIVEN_UP))
+
+
+def _logs_ahead(session: Session, state: ClusterState, down: Mapping[str, HostState]) -> NewerMembers:
+    logs = read_logs(session, replace(state, hosts=down), tell=False).values()
+    ahead = [log for log in logs if _is_ahead(state, log)]
+    later = state
+    # A member may have gone on since `state`. One observation lets the others catch up, and the next shows how far.
+    for _ in range(2):
+        if ahead:
+            later = session.observe()
+            ahead = [log for log in ahead if _is_ahead(later, log)]
+    records = {log.node: _record_of(session, state, log) for log in ahead}
+    for log in ahead:
+        # During its first start, a member looks forgotten until it has published its name.
+        if _has_more_entries(later, log) or not down[log.node].unit.running:
+            _remember(session, records[log.node])
+    return records
 
 
 def _is_ahead(state: ClusterState, log: Survivor) -> bool:
     """Whether a log has committed entries beyond the cluster's, or has had a leader in a past that the cluster lacks."""
-    answers = [host.endpoint for host in state.serving.values() if host.endpoint]
-    if not any(answer.cluster_id == log.tail.cluster for answer in answers):
+    if not any(host.endpoint and host.cluster_id == log.tail.cluster for host in state.serving.values()):
         return False
     is_forgotten = any(member.id == log.tail.member and not member.started for member in state.voters)
-    return (is_forgotten and log.had_leader) or log.tail.state.commit > max(
-        each.raft_index for each in answers
+    return (is_forgotten and log.had_leader) or _has_more_entries(state, log)
+
+
+def _has_more_entries(state: ClusterState, log: Survivor) -> bool:
+    indexes = (host.endpoint.raft_index for host in state.serving.values() if host.endpoint)
+    return log.tail.state.commit > max(indexes)
+
+
+def _forgotten_database(session: Session, state: ClusterState, host: HostState) -> NewerMember | None:
+    """Record a member without a log that has keys, although the cluster says that it has never started."""
+    member = member_of(session.cluster, state, session.cluster.node(host.node))
+    if not (host.data is Data.NO_LOG and host.installed and member) or member.started:
+        return None
+    database = old_keys.on_host(session, host.node, host.installed.data)
+    if not database.count:
+        return None
+    cluster_id = next(serving.cluster_id or 0 for serving in state.serving.values())
+    record = NewerMember(host.node, cluster_id, member.id, "", database.revision or 0, datetime.now(UTC))
+    _remember(session, record)
+    return record
+
+
+def _record_of(session: Session, state: ClusterState, log: Survivor) -> NewerMember:
+    database = old_keys.on_host(session, log.node, state.installed[log.node].data)
+    return NewerMember(
+        log.node,
+        cluster_id=log.tail.cluster,
+        member_id=log.tail.member,
+        log_id=state.hosts[log.node].log_id,
+        revision=database.revision or 0,
+        at=datetime.now(UTC),
+        decision=Decision.GIVEN_UP if _accepted_after(session, log.written) else Decision.OPEN,
     )
 
 
-def _listed_as_never_started(state: ClusterState) -> set[str]:
-    unstarted = {member.id for member in state.voters if not member.started}
-    return {name for name, host in state.hosts.items() if host.data_member_id in unstarted}
-
-
-def _last_acceptance(session: Session) -> datetime | None:
-    """Return when the operator last declared the serving data right, with `backup --accept`."""
+def _accepted_after(session: Session, written: datetime) -> bool:
+    """Whether `backup --accept` has run since. It names no member whose host was away, and in 0.6.0 none at all."""
     accepting_runs = set()
-    last = None
     for entry in session.past_entries():
         if entry["event"] == "start" and entry.get("arguments", {}).get("accept"):
             accepting_runs.add(entry["run"])
-        elif entry["event"] == "baseline" and entry["run"] in accepting_runs:
-            last = datetime.fromisoformat(entry["at"])
-    return last
+        is_acceptance = entry["event"] == "baseline" and entry["run"] in accepting_runs and entry["accepted"]
+        if is_acceptance and datetime.fromisoformat(entry["at"]) >= written:
+            return True
+    return False
 
 
-def rank_against_serving(session: Session, state: ClusterState, ahead: Collection[str]) -> CopyRanking:
-    """Rank the copies of a cluster that serves, but has lost its history. Only the members `ahead` still have it."""
-    from .copy_survey import CopySurvey  # noqa: PLC0415 (see the module's docstring)
-
-    logs = read_logs(session, replace(state, hosts={name: state.hosts[name] for name in ahead}), tell=False)
-    with work_folder() as folder:
-        return CopySurvey(session, state, logs, folder, anew=state.hosts.keys() - set(ahead)).ranking
-
-
-def describe_ahead(ahead: Collection[str]) -> Coded:
-    return Coded(
-        CODE,
-        f"the data of {' and '.join(ahead)} has writes that the serving members lack: they have started without their "
-        "data, or with older data",
-    )
-
-
-def advise(ranking: CopyRanking) -> str:
-    repair = advise_rebuild(ranking) or "keep its files, and try `recover --salvage --partial --node NODE`"
-    return f"To get those writes back, {repair}. If the serving data is right, run `backup --accept`"
+def _remember(session: Session, record: NewerMember) -> None:
+    record_sighting(session, "observation", record, f"{record.host} has writes that the other members lack")

@@ -6,7 +6,8 @@ Dangers, and what is done about them:
   it came from.
 - A member may hold wrong data. The members are compared, and the snapshot comes from their majority.
 - Without a quorum, no member is sure to have every write. The best one is saved, but that backup does not count.
-- The cluster may have lost its data, and serve on. If its revision has fallen, the backup does not count.
+- The cluster may have lost its data, and serve on. If its revision has fallen, or a member is known to have newer
+  data, the backup does not count.
 - A member that is behind gives an old snapshot. A linearizable read through that member comes first.
 - A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
 - CA keys could leak from a store. They are stored encrypted, or not at all.
@@ -50,6 +51,7 @@ from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import decrypt, encrypt, read_identities
 from ...pki.store import Store
+from ...plan.journal_entries import Baseline
 from ...plan.requests.choice import member_on
 from ...values.codes import Coded
 from ...values.quantities import age
@@ -57,6 +59,9 @@ from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
+from .newer_advice import describe_newer
+from .newer_data import accept_serving_data, newer_members
+from .newer_records import NewerMembers, undecided
 from .publish import SavedBackup, SnapshotFile, publish
 from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
 from .without_quorum import save_from_remains
@@ -95,14 +100,16 @@ def backup(
             manifest, problems = _drill(reporter, state, manifest, path)
     if not (manifest.content or manifest.failed):
         manifest = replace(manifest, counted=_count_keys(session, path))
-    if not request.accept and (fall := observed_fall(baselines, state)):
-        if fall.sighting:  # the backup may fail, or prove no revision
-            session.announce(fall.sighting)
-        manifest = replace(manifest, fell_from=fall.reached)
-        problems = (fall.advice(cluster.name), *problems)
+    newer = newer_members(session, state) if state.has_quorum else {}
+    if not request.accept:
+        fell_from, losses = _find_loss(session, state, baselines, newer)
+        manifest = replace(manifest, fell_from=fell_from)
+        problems = (*losses, *problems)
     saved = publish(reporter, stores, manifest, snapshot, request.pki)
     if saved.stored and (baseline := baseline_of(cluster, saved.manifest)):
         session.announce(baseline)
+        if request.accept:
+            accept_serving_data(session, newer, manifest.agreement)
     if not has_store(cluster):
         _mention_kubernetes(session, state)
     return replace(
@@ -110,6 +117,27 @@ def backup(
         problems=(*_disagreement(manifest), *problems, *saved.problems),
         warnings=(*_fewer_keys(saved.manifest, earlier_backups), *_v2_keys(cluster, state)),
     )
+
+
+def _find_loss(
+    session: Session, state: ClusterState, baselines: Sequence[Baseline], newer: NewerMembers
+) -> tuple[int, list[Coded]]:
+    """Return the revision from which the cluster has fallen, or 0, and why the backup then does not count."""
+    fell_from = 0
+    problems = []
+    if ahead := undecided(newer):
+        fell_from = max(1, *(newer[name].revision for name in ahead))
+        loss = describe_newer(state, ahead)
+        message = (
+            f"{loss}. So this backup of the serving data does not count: `status` shows how to choose a side"
+        )
+        problems.append(Coded(loss.code, message))
+    if fall := observed_fall(baselines, state):
+        if fall.sighting:  # the backup may fail, or prove no revision
+            session.announce(fall.sighting)
+        fell_from = fall.reached
+        problems.append(fall.advice(session.cluster.name, "see `status`" if ahead else ""))
+    return fell_from, problems
 
 
 def back_up_stopped_member(session: Session, state: ClusterState, node: str, taken_at: datetime) -> None:

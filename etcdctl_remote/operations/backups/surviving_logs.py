@@ -14,7 +14,7 @@ from ...desired.layout import Layout
 from ...engine.rollout.checks.release import version_of
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, in_full
-from ...etcd_files.wal import FILE_NAME, Reading, Tail
+from ...etcd_files.wal import FILE_NAME, RESTORED, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.steps.recover import SnapshotFromData
 from ...remote.exchange import ErrorTail
@@ -25,8 +25,7 @@ from ..compare.refusals import refusal
 
 HEAD = 1 << 10
 """The maximum size of the two header lines that come before a file."""
-RESTORED = 1
-"""The term of a log that comes from a snapshot. The first election starts the next term."""
+FIRST_FILE = "0000000000000000-0000000000000000.wal"
 
 
 @dataclass(frozen=True)
@@ -51,6 +50,11 @@ class Survivor:
     def had_leader(self) -> bool:
         """Whether the log shows an election since its cluster was restored. Only then can the log hold a new write."""
         return self.tail.term > RESTORED
+
+    @property
+    def may_be_restored(self) -> bool:
+        """Whether the log may have begun with a snapshot. Only its first file can disprove that."""
+        return self.tail.restored or self.last != FIRST_FILE
 
     def __str__(self) -> str:
         """Say where the log ends."""

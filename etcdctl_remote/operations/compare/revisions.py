@@ -33,7 +33,7 @@ class RevisionGap:
     @property
     def minority(self) -> tuple[str, ...]:
         """The smaller side, or in a tie the lower one. Its data may still be the right one."""
-        return tuple(min(self.lower, self.higher, key=len))
+        return tuple(self.higher if len(self.higher) < len(self.lower) else self.lower)
 
     @property
     def description(self) -> str:

@@ -14,7 +14,6 @@ from ...engine.session.duties import Duties
 from ...engine.session.session import Session
 from ...plan.step import Plan
 from ..auth import node_users
-from ..backups.newer_data import NewerDataPart
 from ..backups.schedule_part import SchedulePart
 from ..clients.endpoint_change import EndpointChange
 from ..clients.part import ClientsPart
@@ -22,6 +21,7 @@ from ..compare.part import RevisionsPart
 from ..members.ending import MemberNotesPart
 from ..patroni.part import PatroniPart
 from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
+from ..recovery.newer_data_part import NewerDataPart
 from ..team import inventory_check
 from ..team.warnings_part import WarningsPart
 from .takeover import with_ending

@@ -29,6 +29,7 @@ from . import enable_tls
 from .former_backups import backups_note
 from .other_units import naming_other_units
 from .past_destroys import destroyed_note
+from .start_refusals import refuse_diverging_start
 
 
 def deploy(session: Session, consent: Consent) -> Plan:
@@ -42,6 +43,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
 
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     plan = plan_with_notes(session, desired, state, packages.result())
+    refuse_diverging_start(session, state, plan)
     if consent.dry_run:
         return plan
     if not plan:

@@ -34,6 +34,7 @@ from ...plan import conditions
 from ...plan.permit import permit
 from ...plan.quorum_gate import Act, Intent, may
 from ...plan.step import Gate, Plan, Stage
+from .start_refusals import refuse_diverging_start
 
 
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
@@ -42,6 +43,7 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     installation, state = installation_of(session).for_restart()
     state = session.observer.with_unusable(state, on_disk.result())
     restart_plan = plan(installation, state, nodes).with_notes(installation.restart_notes())
+    refuse_diverging_start(session, state, restart_plan)
 
     def run(session: Session) -> None:
         _verify(restart_plan, state, session.execute(restart_plan, state) or observe_stable(session))

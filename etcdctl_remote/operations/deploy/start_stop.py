@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ...desired.inventory.abilities import allows
@@ -34,11 +34,14 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
+from ...plan.unsafe_starts import starting
 from ...values.codes import Coded, code_of
 from ..backups.copy_survey import rank_if_in_doubt
-from ..backups.newer_data import refuse_outvoting
+from ..backups.newer_records import remembered
+from .empty_members import advise_empty, describe_empty, empty_beside_restored
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .never_ran import never_ran
+from .start_refusals import refuse_empty, refuse_outvoting
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 UP_STATES = ("active", "activating")
@@ -58,21 +61,44 @@ def start(session: Session, consent: Consent) -> Plan:
     state, generation = _observe(session, settle=True)
     refuse_half_swapped(installation, state)
     new = never_ran(session, state)
-    if data_loss.quorum_has_data(session.cluster, state):
-        refuse_outvoting(session, state)
-    elif not new:
+    refuse_outvoting(session, state)
+    if not (new or data_loss.quorum_has_data(session.cluster, state)):
         state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
-    plan = with_restore_ended(installation, state, plan_whole_start(installation, state, generation, new))
+    started = starting(plan_start(session.cluster, state, generation, new).steps)
+    held_back = _hold_back(session, state, started)
+    plan = with_restore_ended(
+        installation, state, plan_whole_start(installation, state, generation, new, held_back)
+    )
     if plan:
         carry_out(session, consent, plan, state, canary=False)
     return plan
 
 
+def _hold_back(session: Session, state: ClusterState, started: set[str]) -> dict[str, str]:
+    """Say which of these members would not have the data of the others. They must not keep the others from starting.
+
+    If there are no others, the task is refused: for newer data by `NewerDataPart`.
+    """
+    newer = started & remembered(session.cluster, state).keys()
+    empty = empty_beside_restored(session, state, started - newer)
+    if started == {*newer, *empty}:
+        refuse_empty(session, state, empty)
+        return {}
+    reasons = dict.fromkeys(newer, "it has writes that the other members lack: see `status`")
+    return reasons | {
+        name: f"{describe_empty('it')}: {advise_empty(session.cluster, state, name)}" for name in empty
+    }
+
+
 def plan_whole_start(
-    installation: Installation, state: ClusterState, generation: Generation | None, new: Collection[str] = ()
+    installation: Installation,
+    state: ClusterState,
+    generation: Generation | None,
+    new: Collection[str] = (),
+    held_back: Mapping[str, str] | None = None,
 ) -> Plan:
     """Plan to start the members, and whatever an interrupted outage has left stopped with them, such as API servers."""
-    members_plan = plan_start(installation.cluster, state, generation, new)
+    members_plan = plan_start(installation.cluster, state, generation, new, held_back)
     stage = members_plan.stages[0] if members_plan else Stage("Wait for the members", ())
     return replace(members_plan, stages=tuple(installation.start_stages(stage, after_outage=False)))
 
@@ -107,12 +133,16 @@ def _observe(session: Session, *, settle: bool = False) -> tuple[ClusterState, G
 
 
 def plan_start(
-    cluster: ClusterSpec, state: ClusterState, generation: Generation | None = None, new: Collection[str] = ()
+    cluster: ClusterSpec,
+    state: ClusterState,
+    generation: Generation | None = None,
+    new: Collection[str] = (),
+    held_back: Mapping[str, str] | None = None,
 ) -> Plan:
     """Start every member that can start. A majority is enough, so an unreachable host must not block this.
 
     A member without its data is never started: it could bootstrap a new cluster, or rejoin without its log.
-    Only the `new` members are, which have never run.
+    Only the `new` members are, which have never run. `held_back` has the reasons to leave out others.
     """
     if not state.hosts:
         refuse_unreachable(state)
@@ -124,6 +154,7 @@ def plan_start(
         return _why_not_to_start(state, host) or _why_unsafe(cluster, state, host, token)
 
     unsafe = {name: why for name, host in state.hosts.items() if (why := why_unsafe(host))}
+    unsafe |= held_back or {}
     startable = sorted(state.hosts.keys() - unsafe.keys())
     left_out = {**unsafe, **state.unreachable}
     still_voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
@@ -148,7 +179,7 @@ def plan_start(
     incomplete = bool(unhealthy) or blocked
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
-    dangers = (NEW_CLUSTER,) if new and not state.has_quorum else ()
+    dangers = (NEW_CLUSTER,) if new and not (state.has_quorum or held_back) else ()
     return Plan(title, stages, (*notes, *unhealthy), left_out=absent, incomplete=incomplete, dangers=dangers)
 
 

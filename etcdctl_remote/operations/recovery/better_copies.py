@@ -12,10 +12,11 @@ from ...observed.diagnosis.best_copy import command_for, describe
 from ...observed.state import ClusterState
 from ...plan.step import LossNote
 from ...values.quantities import counted
-from ..backups import newer_data
 from ..backups.backup_copies import copy_of_backup, list_backups
 from ..backups.copy_survey import CopySurvey
 from ..backups.fetch import FetchedBackup
+from ..backups.newer_advice import DataChoice
+from ..backups.newer_data import newer_members
 from ..backups.surviving_logs import read_logs
 
 
@@ -24,8 +25,9 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
     if backup.manifest is None:
         return []
     session = replace(session, ui=replace(session.ui, password=None))  # the task has asked for what it needs
-    if ahead := newer_data.members_ahead(session, state, state.hosts):
-        ranking = newer_data.rank_against_serving(session, state, ahead)
+    choice = DataChoice(session, state, newer_members(session, state))
+    if choice.ahead:
+        ranking = choice.ranking
     elif state.has_quorum:  # the loss already speaks of what the members serve
         ranking = rank(list_backups(session, state))
     else:

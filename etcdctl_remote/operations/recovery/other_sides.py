@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -46,10 +47,8 @@ class Side:
             return f"{self.node} may have keys that {chosen} lacks. {saved}"
         if not self.keys:
             return f"{self.node} had no key that {chosen} lacks, except with a lease. {saved}"
-        return (
-            f"{self.node} has {counted(len(self.keys.missing), 'key')} that {chosen} lacks or has deleted, and "
-            f"{len(self.keys.different)} with another value. This run saves its data as a backup. {self.advice(cluster)}"
-        )
+        own_keys = f"{self.node} has {_count_keys(self.keys, chosen)}"
+        return f"{own_keys}. This run saves its data as a backup. {self.advice(cluster)}"
 
     def advice(self, cluster: ClusterSpec) -> str:
         """Say how the keys of this side come back."""
@@ -76,6 +75,22 @@ def find_sides(
         Side(node, keys, began + timedelta(seconds=position))
         for position, (node, keys) in enumerate(keys_by_node.items())
     ]
+
+
+def describe_own_writes(session: Session, state: ClusterState, node: str, kept: str) -> str:
+    """Name the writes of a `node` that the `kept` member lacks. Count their keys, if both databases can be read."""
+    writes = f"the writes that only {node} has"
+    if node in state.installed and kept in state.installed:
+        with suppress(Failed, Damaged, Malformed), work_folder() as folder:
+            downloads = _Downloads(session, state, folder)
+            digests = [read_digests(downloads.database(name).path) for name in (node, kept)]
+            return f"{writes}: its database has {_count_keys(other_keys(*digests), kept)}"
+    return writes
+
+
+def _count_keys(keys: OtherKeys, kept: str) -> str:
+    missing = counted(len(keys.missing), "key")
+    return f"{missing} that {kept} lacks or has deleted, and {len(keys.different)} with another value"
 
 
 def save_sides(session: Session, state: ClusterState, sides: Sequence[Side], aside: str) -> list[Side]:

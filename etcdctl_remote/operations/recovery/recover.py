@@ -28,16 +28,17 @@ from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import SALVAGED, RestoreNote
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...errors import Refused, unchanged
 from ...observed.data.copies import CopyRanking, DataCopy
 from ...observed.diagnosis.best_copy import cluster_size, command_for, describe, start_is_enough
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
 from ...plan.step import LossNote, Plan
-from ..backups import newer_data
 from ..backups.best_member import agreeing_log, choose_member, newer_backup, refuse_older
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
+from ..backups.newer_advice import DataChoice
+from ..backups.newer_data import newer_members
+from ..backups.newer_records import undecided
 from ..backups.surviving_logs import (
     Survivor,
     read_logs,
@@ -105,14 +106,12 @@ def recover(
 
 def _survey_copies(session: Session, state: ClusterState, folder: Path, node: str) -> CopySurvey:
     """Refuse a cluster with a quorum, unless the operator names a member with data that this quorum has lost."""
-    ahead = newer_data.members_ahead(session, state, state.hosts)
-    if not ahead:
+    newer = newer_members(session, state)
+    if node not in newer:
+        if state.has_quorum and undecided(newer):
+            raise DataChoice(session, state, newer).refusal()
         refuse_quorum(session.cluster, state, node)
-    anew = state.hosts.keys() - set(ahead) if ahead else ()
-    survey = CopySurvey(session, state, read_logs(session, state), folder, anew)
-    if ahead and node not in ahead:
-        raise unchanged(Refused(newer_data.describe_ahead(ahead), newer_data.advise(survey.ranking)))
-    return survey
+    return CopySurvey(session, state, read_logs(session, state), folder, newer)
 
 
 def _compare_with_backups(

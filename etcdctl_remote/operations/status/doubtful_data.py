@@ -1,4 +1,4 @@
-"""Rank the copies of the data for `status`, if the members may not have the best one."""
+"""What `status` and `health` add if the members may not have the best copy of the data, or not the same."""
 
 from __future__ import annotations
 
@@ -6,23 +6,49 @@ from ...desired.inventory.abilities import allows
 from ...engine.session.session import Session
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt
-from ...observed.state import ClusterState
+from ...observed.diagnosis.data_loss import advise_replacement
+from ...observed.state import ClusterState, Data, HostState
 from ...values.codes import Coded
-from ..backups import newer_data
 from ..backups.copy_survey import rank_if_in_doubt
+from ..backups.newer_advice import DataChoice, describe_given_up, describe_newer
+from ..backups.newer_data import newer_members
+from ..backups.newer_records import undecided
+from ..deploy.empty_members import advise_empty, describe_empty, empty_beside_restored
 
 
 def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
+    state, ranking = rank_if_in_doubt(session, state)
+    choice = DataChoice(session, state, newer_members(session, state))
+    advice = dict.fromkeys(choice.ahead, choice.advice()) if choice.ahead else {}
     if not state.has_quorum:
-        state, ranking = rank_if_in_doubt(session, state)
-        return DataDoubt(state, None if _never_had_keys(session, ranking) else ranking)
-    ahead = newer_data.members_ahead(session, state, state.hosts)
-    if not (ahead or revision_fell):
-        return DataDoubt(state)
-    copies = newer_data.rank_against_serving(session, state, ahead)
-    problem = newer_data.describe_ahead(ahead)
-    advice = (Coded(problem.code, f"{problem}. {newer_data.advise(copies)}"),) if ahead else ()
-    return DataDoubt(state, copies, tuple(ahead), advice)
+        return DataDoubt(state, None if _never_had_keys(session, ranking) else ranking, advice)
+    cluster = session.cluster
+    for name in sorted(choice.records.keys() & state.hosts.keys() - advice.keys()):
+        advice[name] = _with_fix(describe_given_up(name), advise_replacement(cluster, state, name))
+    for name in empty_beside_restored(session, state, state.hosts.keys() - advice.keys()):
+        if not _has_lost_data(state.hosts[name]):
+            advice[name] = _with_fix(describe_empty(name), advise_empty(cluster, state, name))
+    return DataDoubt(state, choice.ranking if choice.ahead or revision_fell else None, advice)
+
+
+def newer_data_faults(session: Session) -> dict[str, Coded]:
+    """Say for `health` which members have, or had, writes that the others lack."""
+    state = session.observe()
+    records = newer_members(session, state)
+    ahead = undecided(records)
+    faults = {
+        name: describe_newer(state, ahead) if name in ahead else describe_given_up(name) for name in records
+    }
+    return {name: Coded(fault.code, f"{fault}; see `status`") for name, fault in faults.items()}
+
+
+def _with_fix(fault: Coded, fix: str) -> Coded:
+    return Coded(fault.code, f"{fault}: {fix}")
+
+
+def _has_lost_data(host: HostState) -> bool:
+    """Whether its marker shows the loss. The advice for that also thinks of a disk that is not mounted."""
+    return host.marker is not None and host.data is not Data.MEMBER
 
 
 def _never_had_keys(session: Session, ranking: CopyRanking | None) -> bool:

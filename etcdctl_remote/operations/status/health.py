@@ -21,6 +21,7 @@ from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, remember_fall, reported_fall
+from ..backups.newer_records import read_records
 from ..compare.revisions import find_gap
 
 TIMEOUT = 5
@@ -71,6 +72,10 @@ def health(session: Session) -> HealthReport:
     if fall := reported_fall(baselines, serving.values()):
         remember_fall(session.without(silent), "health", baselines, fall)
         faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
+    if (fall and fall.sighting) or _has_newer_record(session, statuses):
+        from .doubtful_data import newer_data_faults  # noqa: PLC0415 (needed only after a loss)
+
+        faults |= newer_data_faults(session.without(silent))
     return HealthReport(session.cluster.name, tuple(_with_fault(endpoint, faults) for endpoint in endpoints))
 
 
@@ -85,6 +90,12 @@ def _differing_members(
     clients = {name: session.cluster.paths.argv(read.asked_at) for name, (read, _) in replies.items()}
     gap = find_gap(session.fleet, statuses, clients)
     return dict.fromkeys(gap.minority, gap.advice) if gap else {}
+
+
+def _has_newer_record(session: Session, statuses: Mapping[str, Endpoint]) -> bool:
+    """Whether a member that answers was once seen with newer data than the others. Its revision may now equal theirs."""
+    recorded = {record.member_id for record in read_records(session.cluster).values()}
+    return any(status.member_id in recorded for status in statuses.values())
 
 
 def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Coded]) -> EndpointHealth:

@@ -37,6 +37,7 @@ from ...pki.rotation import unfinished_ca_notes
 from ...plan import fault_tolerance
 from ...values.codes import Coded, coded
 from ..backups.baselines import Fall, local_baselines, observed_fall, remember_fall
+from ..backups.newer_records import remembered
 from ..compare.revisions import RevisionGap, observed_gap
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
@@ -86,7 +87,7 @@ def status(session: Session) -> Status:
         state,
         cert_days=found.cert_days,
         served=_formed_record(found.generation, state),
-        pending=(*pending_change.advice(session.cluster, state), *found.doubt.ahead, *network.explained),
+        pending=(*pending_change.advice(session.cluster, state), *found.doubt.advice, *network.explained),
         explained=network.wrong_certificates,
     )
     result = _with_connection_faults(result, state, network)
@@ -192,12 +193,14 @@ def _with_doubtful_data(result: Status, cluster: ClusterSpec, found: _Findings) 
     if found.fall:
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
         result = _put_first(result, [found.fall.advice(cluster.name, rebuild)])
-    result = _put_first(result, doubt.advice)
-    return replace(result, copies=doubt.copies, revision_fell=bool(found.fall or doubt.ahead))
+    result = _put_first(result, dict.fromkeys(doubt.advice.values()), doubt.advice)
+    return replace(result, copies=doubt.copies, revision_fell=bool(found.fall))
 
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
-    if state.serving.keys() == state.hosts.keys() and not revision_fell:
+    if state.serving.keys() == state.hosts.keys() and not (
+        revision_fell or remembered(session.cluster, state)
+    ):
         return DataDoubt(state)
     from .doubtful_data import judge_data  # noqa: PLC0415 (a healthy cluster needs none of this)
 

@@ -1,0 +1,68 @@
+"""Remember in the journal which members were seen with newer data than the others.
+
+The proof is a log that goes beyond the cluster's, and new writes soon take that proof away. A record is about one
+member's data, so a replacement or a restore ends it without another entry.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import UsageError
+from ...plan.journal_entries import Decision, Entry, NewerMember, beside, entries, read_lines
+
+if TYPE_CHECKING:
+    from ...observed.state import ClusterState
+
+NewerMembers = Mapping[str, NewerMember]
+"""The records, by node."""
+
+
+def read_records(cluster: ClusterSpec) -> NewerMembers:
+    """Return each node's last record, whether or not its data still exists."""
+    records = {}
+    with suppress(UsageError):  # tasks that write report a journal that cannot be read
+        for entry in entries(line for line in read_lines(beside(cluster.source)) if '"newer-data"' in line):
+            if entry["event"] == "newer-data" and (record := _parse(entry)):
+                records[record.host] = record
+    return {name: record for name, record in records.items() if record.decision is not Decision.AGREES}
+
+
+def remembered(cluster: ClusterSpec, state: ClusterState) -> NewerMembers:
+    """Return the records whose data may still be on its host."""
+    names = {node.name for node in cluster.nodes}
+    records = read_records(cluster).items()
+    return {name: record for name, record in records if name in names and _still_applies(record, state)}
+
+
+def undecided(records: NewerMembers) -> list[str]:
+    return sorted(name for name, record in records.items() if record.decision is Decision.OPEN)
+
+
+def _still_applies(record: NewerMember, state: ClusterState) -> bool:
+    if any(host.cluster_id != record.cluster_id for host in state.serving.values()):
+        return False
+    host = state.hosts.get(record.host)
+    if host and (host.data.blank or (record.log_id and host.log_id not in ("", record.log_id))):
+        return False
+    if host and host.data_member_id:
+        return host.data_member_id == record.member_id
+    return any(member.id == record.member_id for member in state.members)
+
+
+def _parse(entry: Entry) -> NewerMember | None:
+    with suppress(ValueError):
+        return NewerMember(
+            entry["host"],
+            cluster_id=int(entry["cluster_id"], 16),
+            member_id=int(entry["member_id"], 16),
+            log_id=entry["log_id"],
+            revision=entry["revision"],
+            at=datetime.fromisoformat(entry["at"]),
+            decision=Decision(entry["decision"]),
+        )
+    return None

@@ -1,0 +1,28 @@
+"""Write a sign of lost data into the journal, also from a task that only reads, and so has no journal open."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ...errors import Problem
+from ...plan.journal_entries import Baseline, NewerMember, beside
+
+if TYPE_CHECKING:
+    from ...engine.session.session import Session
+
+
+def record_sighting(session: Session, task: str, sighting: Baseline | NewerMember, message: str) -> None:
+    """Add the sighting to this run's journal. Without one, it becomes a run of `task` that ends with `message`."""
+    from ...plan.journal import Journal  # noqa: PLC0415 (a healthy cluster needs no journal)
+
+    if session.journal:
+        session.journal(sighting)
+        return
+    journal = Journal(beside(session.cluster.source), warn=session.ui.tell)
+    try:
+        journal.start(task, session.cluster.name, {})
+    except Problem as problem:
+        session.ui.warn(f"{problem.message}. So the loss is reported only until new writes hide it")
+        return
+    journal(sighting)
+    journal.end(0, message)

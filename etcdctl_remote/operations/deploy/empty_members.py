@@ -1,0 +1,63 @@
+"""Find the empty members that must not start under their old IDs, because the others may have been restored.
+
+A restore by hand gives a member the log that an empty member writes at its first start: one entry for each member. So the
+leader sees no difference, and sends no snapshot. The empty member then serves only what is written later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ...desired.inventory.abilities import has_start_guard
+from ...desired.inventory.model import ClusterSpec
+from ...engine.session.session import Session
+from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.member.matching import member_of
+from ...observed.state import EMPTY_DATABASE, ClusterState, Data, HostState
+from ...values.codes import Coded
+from ..backups.surviving_logs import Survivor, read_logs
+
+
+def empty_beside_restored(session: Session, state: ClusterState, nodes: Collection[str]) -> list[str]:
+    hosts = (host for name, host in sorted(state.hosts.items()) if name in nodes)
+    suspects = [host for host in hosts if _may_be_unstarted_founder(session.cluster, state, host)]
+    if not suspects:
+        return []
+    logs = read_logs(session, state, tell=False)
+    with_data = (name for name in state.installed if state.hosts[name].data is Data.MEMBER)
+    if not any(name not in logs or logs[name].may_be_restored for name in with_data):
+        return []
+    return [host.node for host in suspects if _is_empty(host, logs.get(host.node))]
+
+
+def describe_empty(name: str) -> Coded:
+    return Coded(
+        "never-started",
+        f"{name} has none of the cluster's data, and the other members may have been restored. Under its old ID, it "
+        "would serve without their keys",
+    )
+
+
+def advise_empty(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
+    replacement = wording_of(cluster, state).say(Remedy.REPLACE, name)
+    return (
+        f"run {replacement}"
+        if state.has_quorum
+        else f"once `start` has started the others, run {replacement}"
+    )
+
+
+def _may_be_unstarted_founder(cluster: ClusterSpec, state: ClusterState, host: HostState) -> bool:
+    """Select by the observation alone, so that an ordinary start reads no log. An added member has no name yet."""
+    if host.health.ok or host.denied:
+        return False
+    if state.has_quorum:
+        member = member_of(cluster, state, cluster.node(host.node))
+        return bool(member and member.name and not member.started)
+    return host.marker is None if has_start_guard(cluster) else host.received <= EMPTY_DATABASE
+
+
+def _is_empty(host: HostState, log: Survivor | None) -> bool:
+    if log:
+        return not (log.had_leader or log.may_be_restored)
+    return host.data.blank or host.data is Data.NO_LOG

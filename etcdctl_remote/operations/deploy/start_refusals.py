@@ -1,0 +1,43 @@
+"""What `start`, `restart` and `deploy` refuse, because the members would overwrite newer data, or serve different data.
+
+`recovery/newer_data_part.py` adds, for every task, the members that are ahead of a serving majority.
+"""
+
+from __future__ import annotations
+
+from ...engine.session.session import Session
+from ...errors import Refused, unchanged
+from ...observed.diagnosis.best_copy import is_down
+from ...observed.diagnosis.data_loss import quorum_has_data
+from ...observed.state import ClusterState
+from ...plan.step import Plan
+from ...plan.unsafe_starts import starting
+from ...values.codes import Coded
+from ..backups.newer_data import outvoted_members
+from ..backups.surviving_logs import read_logs
+from .empty_members import advise_empty, describe_empty, empty_beside_restored
+
+
+def refuse_diverging_start(session: Session, state: ClusterState, plan: Plan) -> None:
+    if started := starting(plan.steps):
+        refuse_outvoting(session, state)
+        refuse_empty(session, state, empty_beside_restored(session, state, started))
+
+
+def refuse_empty(session: Session, state: ClusterState, empty: list[str]) -> None:
+    if empty:
+        raise unchanged(Refused(describe_empty(empty[0]), advise_empty(session.cluster, state, empty[0])))
+
+
+def refuse_outvoting(session: Session, state: ClusterState) -> None:
+    """Refuse to start a cluster in which a majority with older data could elect a leader, and overwrite a newer log."""
+    if not (is_down(state) and quorum_has_data(session.cluster, state)):
+        return
+    outvoted = outvoted_members(session.cluster, state, read_logs(session, state, tell=False))
+    if not outvoted:
+        return
+    from ..backups.copy_survey import rank_if_in_doubt  # noqa: PLC0415 (loads salvage and all backup stores)
+
+    if advice := rank_if_in_doubt(session, state)[0].rebuild_advice:
+        message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
+        raise unchanged(Refused(Coded("newer-data", message), advice))
