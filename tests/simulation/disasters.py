@@ -1,20 +1,15 @@
-"""A cluster of three after a disaster, and an operator who obeys `status`.
-
-Its hosts send files in etcd's formats, so the real code finds, examines and ranks the copies of the data. The last member
-to stop had all of `WRITES`, and every other copy has a prefix of them.
-"""
+"""An operator who obeys `status` after a disaster. `damaged_cluster.py` has the hosts."""
 
 from __future__ import annotations
 
-import json
 import re
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from enum import Enum
+from itertools import count
 from pathlib import Path
 from tempfile import mkdtemp
 
-from etcdctl_remote import scripts
+from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.drill import DrillResult
 from etcdctl_remote.backups.folder import folder_of
 from etcdctl_remote.backups.manifest import Content
@@ -22,184 +17,34 @@ from etcdctl_remote.engine.carry_out import carry_out
 from etcdctl_remote.engine.installation.attached.connections import AttachedConnections
 from etcdctl_remote.engine.session.duties import upkeep
 from etcdctl_remote.errors import Unreachable
-from etcdctl_remote.observed.diagnosis.next_start import NextStart
-from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.backups import damaged_members, surviving_logs
+from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
+from etcdctl_remote.observed.health import EndpointHealth
+from etcdctl_remote.operations.backups import damaged_members, save, surviving_logs
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.backups.source import agreement
+from etcdctl_remote.operations.compare.compare import compare, compare_serving
+from etcdctl_remote.operations.compare.comparison import advise
 from etcdctl_remote.operations.patroni import old_keys, patroni
-from etcdctl_remote.operations.recovery import other_members, restore
+from etcdctl_remote.operations.recovery import other_members, other_sides, restore
+from etcdctl_remote.operations.status import health as health_module
+from etcdctl_remote.operations.status import health_faults
 from etcdctl_remote.operations.status import status as status_module
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps.data import ASIDE, MoveAside
-from etcdctl_remote.plan.steps.restore import SwapData
+from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.salvage import replay
 from etcdctl_remote.salvage.salvage import TemporaryEtcd
-from tests.simulation.attached import AttachedWorld
-from tests.simulation.fake_hosts import command_result
+from tests.simulation.damaged_cluster import WRITES, Base, Fate, HostWithFiles, OurWorld, TheirWorld, time_of
 from tests.simulation.machine import DATA
-from tests.simulation.member_files import LOG_NAME, MemberData, replayed_keys
+from tests.simulation.member_files import replayed_keys
 from tests.simulation.rebuilds import LOG_READERS, RESTORE, Operator, new_operator
-from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.backups.manifests import manifest
-from tests.unit.operations.backups.backup_files import put_backup
+from tests.unit.operations.backups.backup_files import put_backup, snapshot_bytes, with_checksums
 
-WRITES = ("first", "second", "k3", "k4", "k5", "k6", "k7", "k8")
-STALE_WRITES = 4
+WITHOUT_QUORUM = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
 _COMMAND = re.compile(r"`((?:start|recover|restore|replace-node|remove-node)\b[^`]*)`")
-
-
-class Fate(Enum):
-    """What has become of a member: how many writes it had, and what it has lost since."""
-
-    CURRENT = len(WRITES), ""
-    STALE = STALE_WRITES, ""
-    DAMAGED = len(WRITES), "database"
-    STALE_DAMAGED = STALE_WRITES, "database"
-    WITHOUT_LOG = len(WRITES), "log"
-    EMPTIED = len(WRITES), "directory"
-    GONE = len(WRITES), "host"
-    STARTED_EMPTY = 0, "history"
-
-    def __init__(self, writes, lost):
-        self.writes = writes
-        self.lost = lost
-
-    @property
-    def gives(self):
-        """How many writes can be recovered from its files."""
-        return {"": self.writes, "database": self.writes, "log": self.writes - 1}.get(self.lost, 0)
-
-
-def time_of(writes):
-    """Return when the cluster had so many writes."""
-    return datetime.now(UTC).replace(microsecond=0) - timedelta(hours=1 + len(WRITES) - writes)
-
-
-@dataclass
-class WithFiles:
-    """Adds damage to a world, and the files and revisions that its members would have."""
-
-    lost: dict[str, str] = field(default_factory=dict)
-    unled: set[str] = field(default_factory=set)
-    """The members that have started empty, and have had no leader since."""
-    timers: dict[str, list] = field(default_factory=dict)
-    """The manifests of the backups on each host."""
-    sent: list[str] = field(default_factory=list)
-    """What the hosts have sent: a `log`, or all `files` of a member."""
-
-    def data_of(self, name, place=DATA):
-        token, log = self.lying(name, place)
-        cluster, member = self.ids(name, token)
-        founders = tuple(self.ids(other, token)[1] for other in self.machines)
-        birth = 0 if name in self.unled else 1 if self.is_true(log) else 2
-        return MemberData(tuple(log), member, founders, cluster, birth, lost=self.lost.get(name, ""))
-
-    def ids(self, name, token=""):
-        marker = AttachedWorld.marker(self, name, token)
-        return marker.cluster_id, marker.member_id
-
-    @staticmethod
-    def is_true(log):
-        return log[:1] == [WRITES[0]]
-
-    def start(self, name):
-        if name not in self.lost:
-            super().start(name)
-
-    def settle(self):
-        super().settle()
-        if self.leader:
-            self.unled -= {machine.name for machine in self._met(self.leader)}
-
-    def replace_member(self, name):
-        self.lost.pop(name, None)
-        self.machines[name].log = list(self.acknowledged)
-        self.start(name)
-
-    def _do(self, step):
-        if isinstance(step, SwapData):
-            for name in [name for name, lost in self.lost.items() if lost == "host"]:
-                del self.machines[name], self.lost[name]
-            self.lost.pop(step.host, None)
-            self.unled.discard(step.host)
-        super()._do(step)
-
-    def _host(self, machine, dialled):
-        host = super()._host(machine, dialled)
-        lost = self.lost.get(machine.name)
-        return replace(
-            host,
-            data=Data.NO_LOG if lost == "log" else host.data,
-            next_start=NextStart(damaged=lost == "database"),
-            scheduled=machine.name in self.timers,
-        )
-
-    def _endpoint(self, machine, ids, led):
-        index = len(self.data_of(machine.name).entries)
-        revision = 1 + len(machine.log) + self.raised.get(machine.token, 0)
-        endpoint = super()._endpoint(machine, ids, led)
-        return replace(endpoint, raft_index=index, raft_applied=index, revision=revision)
-
-    def _members(self, ids):
-        """A cluster that has begun anew knows only the members that have served in it."""
-        members = super()._members(ids)
-        if self.is_true(self.acknowledged):
-            return members
-        return tuple(
-            member if self.machines[member.name].ready else replace(member, client_urls=())
-            for member in members
-        )
-
-
-@dataclass
-class OurWorld(WithFiles, SnapshotWorld):
-    pass
-
-
-@dataclass
-class TheirWorld(WithFiles, AttachedWorld):
-    def marker(self, name, token):
-        """Use another node in place of a missing one. A session takes the cluster's ID from n1, which may be gone."""
-        return super().marker(name if name in self.machines else min(self.machines), token)
-
-
-@dataclass(frozen=True)
-class HostWithFiles:
-    usual: object
-    world: WithFiles
-
-    @property
-    def name(self):
-        return self.usual.name
-
-    def run(self, command):
-        if command.script == scripts.load("backups/list"):
-            backups = self.world.timers.get(self.name, ())
-            rows = (f"{backup.name} {json.dumps(json.loads(backup.encode()))}" for backup in backups)
-            return command_result("\n".join(("@@backups", *rows, "@@end\n")))
-        if command.script == scripts.load("data/list_aside"):
-            rows = (
-                f"{DATA}/{ASIDE}.{stamp}\t{time_of(len(log)).timestamp():.0f}\t"
-                for (name, stamp), (_, log) in self.world.kept.items()
-                if name == self.name and log
-            )
-            return command_result("\n".join(rows))
-        return self.usual.run(command)
-
-    def stream(self, command, stdin, out, err):
-        if command.script == scripts.load("salvage/send_files"):
-            self.world.sent.append("files")
-            out(self.world.data_of(self.name, command.args[0]).archive())
-        elif command.script == scripts.load("restore/send_log"):
-            self.world.sent.append("log")
-            data = self.world.data_of(self.name, command.args[0])
-            out(b"%d 1000\n%b\n%b" % (time_of(len(data.keys)).timestamp(), LOG_NAME.encode(), data.log()))
-        else:
-            return self.usual.stream(command, stdin, out, err)
-        return 0
 
 
 @dataclass
@@ -230,8 +75,11 @@ class Rescuer(Operator):
                 world.lost[name] = fate.lost
             if fate is Fate.GONE:
                 self.deployment.lose(name)
-            if fate is Fate.STARTED_EMPTY:
+            if fate is Fate.RESTORED_BY_HAND:
+                world.bases[name] = Base(tuple(machine.log), restored=True)
+            if fate in (Fate.STARTED_EMPTY, Fate.RESTORED_BY_HAND):
                 world.unled.add(name)
+            if fate.started_by:
                 world.start(name)
 
     def back_up(self, writes, node="", **changes):
@@ -257,12 +105,26 @@ class Rescuer(Operator):
     def status(self):
         return status_module.status(self.session())
 
+    def health(self):
+        return health_module.health(self.session())
+
+    def save_backup(self, *, accept=False):
+        session = self.session()
+        store = folder_of(session.cluster.backup.to[0], session.cluster.source)
+        request = save.BackupRequest(drill=False, accept=accept)
+        return save.backup(session, [store], Path(mkdtemp(dir=self.folder)), request)
+
     def advised(self):
         """Return the first task that `status` advises; empty if there is none. A host that is gone stays so."""
         advice = "\n".join(self.status().advice)
         if "If a host is permanently lost" in advice:
             self._give_up_hosts()
             return self.advised()
+        if advice.startswith("the members serve different data"):
+            advice = advise(compare(self.session(), self.session().observe()))
+            if (command := _COMMAND.findall(advice)[0]).startswith("recover"):
+                assert "stop" in advice.partition(command)[0]
+                return f"stop {command}"
         commands = _COMMAND.findall(advice)
         return next((each for each in commands if each.split()[-1] not in self.deployment.lost), "")
 
@@ -283,6 +145,9 @@ class Rescuer(Operator):
         match command.split():
             case ["start"]:
                 return self.start()
+            case ["stop", *next_task]:
+                self.world.stop_all()
+                return self._type(" ".join(next_task))
             case ["recover"]:
                 return self.recover()
             case ["recover", "--node", node]:
@@ -342,7 +207,8 @@ def new_rescuer(installation, folder, monkeypatch):
 
     def read_database(session, node, *places):
         keys = len(world.machines[node].log or ())
-        return old_keys.OldKeys(1 + keys, keys)
+        peers = frozenset(machine.peer for machine in world.machines.values())
+        return old_keys.OldKeys(1 + keys, keys, cluster=StoredCluster(peer_urls=peers))
 
     etcd = TemporaryEtcd(replay_log, prove)
     monkeypatch.setattr(damaged_members, "choose_temporary_etcd", lambda *given, dry_run: etcd)
@@ -353,4 +219,38 @@ def new_rescuer(installation, folder, monkeypatch):
     monkeypatch.setattr(patroni, "serving", lambda session: [])
     monkeypatch.setattr(status_module, "write_faults", lambda *given: [])
     monkeypatch.setattr(status_module, "read_recent_logs", lambda *given: {})
+    _connect_health(monkeypatch.setattr)
+    _connect_backups(world, monkeypatch.setattr)
     return Rescuer(deployment, folder)
+
+
+def _connect_health(patch):
+    def ask(session, host):
+        observed = session.observe().hosts[host.name]
+        return EndpointHealth(host.name, "", observed.health.serves_reads), observed.endpoint
+
+    patch(health_module, "_ask", ask)
+    patch(health_module, "_ask_directly", ask)
+    patch(health_faults, "write_faults", lambda *given: [])
+
+
+def _connect_backups(world, patch):
+    seconds = count()  # backups are named by the second
+
+    def take_snapshot(reporter, state, request, folder):
+        comparison = compare_serving(reporter.session, state)
+        node = comparison.groups[0][0]
+        status = state.endpoints[node]
+        backup = replace(
+            with_checksums(
+                manifest(datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=next(seconds)))
+            ),
+            cluster_id=status.cluster_id,
+            content=Content(status.revision, 0, len(world.machines[node].log), 0),
+            agreement=agreement(comparison, node),
+        )
+        (folder / backup.name).write_bytes(snapshot_bytes(backup))
+        return backup
+
+    patch(save, "_take_snapshot", take_snapshot)
+    patch(other_sides, "back_up_stopped_member", lambda *given: None)

@@ -58,6 +58,8 @@ class MemberData:
     uncommitted: int = 0
     lost: str = ""
     """The file that is lost: the `database` is zeros, or the `log` is missing."""
+    restored: tuple[str, ...] = ()
+    """The keys that a restore has put into the database. They come before `keys`, and are not in the log."""
 
     @property
     def entries(self):
@@ -70,6 +72,8 @@ class MemberData:
         records = [(wal.CRC, b""), (wal.METADATA, message({1: self.member, 2: self.cluster}))]
         for index, (term, kind, data) in enumerate(self.entries, 1):
             records.append((wal.ENTRY, message({1: kind, 2: term, 3: index, 4: data})))
+            if self.restored and index == len(self.founders):
+                records.append((wal.SNAPSHOT, message({1: index, 2: wal.RESTORED})))
         records.append((wal.STATE, message({1: term, 3: index - self.uncommitted})))
         content = b""
         checksum = 0
@@ -84,7 +88,7 @@ class MemberData:
         applied = self.keys[:-1]
         index = len(self.founders) + bool(self.birth) + len(applied)
         buckets = {
-            b"key": [_revision(number, key) for number, key in enumerate(applied, 2)],
+            b"key": [_revision(number, key) for number, key in enumerate((*self.restored, *applied), 2)],
             b"members": sorted((b"%x" % member, b"{}") for member in self.founders),
             b"meta": [(b"consistent_index", index.to_bytes(8))],
         }

@@ -10,7 +10,7 @@ from pathlib import Path
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
+from etcdctl_remote.operations.backups.surviving_logs import FIRST_FILE, RESTORED, Survivor
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
@@ -65,8 +65,9 @@ class SnapshotWorld(ClusterWorld):
                     0,
                     int(name[1:]),
                     cluster=hash(token) & 0xFFFF,
+                    restored=bool(token),
                 )
-                found[name] = Survivor(name, tail, "0.wal", datetime.now(UTC), 1000)
+                found[name] = Survivor(name, tail, FIRST_FILE, datetime.now(UTC), 1000)
         return found
 
     def holds(self) -> list[list[str] | None]:

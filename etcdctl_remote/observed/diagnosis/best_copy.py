@@ -7,7 +7,7 @@ cluster that is down. It downloads the databases only if the hosts or the logs s
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...desired.inventory.abilities import has_start_guard
@@ -28,8 +28,17 @@ class DataDoubt:
 
     state: ClusterState
     copies: CopyRanking | None = None
-    advice: Mapping[str, Coded] = field(default_factory=dict)
-    """By node, for the members whose data is not that of the others. The usual advice would start or replace them."""
+    ahead: Sequence[str] = ()
+    """The members with data that the others have lost."""
+    choice: Sequence[Coded] = ()
+    """The advice on choosing between their data and that of the others."""
+    replacements: Mapping[str, Coded] = field(default_factory=dict)
+    """The advice for the members that must be replaced instead of started, by node."""
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The members for which the usual advice would be wrong."""
+        return (*self.ahead, *self.replacements)
 
 
 def is_down(state: ClusterState) -> bool:

@@ -37,7 +37,7 @@ def newer_members(
     }
     if not (down and state.has_quorum):
         return known
-    databases = (_forgotten_database(session, state, host) for host in down.values())
+    databases = (_database_ahead(session, state, host) for host in down.values())
     return {
         **known,
         **_logs_ahead(session, state, down),
@@ -75,12 +75,10 @@ def accept_serving_data(session: Session, records: NewerMembers, agreement: Agre
 def _logs_ahead(session: Session, state: ClusterState, down: Mapping[str, HostState]) -> NewerMembers:
     logs = read_logs(session, replace(state, hosts=down), tell=False).values()
     ahead = [log for log in logs if _is_ahead(state, log)]
-    later = state
-    # A member may have gone on since `state`. One observation lets the others catch up, and the next shows how far.
-    for _ in range(2):
-        if ahead:
-            later = session.observe()
-            ahead = [log for log in ahead if _is_ahead(later, log)]
+    if not ahead:
+        return {}
+    later = _observe_caught_up(session)
+    ahead = [log for log in ahead if _is_ahead(later, log)]
     records = {log.node: _record_of(session, state, log) for log in ahead}
     for log in ahead:
         # During its first start, a member looks forgotten until it has published its name.
@@ -102,14 +100,24 @@ def _has_more_entries(state: ClusterState, log: Survivor) -> bool:
     return log.tail.state.commit > max(indexes)
 
 
-def _forgotten_database(session: Session, state: ClusterState, host: HostState) -> NewerMember | None:
-    """Record a member without a log that has keys, although the cluster says that it has never started."""
+def _observe_caught_up(session: Session) -> ClusterState:
+    """Observe twice. A member's status is asked before the read that lets it catch up, so the first may be behind."""
+    session.observe()
+    return session.observe()
+
+
+def _database_ahead(session: Session, state: ClusterState, host: HostState) -> NewerMember | None:
+    """Record a member without a log whose revision is above the cluster's, or that has keys and is forgotten."""
     member = member_of(session.cluster, state, session.cluster.node(host.node))
-    if not (host.data is Data.NO_LOG and host.installed and member) or member.started:
+    if not (host.data is Data.NO_LOG and host.installed and member):
         return None
     database = old_keys.on_host(session, host.node, host.installed.data)
     if not database.count:
         return None
+    if member.started:
+        revisions = [status.revision for status in _observe_caught_up(session).endpoints.values()]
+        if not revisions or (database.revision or 0) <= max(revisions):
+            return None
     cluster_id = next(serving.cluster_id or 0 for serving in state.serving.values())
     record = NewerMember(host.node, cluster_id, member.id, "", database.revision or 0, datetime.now(UTC))
     _remember(session, record)

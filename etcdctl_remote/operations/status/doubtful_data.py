@@ -2,33 +2,43 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from ...desired.inventory.abilities import allows
 from ...engine.session.session import Session
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt
 from ...observed.diagnosis.data_loss import advise_replacement
 from ...observed.state import ClusterState, Data, HostState
+from ...plan.journal_entries import Decision
 from ...values.codes import Coded
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_advice import DataChoice, describe_given_up, describe_newer
 from ..backups.newer_data import newer_members
-from ..backups.newer_records import undecided
+from ..backups.newer_records import NewerMembers, undecided
 from ..deploy.empty_members import advise_empty, describe_empty, empty_beside_restored
 
 
 def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
     state, ranking = rank_if_in_doubt(session, state)
     choice = DataChoice(session, state, newer_members(session, state))
-    advice = dict.fromkeys(choice.ahead, choice.advice()) if choice.ahead else {}
+    advice = [choice.advice()] if choice.ahead else []
     if not state.has_quorum:
-        return DataDoubt(state, None if _never_had_keys(session, ranking) else ranking, advice)
+        return DataDoubt(state, None if _never_had_keys(session, ranking) else ranking, choice.ahead, advice)
+    copies = choice.ranking if choice.ahead or revision_fell else None
+    return DataDoubt(state, copies, choice.ahead, advice, dict(_replacements(session, state, choice.records)))
+
+
+def _replacements(
+    session: Session, state: ClusterState, records: NewerMembers
+) -> Iterator[tuple[str, Coded]]:
     cluster = session.cluster
-    for name in sorted(choice.records.keys() & state.hosts.keys() - advice.keys()):
-        advice[name] = _with_fix(describe_given_up(name), advise_replacement(cluster, state, name))
-    for name in empty_beside_restored(session, state, state.hosts.keys() - advice.keys()):
-        if not _has_lost_data(state.hosts[name]):
-            advice[name] = _with_fix(describe_empty(name), advise_empty(cluster, state, name))
-    return DataDoubt(state, choice.ranking if choice.ahead or revision_fell else None, advice)
+    for name, record in records.items():
+        if name in state.hosts and record.decision is Decision.GIVEN_UP:
+            yield name, _with_fix(describe_given_up(name), advise_replacement(cluster, state, name))
+    others = [name for name, host in state.hosts.items() if name not in records and not _has_lost_data(host)]
+    for name in empty_beside_restored(session, state, others):
+        yield name, _with_fix(describe_empty(name), advise_empty(cluster, state, name))
 
 
 def newer_data_faults(session: Session) -> dict[str, Coded]:

@@ -87,7 +87,7 @@ def status(session: Session) -> Status:
         state,
         cert_days=found.cert_days,
         served=_formed_record(found.generation, state),
-        pending=(*pending_change.advice(session.cluster, state), *found.doubt.advice, *network.explained),
+        pending=(*pending_change.advice(session.cluster, state), *found.doubt.nodes, *network.explained),
         explained=network.wrong_certificates,
     )
     result = _with_connection_faults(result, state, network)
@@ -188,12 +188,13 @@ def _with_open_changes(
 def _with_doubtful_data(result: Status, cluster: ClusterSpec, found: _Findings) -> Status:
     """What concerns the data comes before all other advice."""
     doubt = found.doubt
+    result = _put_first(result, doubt.replacements.values(), doubt.nodes)
     if found.gap:
         result = _put_first(result, [found.gap.advice], found.gap.minority)
     if found.fall:
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
         result = _put_first(result, [found.fall.advice(cluster.name, rebuild)])
-    result = _put_first(result, dict.fromkeys(doubt.advice.values()), doubt.advice)
+    result = _put_first(result, doubt.choice)
     return replace(result, copies=doubt.copies, revision_fell=bool(found.fall))
 
 

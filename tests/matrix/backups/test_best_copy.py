@@ -176,3 +176,23 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
         plan = attached.run(lab3, "recover -n")
         assert "Other members may have acknowledged later writes" in plan.out
         assert "No acknowledged write is lost" not in plan.out + plan.err
+
+
+@pytest.mark.preinstalled
+def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
+    saved_cluster.restore(lab3)
+    n1, n2, n3 = lab3.nodes
+    write(n1, 1, 3)
+    execute(n1, "systemctl stop etcd")
+    write(n2, 4, 20)
+    execute(n3, "systemctl stop etcd; rm -r /var/lib/etcd/member")
+    execute(n2, "systemctl stop etcd")
+    backup = drive.run(lab3, "backup", "-o", "json").json()
+    assert backup["problem_codes"] == ["backup-unconfirmed"]
+    execute(n2, "rm -r /var/lib/etcd/member")
+
+    assert drive.run(lab3, "recover", "--confirm", lab3.name).code == 4
+    status, command = advised(lab3)
+    assert (best(status), command) == (backup["name"], f"restore --from {backup['name']}")
+    assert answered(lab3, *command.split()).code == 0
+    assert [count(node) for node in lab3.nodes] == [20] * 3

@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from etcdctl_remote.backups import packed
+from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.engine.session.cache import work_folder
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups import without_quorum
 from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
-from etcdctl_remote.plan.journal_entries import Baseline
-from tests.simulation.disasters import WRITES, Fate, new_rescuer
+from tests.simulation.damaged_cluster import WRITES, Fate
+from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
 
-CURRENT, STALE, DAMAGED, STALE_DAMAGED, WITHOUT_LOG, EMPTIED, GONE, STARTED_EMPTY = Fate
-attached = pytest.mark.parametrize("rescuer", ["attached"], indirect=True)
+CURRENT, STALE, DAMAGED, STALE_DAMAGED, WITHOUT_LOG, EMPTIED, GONE, *_ = Fate
 
 
 @pytest.fixture
-def rescuer(request, tmp_path, monkeypatch):
-    return new_rescuer(getattr(request, "param", "ours"), tmp_path, monkeypatch)
+def rescuer(tmp_path, monkeypatch):
+    return new_rescuer("ours", tmp_path, monkeypatch)
 
 
 def test_status_reads_nothing_of_a_healthy_cluster_and_only_the_logs_of_a_stopped_one(rescuer):
@@ -63,21 +65,39 @@ def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(re
     assert rescuer.world.sent == sent
 
 
-@attached
-def test_a_member_ahead_of_the_quorum_is_replaced_only_after_an_accepted_backup(rescuer):
-    def back_up(*, accept):
-        journal = rescuer.session().journal
-        journal.start("backup", "demo", {"accept": accept})
-        journal(Baseline(rescuer.world.ids("n1")[0], 1, "", accepted=True))
+def test_a_backup_without_a_quorum_competes_by_its_name(rescuer):
+    rescuer.back_up(5)
+    backup = rescuer.back_up(7, agreement=WITHOUT_QUORUM)
+    rescuer.befall(STALE, EMPTIED, EMPTIED)
+    assert rescuer.advised() == f"restore --from {backup}"
+    with pytest.raises(Refused, match="is newer than the data of every member"):
+        rescuer.recover()
 
-    rescuer.befall(STARTED_EMPTY, STARTED_EMPTY, CURRENT)
-    back_up(accept=False)
-    with pytest.raises(Refused, match="n3 has writes that the serving members lack") as caught:
-        rescuer.obey("replace-node --name n3")
-    assert "`backup --accept`" in caught.value.hint
-    back_up(accept=True)
-    rescuer.obey("replace-node --name n3")
-    assert rescuer.world.holds() == [[]] * 3
+
+@pytest.mark.parametrize(
+    "flaw",
+    [
+        {"drills": ()},
+        {"agreement": replace(WITHOUT_QUORUM, others=("n2",))},
+        {
+            "agreement": replace(
+                WITHOUT_QUORUM, why="7 keys were salvaged. The cluster never had this state: keys"
+            )
+        },
+    ],
+    ids=["no test restore", "another member differs", "a partial salvage of 0.6.0"],
+)
+def test_a_backup_that_lacks_more_than_a_quorum_does_not_compete(rescuer, flaw):
+    rescuer.back_up(7, **{"agreement": WITHOUT_QUORUM} | flaw)
+    rescuer.befall(STALE, EMPTIED, EMPTIED)
+    assert rescuer.advised() == "recover"
+
+
+def test_a_later_backup_of_a_stale_member_does_not_end_the_history_of_a_better_one(rescuer):
+    rescuer.back_up(6)
+    rescuer.back_up(7, agreement=WITHOUT_QUORUM, content=Content(revision=5, compacted=0, keys=4, hash=0))
+    rescuer.befall(STALE, EMPTIED, EMPTIED)
+    assert rescuer.advised() == "restore --from latest"
 
 
 @pytest.mark.parametrize(("node", "saved", "downloads"), [("", "n2", 3), ("n3", "n3", 1)])

@@ -2,18 +2,33 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import itertools
+from dataclasses import dataclass, replace
 from itertools import combinations_with_replacement, product
 
 import pytest
 
-from etcdctl_remote.errors import Refused
+from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.members.readdress_rebuild import readdress_rebuild
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.values.codes import code_of
 from tests.simulation.consent import unattended_consent
-from tests.simulation.disasters import STALE_WRITES, WRITES, Fate, new_rescuer
+from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
+from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
 from tests.simulation.rebuilds import WORLDS
 
-CURRENT, STALE, DAMAGED, STALE_DAMAGED, WITHOUT_LOG, EMPTIED, GONE, STARTED_EMPTY = Fate
+(
+    CURRENT,
+    STALE,
+    DAMAGED,
+    STALE_DAMAGED,
+    WITHOUT_LOG,
+    EMPTIED,
+    GONE,
+    STARTED_EMPTY,
+    ROLLED_BACK,
+    RESTORED_BY_HAND,
+) = Fate
 LOSSLESS = "No acknowledged write is lost"
 OLDER = STALE_WRITES - 1
 NEWER = STALE_WRITES + 1
@@ -32,12 +47,15 @@ class Disaster:
     """The same for the timer's backup."""
     stopped: bool = False
     """Whether the members that have started empty were stopped again."""
+    unconfirmed: bool = False
+    """Whether the stored backup was taken without a quorum."""
+    writes: int = 0
+    """How many keys clients write between any two commands, while there is a quorum."""
 
     def __str__(self):
         fates = (fate.name.lower() for fate in self.fates)
-        return "-".join(
-            (self.installation, *fates, str(self.stored), str(self.timed), *["stopped"] * self.stopped)
-        )
+        flags = (name for name in ("stopped", "unconfirmed", "writes") if getattr(self, name))
+        return "-".join((self.installation, *fates, str(self.stored), str(self.timed), *flags))
 
     @property
     def timer_host(self):
@@ -54,6 +72,14 @@ class Disaster:
         """A write that a majority never had was not acknowledged, unless a copy proves it."""
         has_stale_majority = sum(fate.writes == STALE_WRITES for fate in self.fates) > 1
         return self.newest if has_stale_majority else len(WRITES)
+
+    @property
+    def is_noticeable(self):
+        """While a majority serves older data, only a member or a backup that counts can show the loss."""
+        serves_older_data = (
+            sum(bool(fate.started_by) for fate in self.fates) > 1 and self.installation == "ours"
+        )
+        return not (serves_older_data and (self.timed or self.unconfirmed))
 
     @property
     def is_possible(self):
@@ -73,6 +99,10 @@ def all_disasters():
         disasters = (Disaster(installation, mix[::-1], *pair, stopped=stopped) for pair in BACKUPS)
         possible = [disaster for disaster in disasters if disaster.is_possible]
         yield from possible[:1] + possible[-1:] if beats_all_backups else possible
+        if possible and not beats_all_backups:
+            yield replace(possible[0], stored=NEWER, unconfirmed=True)
+        if possible:
+            yield replace(possible[0], writes=len(WRITES))
 
 
 QUICK = {
@@ -84,31 +114,70 @@ QUICK = {
     Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, STALE_DAMAGED), stopped=True): ["recover"],
     Disaster("ours", (STALE, CURRENT, DAMAGED)): ["start", "replace-node"],
 }
-ALL = list(all_disasters())
-EVERY_SO_MANY = 23
+ALL = [disaster for disaster in all_disasters() if disaster.is_noticeable]
+EVERY_SO_MANY = 37
+NUMBERS = itertools.count()
 
 
-def rescue(disaster, folder, monkeypatch):
-    """Obey `status` until it advises no more, check the result, and return the plan of each command."""
+def strike(disaster, folder, monkeypatch):
     rescuer = new_rescuer(disaster.installation, folder, monkeypatch)
     if disaster.stored:
-        rescuer.back_up(disaster.stored)
+        rescuer.back_up(disaster.stored, agreement=WITHOUT_QUORUM if disaster.unconfirmed else None)
     if disaster.timed:
         rescuer.back_up(disaster.timed, disaster.timer_host)
     rescuer.befall(*disaster.fates)
     if disaster.stopped:
         rescuer.world.stop_all()
+    return rescuer
+
+
+def write_and_check_health(rescuer, count, written):
+    """Let clients write, and add their keys to `written`. Afterwards, `health` must not pass different revisions."""
+    world = rescuer.world
+    for _ in range(count if world.has_quorum() else 0):
+        written.append(f"later{next(NUMBERS)}")
+        world.write(written[-1])
+    if len({len(keys) for keys in world.served().values()}) > 1:
+        assert {"data-differs", "newer-data", "revision-fell"} & {
+            code_of(each.error) for each in rescuer.health().endpoints
+        }
+
+
+def obey(rescuer, command, disaster):
+    """Run a task. `start` may find afterwards that the members differ, but only where it could not know before."""
+    restored = disaster.fates.count(RESTORED_BY_HAND)
+    applies_old_log_again = restored == 1
+    differed_before_their_stop = restored and disaster.stopped
+    try:
+        return rescuer.obey(command)
+    except Failed as failure:
+        may_differ = command == "start" and (applies_old_log_again or differed_before_their_stop)
+        if not (may_differ and failure.code == "data-differs"):
+            raise
+        return Plan(command)
+
+
+def rescue(disaster, folder, monkeypatch):
+    """Obey `status` until it advises no more, check the result, and return the plan of each command."""
+    rescuer = strike(disaster, folder, monkeypatch)
     plans = {}
+    written = []
     while command := rescuer.advised():
         assert command not in plans, "the advice leads in a circle"
         if not disaster.newest and command == "restore --from latest":
             return plans  # no copy is known, so only a backup from elsewhere can help
-        plans[command] = rescuer.obey(command)
+        write_and_check_health(rescuer, disaster.writes, written)
+        plans[command] = obey(rescuer, command, disaster)
+        if plans[command].dangers:  # the operator has confirmed that the clients' writes may be lost
+            kept = set().union(*rescuer.world.served().values())
+            written = [key for key in written if key in kept]
+        write_and_check_health(rescuer, disaster.writes, written)
     if disaster.newest:
         assert rescuer.world.has_quorum()
-        assert rescuer.world.acknowledged == list(WRITES[: disaster.newest])
+        (served,) = set(map(tuple, rescuer.world.served().values()))
+        assert list(dict.fromkeys(served)) == [*WRITES[: disaster.newest], *written]
     if LOSSLESS in str([plan.notes for plan in plans.values()]):
-        assert len(rescuer.world.acknowledged) == disaster.acknowledged
+        assert disaster.newest == disaster.acknowledged
     return plans
 
 

@@ -1,0 +1,171 @@
+"""Members keep their IDs through a restore by hand or a rollback of their disks, and end up with different data."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute, write
+from tests.cluster import adopting, attached, drive, saved_cluster
+from tests.cluster.follow_advice import answered, follow
+from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+ETCDCTL = '"$(command -v etcdctl.sh || echo etcdctl)"'
+RESTORE_BY_HAND = """set -e; cd /var/lib/etcd
+etcdutl snapshot restore /var/tmp/snapshot.db --data-dir restored --name "$1" --initial-cluster "$3" \
+  --initial-advertise-peer-urls "http://$2:2380" --initial-cluster-token etcd-cluster-0
+chown -R etcd: restored; mv restored/member .; rmdir restored"""
+
+
+def put_keys(node, prefix, count):
+    execute(node, f'seq "$2" | xargs -P 4 -I N {ETCDCTL} put "$1N" v', prefix, str(count))
+
+
+def count_keys(lab, prefix):
+    listings = (execute(node, f'{ETCDCTL} get "$1" --prefix --keys-only', prefix) for node in lab.nodes)
+    return [listing.count(prefix) for listing in listings]
+
+
+def start_by_systemd(*nodes):
+    for node in nodes:
+        execute(node, "systemctl start --no-block etcd")
+    for node in nodes:
+        until(
+            lambda node=node: execute(node, f"{ETCDCTL} get x >/dev/null 2>&1 && echo serves; :"), node.name
+        )
+
+
+def assert_refused(lab, code, *words):
+    refused = drive.run(lab, *words, "--confirm", lab.name, "-o", "json")
+    assert (refused.code, refused.json().get("error_code")) == (4, code), refused
+
+
+def failing_in_health(lab):
+    health = drive.run(lab, "health", "-o", "json")
+    assert health.code == 1, health
+    return {each["node"]: each["error_code"] for each in health.json()["endpoints"] if not each["healthy"]}
+
+
+def restore_two_by_hand(lab):
+    """Leave all members stopped: n1 and n2 with the 100 keys of a backup, and n3 without data."""
+    n1, n2, _ = lab.nodes
+    put_keys(n1, "/key/", 100)
+    snapshot = lab.state / "backups" / drive.document(lab, "backup")["name"]
+    for node in lab.nodes:
+        execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
+    members = ",".join(f"{node.name}=http://{node.address}:2380" for node in lab.nodes)
+    for node in (n1, n2):
+        write(node, "/var/tmp/snapshot.db", snapshot.read_bytes(), 0o600)
+        execute(node, RESTORE_BY_HAND, node.name, node.address, members)
+
+
+@pytest.mark.parametrize("version", ["3.6.18", "3.7.5"])
+def test_an_empty_member_beside_restored_ones_is_not_started_and_is_never_healthy(lab3, version, tmp_path):
+    n1, n2, n3 = lab3.nodes
+    with installed(lab3, replace(INSTALLERS["percona"], version=version), tmp_path):
+        adopting.attach(lab3)
+        restore_two_by_hand(lab3)
+        start_by_systemd(n1, n2)
+        execute(n3, "chown root /var/lib/etcd; systemctl start --no-block etcd")  # so that it keeps crashing
+        assert "`replace-node --name n3`" in attached.status(lab3)["advice"][0]
+        until(lambda: drive.run(lab3, "start", "-y").code == 4, "a refusal between two crashes")
+
+        execute(n3, "chown etcd /var/lib/etcd")
+        start_by_systemd(n3)
+        assert count_keys(lab3, "/key/") == [100, 100, 0]
+        assert failing_in_health(lab3) == {"n3": "data-differs"}
+        status = attached.status(lab3)
+        assert (status["state"], status["advice_codes"]) == ("degraded", ["data-differs"])
+        assert "revision 104 on n1, 104 on n2, 1 on n3" in status["advice"][0]
+        backup = attached.run(lab3, "backup -o json", 1).json()
+        assert backup["name"] in attached.run(lab3, "restore --from latest -n").out
+        assert attached.run(lab3, "restart --node n3 -y -o json", 1).json()["error_code"] == "data-differs"
+
+        assert "`replace-node --name n3`" in attached.run(lab3, "compare", 1).out
+        attached.obey(lab3, "replace-node --name n3")
+        assert count_keys(lab3, "/key/") == [100] * 3
+        attached.await_healthy(lab3)
+
+
+def test_the_first_start_after_a_restore_by_hand_leaves_the_empty_member_out(lab3, tmp_path):
+    with installed(lab3, replace(INSTALLERS["percona"], version="3.6.18"), tmp_path):
+        adopting.attach(lab3)
+        restore_two_by_hand(lab3)
+        adopting.edit(lab3, cluster_id=None)  # as after an `attach` to members that have had no leader
+
+        assert "left out: n3" in attached.run(lab3, "start -y", 1).out
+        assert attached.follow_status(lab3) == "replace-node --name n3"
+        assert count_keys(lab3, "/key/") == [100] * 3
+
+
+def roll_back_two_disks(lab):
+    """Leave n3 stopped with 100 newer keys. Once `status` has seen that, clients write 110 others."""
+    saved_cluster.restore(lab)
+    n1, n2, n3 = lab.nodes
+    drive.must(lab, "stop", "--confirm", lab.name)
+    for node in (n1, n2):
+        execute(node, "cp -a /var/lib/etcd/member /var/tmp/member")
+    start_by_systemd(n1, n2)  # as they will start again, so that both histories get the same term
+    start_by_systemd(n3)
+    put_keys(n3, "/newer/", 100)
+    for node in (n3, n1, n2):
+        execute(node, "systemctl stop etcd")
+    for node in (n1, n2):
+        execute(node, "rm -r /var/lib/etcd/member; mv /var/tmp/member /var/lib/etcd/")
+    start_by_systemd(n1, n2)
+    assert drive.document(lab, "status")["advice_codes"] == ["newer-data"]
+    put_keys(n1, "/later/", 110)
+
+
+def advised_ways(lab):
+    print(drive.run(lab, "status").out)  # shown if the test then fails
+    status = drive.document(lab, "status")
+    assert (status["state"], status["advice_codes"][0]) == ("degraded", "newer-data")
+    assert "Both sides have writes of their own" in status["advice"][0]
+    return re.findall("`(.+?)`", status["advice"][0])
+
+
+@pytest.mark.preinstalled
+def test_newer_data_comes_back_after_the_majority_has_written_past_it(lab3):
+    roll_back_two_disks(lab3)
+    for task in ("start", "deploy", "recover", "replace-node --name n3", "remove-node --name n3"):
+        assert_refused(lab3, "newer-data", *task.split())
+    assert advised_ways(lab3) == ["backup", "recover --node n3", "backup --accept", "replace-node --name n3"]
+
+    backup = drive.run(lab3, "backup", "-o", "json").json()
+    assert backup["problem_codes"] == ["newer-data"]
+    unconfirmed = drive.run(lab3, "recover", "--node", "n3", "-y")
+    assert (unconfirmed.code, "n1 has 110 keys that n3 lacks" in unconfirmed.err) == (2, True), unconfirmed
+    assert answered(lab3, "recover", "--node", "n3").code == 0
+    assert answered(lab3, "restore", "--from", backup["name"], "--prefix", "/later/").code == 0
+    assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([100] * 3, [110] * 3)
+    assert follow(lab3) == []
+
+
+@pytest.mark.preinstalled
+def test_newer_data_is_given_up_only_by_an_accepted_backup_and_a_confirmed_replacement(lab3):
+    roll_back_two_disks(lab3)
+    drive.must(lab3, "stop", "--confirm", lab3.name)
+    assert "left out: n3" in drive.run(lab3, "start", "-y").out
+    drive.must(lab3, "backup", "--accept")
+
+    assert_refused(lab3, "newer-data", "start")
+    unconfirmed = drive.run(lab3, "replace-node", "--name", "n3", "-y")
+    assert (unconfirmed.code, "100 keys that n1 lacks" in unconfirmed.err) == (2, True), unconfirmed
+    assert follow(lab3) == ["replace-node --name n3"]
+    assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([0] * 3, [110] * 3)
+
+
+@pytest.mark.preinstalled
+def test_newer_data_stays_known_after_systemd_has_started_its_member(lab3):
+    roll_back_two_disks(lab3)
+    execute(lab3.nodes[2], "systemctl start --no-block etcd")
+    assert "n3" in failing_in_health(lab3)
+    assert advised_ways(lab3)[:3] == ["backup", "recover --node n3", "backup --accept"]
+    assert answered(lab3, "recover", "--node", "n3").code == 0
+    assert count_keys(lab3, "/newer/") == [100] * 3

@@ -1,0 +1,173 @@
+"""A member that is ahead of the others stays known, whatever they write, until the operator has chosen a side."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.backups.newer_records import remembered
+from etcdctl_remote.plan.journal_entries import Baseline, NewerMember, beside
+from etcdctl_remote.values.codes import code_of
+from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
+from tests.simulation.disasters import new_rescuer
+
+LATER = [f"later{number}" for number in range(6)]
+SERVING = [*WRITES[:STALE_WRITES], *LATER]
+both_installations = pytest.mark.parametrize("rescuer", ["ours", "attached"], indirect=True)
+
+
+@pytest.fixture
+def rescuer(request, tmp_path, monkeypatch):
+    rescuer = new_rescuer(getattr(request, "param", "ours"), tmp_path, monkeypatch)
+    rescuer.befall(Fate.ROLLED_BACK, Fate.ROLLED_BACK, Fate.CURRENT)
+    return rescuer
+
+
+def write(rescuer, keys=LATER):
+    for key in keys:
+        rescuer.world.write(key)
+
+
+def refusal(rescuer, command):
+    with pytest.raises(Refused) as caught:
+        rescuer.obey(command)
+    assert caught.value.code == "newer-data"
+    return caught.value
+
+
+def commands(advice):
+    return re.findall("`(.+?)`", advice)
+
+
+def status_while_stopped(rescuer):
+    rescuer.world.stop_all()
+    rescuer.status()
+    for name in ("n1", "n2"):
+        rescuer.world.start(name)
+
+
+def health_after_a_backup(rescuer):
+    rescuer.back_up(6)
+    rescuer.health()
+
+
+SIGHTINGS = {
+    "status": lambda rescuer: rescuer.status(),
+    "start": lambda rescuer: refusal(rescuer, "start"),
+    "backup": lambda rescuer: rescuer.save_backup(),
+    "status while stopped": status_while_stopped,
+    "health after a backup": health_after_a_backup,
+}
+
+
+@pytest.mark.parametrize("seen_by", SIGHTINGS)
+def test_later_writes_do_not_hide_what_a_task_has_seen(rescuer, seen_by):
+    SIGHTINGS[seen_by](rescuer)
+    write(rescuer)
+    for command in ("start", "recover", "replace-node --name n3"):
+        ways = commands(refusal(rescuer, command).hint)
+        assert ways == ["backup", "recover --node n3", "backup --accept", "replace-node --name n3"]
+
+
+def test_status_says_that_both_sides_have_writes_even_below_the_newer_revision(rescuer):
+    assert "Both sides" not in rescuer.status().advice[0]
+    write(rescuer, LATER[:2])
+    assert "Both sides have writes of their own" in rescuer.status().advice[0]
+
+
+@both_installations
+def test_a_plain_backup_decides_nothing_and_the_recovery_names_its_loss(rescuer):
+    rescuer.status()
+    write(rescuer)
+    assert not rescuer.save_backup().manifest.counts
+    assert rescuer.advised() == "recover --node n3"
+    assert "loses the writes that only n1 or n2 took" in rescuer.recover("n3").dangers[0]
+    assert (rescuer.world.holds(), rescuer.advised()) == ([list(WRITES)] * 3, "")
+
+
+def test_a_timers_backup_of_the_serving_data_is_not_taken_for_the_newer_history(rescuer):
+    rescuer.status()
+    write(rescuer)
+    rescuer.back_up(len(SERVING), "n1", taken_at=datetime.now(UTC).replace(microsecond=0))
+    assert rescuer.advised() == "recover --node n3"
+
+
+@both_installations
+def test_after_an_accepted_backup_the_member_is_replaced_with_a_danger_and_never_started(rescuer):
+    assert rescuer.save_backup(accept=True).manifest.counts
+    write(rescuer)
+    assert commands(refusal(rescuer, "start").hint) == [rescuer.advised()] == ["replace-node --name n3"]
+    (danger,) = rescuer.obey("replace-node --name n3").dangers
+    assert "only n3 has: its database has 3 keys that n1 lacks" in danger
+    assert (rescuer.world.holds(), rescuer.advised()) == ([SERVING] * 3, "")
+
+
+def test_an_acceptance_that_names_no_member_as_in_0_6_0_still_holds(rescuer):
+    journal = rescuer.session().journal
+    journal.start("backup", "demo", {"accept": True})
+    journal(Baseline(rescuer.world.ids("n1")[0], 1, "", accepted=True))
+    assert rescuer.advised() == "replace-node --name n3"
+
+
+def test_a_stopped_cluster_starts_without_the_member(rescuer):
+    rescuer.status()
+    write(rescuer)
+    rescuer.world.stop_all()
+    assert (rescuer.status().advice[0].code, rescuer.advised()) == ("newer-data", "start")
+    assert rescuer.start().left_out == ("n3",)
+    assert rescuer.world.holds() == [SERVING, SERVING, list(WRITES)]
+
+
+def test_recover_does_not_choose_a_side_once_the_quorum_is_lost(rescuer):
+    rescuer.status()
+    write(rescuer)
+    rescuer.world.stop_all()
+    rescuer.world.machines["n1"].log = None
+    assert commands(rescuer.status().advice[0]) == ["recover --node n3", "recover --node n2"]
+    with pytest.raises(Refused, match="different clusters or histories"):
+        rescuer.recover()
+
+
+def test_a_member_that_systemd_has_started_is_unhealthy_even_at_the_same_revision(rescuer):
+    rescuer.status()
+    write(rescuer, LATER[: len(WRITES) - STALE_WRITES])
+    rescuer.world.start("n3")
+    assert [code_of(each.error) for each in rescuer.health().endpoints] == [None, None, "newer-data"]
+    assert (rescuer.status().state, rescuer.advised()) == ("degraded", "recover --node n3")
+
+
+def test_an_accepted_backup_ends_the_record_of_a_member_that_agrees_again(rescuer):
+    rescuer.status()
+    write(rescuer, WRITES[STALE_WRITES:])
+    rescuer.world.start("n3")
+    rescuer.save_backup(accept=True)
+    assert (rescuer.health().healthy, rescuer.status().state) == (True, "healthy")
+
+
+def test_the_warning_stays_while_the_host_is_unreachable(rescuer):
+    rescuer.status()
+    rescuer.deployment.lose("n3")
+    assert "To get those writes back, make n3 reachable" in rescuer.status().advice[0]
+
+
+@pytest.mark.parametrize("other", [{}, {"log_id": "2-2"}, {"member_id": 7}, {"cluster_id": 7}], ids=str)
+def test_a_record_applies_only_to_the_data_that_was_seen(rescuer, other):
+    session = rescuer.session()
+    state = session.observe()
+    state = replace(state, hosts={**state.hosts, "n3": replace(state.hosts["n3"], log_id="1-1")})
+    session.journal(
+        replace(NewerMember("n3", *rescuer.world.ids("n3"), "1-1", 9, datetime.now(UTC)), **other)
+    )
+    assert list(remembered(session.cluster, state)) == ([] if other else ["n3"])
+
+
+def test_a_damaged_record_is_skipped(rescuer):
+    rescuer.status()
+    session = rescuer.session()
+    journal = beside(session.cluster.source)
+    journal.write_text(journal.read_text().replace('"member_id": "', '"member_id": "?'))
+    assert remembered(session.cluster, session.observe()) == {}

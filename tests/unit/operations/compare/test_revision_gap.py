@@ -1,0 +1,88 @@
+"""A member has other data if its revision is still lower when it is read again."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.engine.session.duties import upkeep
+from etcdctl_remote.errors import CommandFailed, Failed
+from etcdctl_remote.observed.member.member_state import Endpoint
+from etcdctl_remote.operations.compare.revisions import find_gap
+from etcdctl_remote.operations.deploy.restart import restart
+from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.damaged_cluster import Base, Fate
+from tests.simulation.disasters import new_rescuer
+from tests.simulation.fake_hosts import CannedHost, command_result
+
+STATUS = Endpoint(1, 1, "3.6.18", 1, 2, 9, 9, 1, 1, learner=False, revision=0)
+
+
+def read_at(revision):
+    return command_result(json.dumps({"header": {"revision": revision}}))
+
+
+def compare(revisions, second_read, **of_n3):
+    """Return the gap, and the nodes that were read again."""
+    statuses = {f"n{number}": replace(STATUS, revision=each) for number, each in enumerate(revisions, 1)}
+    statuses["n3"] = replace(statuses["n3"], **of_n3)
+    hosts = {name: CannedHost(name, {"read the revision": second_read}) for name in statuses}
+    gap = find_gap(Fleet(hosts), statuses, dict.fromkeys(statuses, ("etcdctl",)))
+    return gap, [name for name, host in hosts.items() if host.asked]
+
+
+def test_equal_revisions_need_no_request():
+    assert compare((9, 9, 9), read_at(1)) == (None, [])
+
+
+@pytest.mark.parametrize("revision", [9, 50])
+def test_members_that_have_caught_up_are_sound(revision):
+    assert compare((8, 9, 2), read_at(revision)) == (None, ["n1", "n3"])
+
+
+@pytest.mark.parametrize("revisions", [(9, 9, 5), (5, 5, 9)])
+def test_the_smaller_side_is_named_whether_it_is_lower_or_higher(revisions):
+    gap, _ = compare(revisions, read_at(8))
+    assert gap.minority == ("n3",)
+
+
+@pytest.mark.parametrize("other", [{"learner": True}, {"cluster_id": 2}], ids=str)
+def test_a_learner_or_another_cluster_is_not_compared(other):
+    assert compare((9, 9, 1), read_at(1), **other) == (None, [])
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [CommandFailed("n3", "read", 1, "etcdserver: permission denied"), command_result('{"header": {}}')],
+    ids=["denied", "invalid"],
+)
+def test_a_failed_read_proves_nothing(answer):
+    assert compare((9, 9, 1), answer) == (None, ["n3"])
+
+
+@pytest.fixture
+def with_empty_n3(tmp_path, monkeypatch):
+    rescuer = new_rescuer("ours", tmp_path, monkeypatch)
+    rescuer.befall(*[Fate.RESTORED_BY_HAND] * 3)
+    rescuer.world.bases["n3"] = Base()
+    rescuer.world.machines["n3"].log = []
+    return rescuer
+
+
+def test_health_fails_and_status_shows_the_revisions(with_empty_n3):
+    assert [each.healthy for each in with_empty_n3.health().endpoints] == [True, True, False]
+    status = with_empty_n3.status()
+    assert (status.state, status.unhealthy) == ("degraded", ("n3",))
+    assert "(revision 5 on n1, 5 on n2, 1 on n3): run `compare`" in status.advice[0]
+
+
+def test_a_change_fails_afterwards_but_a_repair_only_for_a_member_that_it_started(with_empty_n3):
+    def restart_one(node, *, repair):
+        return with_empty_n3._run(replace(upkeep("restart"), repairs_data=repair), restart, [node])
+
+    assert restart_one("n2", repair=True)
+    for node, repair in (("n2", False), ("n3", True)):
+        with pytest.raises(Failed, match="the plan ran, but the members serve different data"):
+            restart_one(node, repair=repair)
