@@ -115,8 +115,13 @@ def _database_ahead(session: Session, state: ClusterState, host: HostState) -> N
     if not database.count:
         return None
     if member.started:
-        revisions = [status.revision for status in _observe_caught_up(session).endpoints.values()]
-        if not revisions or (database.revision or 0) <= max(revisions):
+        later = _observe_caught_up(session)
+        statuses = (
+            status
+            for name, status in later.endpoints.items()
+            if name in later.serving and name in state.serving
+        )
+        if not any(status.revision < (database.revision or 0) for status in statuses):
             return None
     cluster_id = next(serving.cluster_id or 0 for serving in state.serving.values())
     record = NewerMember(host.node, cluster_id, member.id, "", database.revision or 0, datetime.now(UTC))

@@ -74,12 +74,16 @@ class Disaster:
         return self.newest if has_stale_majority else len(WRITES)
 
     @property
-    def is_noticeable(self):
-        """While a majority serves older data, only a member or a backup that counts can show the loss."""
-        serves_older_data = (
-            sum(bool(fate.started_by) for fate in self.fates) > 1 and self.installation == "ours"
-        )
-        return not (serves_older_data and (self.timed or self.unconfirmed))
+    def may_overlook_backup(self):
+        """Whether older data can serve without a sign of the loss. Copies are ranked only after such a sign.
+
+        A fall is not measured against a timer's backup, or one of ours without a quorum. And a member that alone was
+        restored applies the others' log again, which raises its revision.
+        """
+        older = [fate for fate in self.fates if fate in (STALE, ROLLED_BACK, RESTORED_BY_HAND)]
+        serves = sum(bool(fate.started_by) for fate in older) > 1
+        without_baseline = (self.timed and serves) or (self.unconfirmed and self.installation == "ours")
+        return len(older) > 1 and (without_baseline or older.count(RESTORED_BY_HAND) == 1)
 
     @property
     def is_possible(self):
@@ -114,7 +118,7 @@ QUICK = {
     Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, STALE_DAMAGED), stopped=True): ["recover"],
     Disaster("ours", (STALE, CURRENT, DAMAGED)): ["start", "replace-node"],
 }
-ALL = [disaster for disaster in all_disasters() if disaster.is_noticeable]
+ALL = list(all_disasters())
 EVERY_SO_MANY = 37
 NUMBERS = itertools.count()
 
@@ -175,7 +179,11 @@ def rescue(disaster, folder, monkeypatch):
     if disaster.newest:
         assert rescuer.world.has_quorum()
         (served,) = set(map(tuple, rescuer.world.served().values()))
-        assert list(dict.fromkeys(served)) == [*WRITES[: disaster.newest], *written]
+        least = (
+            max(fate.gives for fate in disaster.fates) if disaster.may_overlook_backup else disaster.newest
+        )
+        expected = [[*WRITES[:count], *written] for count in range(least, disaster.newest + 1)]
+        assert list(dict.fromkeys(served)) in expected
     if LOSSLESS in str([plan.notes for plan in plans.values()]):
         assert disaster.newest == disaster.acknowledged
     return plans
