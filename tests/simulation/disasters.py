@@ -235,7 +235,7 @@ def _connect_health(patch):
 
 
 def _connect_backups(world, patch):
-    seconds = count()  # backups are named by the second
+    seconds = count(step=5)  # backups are named by the second
 
     def take_snapshot(reporter, state, request, folder):
         comparison = compare_serving(reporter.session, state)

@@ -188,6 +188,14 @@ def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
     return read_baselines(cluster, backups or ())
 
 
+def stored_fall_since(cluster: ClusterSpec, time: datetime) -> bool:
+    """Whether this folder has stored a backup that tells of a fall since then. Only `--accept` makes a later one count."""
+    since = (
+        baseline for at, baseline in _read_journal_baselines(cluster) if at >= time.replace(microsecond=0)
+    )
+    return any(baseline.fell_from and baseline.name for baseline in since)
+
+
 def _read_journal_baselines(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:
     backup_name = backup_pattern(cluster.name)
     with suppress(UsageError):  # tasks that write report a journal that cannot be read

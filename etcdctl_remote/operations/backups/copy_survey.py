@@ -61,16 +61,15 @@ class CopySurvey:
 
         Stopped members that are still behind may never have served, so their logs decide as usual.
         """
-        ahead = set(undecided(self.newer))
-        if not self.state.has_quorum:
-            ahead -= set(outvoted_members(self.session.cluster, self.state, self.logs))
-        return self.state.hosts.keys() - self.newer.keys() if ahead else set()
+        outvoted = outvoted_members(self.session.cluster, self.state, self.logs)
+        went_on = self.state.has_quorum or any(name not in outvoted for name in undecided(self.newer))
+        return self.state.hosts.keys() - self.newer.keys() if went_on else set()
 
     @cached_property
     def _backups(self) -> list[DataCopy]:
         """List the backups. A timer knows of no loss, so those since a loss was seen belong to the other history."""
         backups = list_backups(self.session, self.state)
-        if not self.anew:
+        if not (self.anew and undecided(self.newer)):
             return backups
         seen_at = min(self.newer[name].at for name in undecided(self.newer)).timestamp()
         return [replace(copy, side=ANEW) if written_at(copy) >= int(seen_at) else copy for copy in backups]

@@ -3,24 +3,38 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 from functools import cached_property
+from pathlib import Path
 
+from ...backups.differences import History, differences
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...errors import Refused, unchanged
+from ...errors import Problem, Refused, unchanged
+from ...etcd_files.bbolt import Malformed
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
-from ...observed.diagnosis.data_loss import with_remains
+from ...observed.diagnosis.data_loss import voter_count, voters_with_data, with_remains
 from ...observed.diagnosis.remedies import Remedy, wording_of
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, quorum
+from ...plan.steps.snapshot import fetch_file
 from ...values.codes import Coded
-from ..compare.compare import compare_files
 from .copy_survey import CopySurvey
 from .newer_records import NewerMembers, undecided
 from .surviving_logs import read_logs
 
 CODE = "newer-data"
+
+
+class Overlap(Enum):
+    """What two databases show of the writes of a member that was ahead, and of those of the others."""
+
+    BOTH_HAVE_OWN = auto()
+    OTHERS_HAVE_ALL = auto()
+    """The others have their right disks again, or the member's data has been overwritten."""
+    UNPROVEN = auto()
 
 
 def describe_newer(state: ClusterState, names: Sequence[str]) -> Coded:
@@ -75,9 +89,12 @@ class DataChoice:
         accept = f"If the serving data is right, run `backup --accept`, then {afterwards}"
         if away := " and ".join(name for name in self.ahead if name not in self.state.hosts):
             return f"To get those writes back, make {away} reachable. {accept}"
+        overlap = self._compare_databases()
+        if overlap is Overlap.OTHERS_HAVE_ALL:
+            return f"But by now, they have all keys and values of its database. {accept}"
         rebuild = advise_rebuild(self.ranking)
         rebuild = rebuild or f"keep its files, and try `recover --salvage --partial --node {self.ahead[0]}`"
-        if not self._others_have_own_writes():
+        if overlap is Overlap.UNPROVEN:
             return f"To get those writes back, {rebuild}. {accept}"
         return (
             f"Both sides have writes of their own, and the cluster can keep only one. To keep those of {members}, save "
@@ -85,21 +102,38 @@ class DataChoice:
         )
 
     def _ways_without_quorum(self, members: str) -> str:
-        if not self.state.rebuild_advice:
+        state = self.state
+        startable = set(voters_with_data(state)) - self.records.keys()
+        if not state.rebuild_advice and len(startable) >= quorum(voter_count(self.session.cluster, state)):
             return f"Run `start`, which leaves {members} out, then choose between the two ways that `status` shows"
-        others = [name for name in with_remains(self.state) if name not in self.records]
+        rebuild = state.rebuild_advice or f"run `recover --node {self.ahead[0]}`"
+        others = [name for name in with_remains(state) if name not in self.records]
         choices = " or ".join(f"`recover --node {name}`" for name in others)
         other_way = f". If the other data is right, run {choices}" if others else ""
-        return f"To keep those writes, {self.state.rebuild_advice}{other_way}"
+        return f"To keep those writes, {rebuild}{other_way}"
 
-    def _others_have_own_writes(self) -> bool:
-        """Whether another member has a revision that the member ahead never had, or has with other contents."""
-        name = self.ahead[0]
-        others = self.state.serving.keys() & self.state.endpoints.keys() - self.records.keys()
-        if not others or name not in self.state.installed:
-            return False
+    def _compare_databases(self) -> Overlap:
+        state = self.state
+        others = (
+            state.serving.keys() & state.endpoints.keys() & state.installed.keys()
+        ) - self.records.keys()
+        revisions = {copy.name: copy.revision or 0 for copy in self.ranking.copies if copy.name in self.ahead}
+        if not (others and revisions):
+            return Overlap.UNPROVEN
+        name = max(revisions, key=revisions.__getitem__)
         other = min(others)
-        highest = next((copy.revision for copy in self.ranking.copies if copy.name == name), None)
-        if name not in self.state.serving and self.state.endpoints[other].revision > (highest or 1):
-            return True
-        return bool(compare_files(self.session, self.state, (name, other)).keys)
+        with suppress(Problem, Malformed), work_folder() as folder:
+            own = self._download(name, folder)
+            theirs = self._download(other, folder)
+            if any(differences(own, theirs)):
+                return Overlap.BOTH_HAVE_OWN
+            has_caught_up = name in state.serving or state.endpoints[other].revision >= revisions[name]
+            if has_caught_up and theirs.compacted < own.last <= theirs.last:
+                return Overlap.OTHERS_HAVE_ALL
+        has_gone_further = state.endpoints[other].revision > revisions[name] > 0
+        return Overlap.BOTH_HAVE_OWN if has_gone_further else Overlap.UNPROVEN
+
+    def _download(self, node: str, folder: Path) -> History:
+        host = self.session.fleet.hosts[node]
+        fetch_file(host, self.state.installed[node].data, folder / node, lambda size: None)
+        return History.read(node, folder / node)

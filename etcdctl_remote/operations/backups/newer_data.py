@@ -7,7 +7,7 @@ or it serves other keys than the rest. So each such member is recorded (`newer_r
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -17,9 +17,10 @@ from ...engine.session.session import Session
 from ...observed.diagnosis.data_loss import voter_count
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, Data, HostState, quorum
-from ...plan.journal_entries import Decision, NewerMember
+from ...plan.journal_entries import Baseline, Decision, NewerMember
 from ..patroni import old_keys
-from .newer_records import NewerMembers, remembered
+from .baselines import local_baselines, observed_fall, stored_fall_since
+from .newer_records import NewerMembers, remembered, undecided
 from .sightings import record_sighting
 from .surviving_logs import Survivor, read_logs, same_cluster
 
@@ -29,6 +30,8 @@ def newer_members(
 ) -> NewerMembers:
     """Return those `nodes` (default: all) that are or were seen with acknowledged writes which the others lack."""
     nodes = {node.name for node in session.cluster.nodes} if nodes is None else nodes
+    if undecided(remembered(session.cluster, state)):
+        follow_acceptance(session, state, local_baselines(session.cluster))
     known = {name: record for name, record in remembered(session.cluster, state).items() if name in nodes}
     down = {
         name: host
@@ -70,6 +73,15 @@ def accept_serving_data(session: Session, records: NewerMembers, agreement: Agre
     agreeing = agreement.members if agreement and agreement.verdict is Confirmation.CONFIRMED else ()
     for name, record in records.items():
         session.announce(replace(record, decision=Decision.AGREES if name in agreeing else Decision.GIVEN_UP))
+
+
+def follow_acceptance(session: Session, state: ClusterState, baselines: Sequence[Baseline]) -> None:
+    """Record that the operator has accepted the serving data in another folder, if the backups show that."""
+    if not state.has_quorum or not state.endpoints or observed_fall(baselines, state):
+        return
+    for record in remembered(session.cluster, state).values():
+        if record.decision is Decision.OPEN and stored_fall_since(session.cluster, record.at):
+            _remember(session, replace(record, decision=Decision.GIVEN_UP))
 
 
 def _logs_ahead(session: Session, state: ClusterState, down: Mapping[str, HostState]) -> NewerMembers:

@@ -51,7 +51,7 @@ def _still_applies(record: NewerMember, state: ClusterState) -> bool:
         return False
     if host and host.data_member_id:
         return host.data_member_id == record.member_id
-    return any(member.id == record.member_id for member in state.members)
+    return any(member.id == record.member_id for member in state.last_members)
 
 
 def _parse(entry: Entry) -> NewerMember | None:

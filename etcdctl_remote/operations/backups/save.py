@@ -60,8 +60,8 @@ from .baselines import baseline_of, newest_backups, observed_fall, read_baseline
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
 from .newer_advice import describe_newer
-from .newer_data import accept_serving_data, newer_members
-from .newer_records import NewerMembers, undecided
+from .newer_data import accept_serving_data, follow_acceptance, newer_members
+from .newer_records import NewerMembers, remembered, undecided
 from .publish import SavedBackup, SnapshotFile, publish
 from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
 from .without_quorum import save_from_remains
@@ -100,7 +100,7 @@ def backup(
             manifest, problems = _drill(reporter, state, manifest, path)
     if not (manifest.content or manifest.failed):
         manifest = replace(manifest, counted=_count_keys(session, path))
-    newer = newer_members(session, state) if state.has_quorum else {}
+    newer = _find_newer(session, state, baselines) if state.has_quorum else {}
     if not request.accept:
         fell_from, losses = _find_loss(session, state, baselines, newer)
         manifest = replace(manifest, fell_from=fell_from)
@@ -117,6 +117,16 @@ def backup(
         problems=(*_disagreement(manifest), *problems, *saved.problems),
         warnings=(*_fewer_keys(saved.manifest, earlier_backups), *_v2_keys(cluster, state)),
     )
+
+
+def _find_newer(session: Session, state: ClusterState, baselines: Sequence[Baseline]) -> NewerMembers:
+    """Look for members with newer data. A member that is down must not keep the snapshot from being stored."""
+    follow_acceptance(session, state, baselines)
+    try:
+        return newer_members(session, state)
+    except Problem as problem:
+        session.ui.warn(f"a member that is down may have newer data, but cannot be read: {problem.what}")
+        return remembered(session.cluster, state)
 
 
 def _find_loss(

@@ -21,6 +21,7 @@ from ...errors import Failed, Problem, Refused, Unreachable, message_without_hos
 from ...etcd_files.bbolt import Malformed
 from ...observed.data.copies import members_by_log
 from ...observed.state import ClusterState
+from ...plan.journal_entries import Baseline
 from ...plan.step import ignore_progress
 from ...plan.steps import snapshot
 from ...plan.steps.recover import Unreadable
@@ -49,6 +50,9 @@ def save_from_remains(
     with work_folder() as folder:
         survey = CopySurvey(session, state, read_logs(session, state), folder)
         members = members_by_log(survey.ranking.copies)
+        if members and not members[0].damaged:
+            # The backup's own revision proves no fall, because the end of its log may never be committed.
+            session.announce(Baseline(members[0].cluster_id, members[0].proven_revision))
         if not (members and members[0].damaged):
             with suppress(AllDamaged):
                 return _save_best_member(survey, path, request.node, with_log=with_log)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from ...engine.change import Part
 from ...engine.session.session import Session
 from ...errors import Refused, unchanged
-from ...observed.diagnosis.data_loss import advise_replacement
+from ...observed.diagnosis.data_loss import advise_replacement, with_remains
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...plan.steps.data import MoveAside
@@ -18,6 +18,7 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.steps.restore import SwapData
 from ...plan.unsafe_starts import starting
 from ...values.codes import Coded
+from ..backups.baselines import local_baselines, observed_fall
 from ..backups.newer_data import newer_members
 from ..backups.newer_records import NewerMembers, undecided
 
@@ -34,7 +35,18 @@ class NewerDataPart(Part):
         discarded |= {step.target for step in plan.steps if isinstance(step, RemoveMember)}
         touched = discarded | starting(plan.steps)
         records = newer_members(self.session, state, touched) if touched else {}
-        return self._judge(state, records, discarded) if records else Plan("")
+        return self._judge(state, records, discarded) if records else self._warn_after_fall(state, touched)
+
+    def _warn_after_fall(self, state: ClusterState, touched: set[str]) -> Plan:
+        """After a fall, a member that is down may have the lost writes, although this folder did not see it in time."""
+        down = [name for name in with_remains(state) if name in touched and not state.hosts[name].health.ok]
+        if not (down and state.has_quorum and observed_fall(local_baselines(self.session.cluster), state)):
+            return Plan("")
+        danger = (
+            f"the cluster's revision has fallen, and this plan gives up any lost writes that {' or '.join(down)} still "
+            "has: `compare` shows them"
+        )
+        return Plan("").with_dangers([Coded("loses-writes", danger)])
 
     def _judge(self, state: ClusterState, records: NewerMembers, discarded: set[str]) -> Plan:
         from ..backups.newer_advice import DataChoice, describe_given_up  # noqa: PLC0415 (see the module's docstring)

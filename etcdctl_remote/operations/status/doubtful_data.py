@@ -41,9 +41,8 @@ def _replacements(
         yield name, _with_fix(describe_empty(name), advise_empty(cluster, state, name))
 
 
-def newer_data_faults(session: Session) -> dict[str, Coded]:
+def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]:
     """Say for `health` which members have, or had, writes that the others lack."""
-    state = session.observe()
     records = newer_members(session, state)
     ahead = undecided(records)
     faults = {

@@ -47,7 +47,7 @@ def health(session: Session) -> HealthReport:
     statuses = {name: status for name, (_, status) in replies.items() if status}
     writes_proven = by_etcdctl and all(_proves_writes(*answer) for answer in replies.values())
     split = _describe_clusters(statuses)
-    if writes_proven:
+    if writes_proven and not _has_newer_record(session, statuses):
         faults = _differing_members(session, replies, statuses)
     else:
         from .health_faults import find_faults  # noqa: PLC0415 (needed only if the answers prove too little)
@@ -71,11 +71,10 @@ def health(session: Session) -> HealthReport:
     }
     if fall := reported_fall(baselines, serving.values()):
         remember_fall(session.without(silent), "health", baselines, fall)
-        faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
-    if (fall and fall.sighting) or _has_newer_record(session, statuses):
-        from .doubtful_data import newer_data_faults  # noqa: PLC0415 (needed only after a loss)
-
-        faults |= newer_data_faults(session.without(silent))
+        has_newer_copy = any(fault.code == "newer-data" for fault in faults.values())
+        faults |= dict.fromkeys(
+            serving, fall.advice(session.cluster.name, "see `status`" if has_newer_copy else "")
+        )
     return HealthReport(session.cluster.name, tuple(_with_fault(endpoint, faults) for endpoint in endpoints))
 
 

@@ -15,6 +15,7 @@ from ...observed.health import HealthAnswer
 from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.codes import Coded
+from ..backups.newer_records import remembered
 from ..compare.revisions import observed_gap
 from .former_addresses import address_faults
 from .write_trial import write_faults
@@ -47,6 +48,12 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     faults = {fault.node: fault.advice for fault in write_faults(session, state)}
     if gap := comparing.result():
         faults |= dict.fromkeys(gap.minority, gap.advice)
+    if state.has_quorum and (
+        state.serving.keys() != state.hosts.keys() or remembered(session.cluster, state)
+    ):
+        from .doubtful_data import newer_data_faults  # noqa: PLC0415 (a healthy cluster needs none of this)
+
+        faults |= newer_data_faults(session, state)
     for name, host in state.hosts.items():
         if serves_alone(host):
             faults[name] = Coded("serves-alone", f"{host.endpoint_error}: see `status`")

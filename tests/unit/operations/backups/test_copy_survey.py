@@ -93,6 +93,16 @@ def test_a_backup_that_lacks_more_than_a_quorum_does_not_compete(rescuer, flaw):
     assert rescuer.advised() == "recover"
 
 
+def test_a_backup_without_a_quorum_shows_the_fall_if_older_data_serves_later(rescuer, tmp_path):
+    rescuer.befall(STALE, STALE, CURRENT)
+    session = rescuer.session()
+    request = SalvageRequest("backup", "n3")
+    without_quorum.save_from_remains(session, session.observe(), tmp_path / "b", request, with_log=False)
+    backup = rescuer.back_up(len(WRITES), agreement=WITHOUT_QUORUM)
+    rescuer.befall(*[Fate.ROLLED_BACK] * 3)
+    assert rescuer.advised() == f"restore --from {backup}"
+
+
 def test_a_later_backup_of_a_stale_member_does_not_end_the_history_of_a_better_one(rescuer):
     rescuer.back_up(6)
     rescuer.back_up(7, agreement=WITHOUT_QUORUM, content=Content(revision=5, compacted=0, keys=4, hash=0))

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.errors import Refused
+from etcdctl_remote.errors import ConnectionLost, Refused
 from etcdctl_remote.operations.backups.newer_records import remembered
+from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.plan.journal_entries import Baseline, NewerMember, beside
 from etcdctl_remote.values.codes import code_of
 from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
@@ -50,17 +52,12 @@ def status_while_stopped(rescuer):
         rescuer.world.start(name)
 
 
-def health_after_a_backup(rescuer):
-    rescuer.back_up(6)
-    rescuer.health()
-
-
 SIGHTINGS = {
     "status": lambda rescuer: rescuer.status(),
     "start": lambda rescuer: refusal(rescuer, "start"),
     "backup": lambda rescuer: rescuer.save_backup(),
     "status while stopped": status_while_stopped,
-    "health after a backup": health_after_a_backup,
+    "health": lambda rescuer: rescuer.health(),
 }
 
 
@@ -146,6 +143,53 @@ def test_an_accepted_backup_ends_the_record_of_a_member_that_agrees_again(rescue
     rescuer.world.start("n3")
     rescuer.save_backup(accept=True)
     assert (rescuer.health().healthy, rescuer.status().state) == (True, "healthy")
+
+
+def test_no_recovery_is_advised_once_the_others_have_their_right_disks_again(rescuer):
+    rescuer.status()
+    write(rescuer, [*WRITES[STALE_WRITES:], *LATER])
+    assert commands(rescuer.status().advice[0]) == ["backup --accept", "replace-node --name n3"]
+
+
+@contextmanager
+def in_another_folder(rescuer):
+    """Work with an empty journal, and the same backups."""
+    journal = beside(rescuer.deployment.cluster.source)
+    entries = journal.read_text()
+    journal.unlink()
+    yield
+    journal.write_text(entries)
+
+
+def test_an_acceptance_in_another_folder_ends_the_choice_here(rescuer):
+    rescuer.save_backup()
+    with in_another_folder(rescuer):
+        rescuer.save_backup(accept=True)
+    assert rescuer.advised() == "replace-node --name n3"
+    assert rescuer.save_backup().manifest.counts
+
+
+def test_a_folder_that_knows_only_of_the_fall_asks_before_it_gives_up_the_member(rescuer):
+    rescuer.save_backup()
+    write(rescuer)
+    with in_another_folder(rescuer):
+        assert "lost writes that n3 still has" in rescuer.obey("replace-node --name n3").dangers[0]
+
+
+def test_a_member_that_cannot_be_read_costs_no_backup(rescuer, monkeypatch):
+    def lose_connection(*given):
+        raise ConnectionLost("n3: the link broke")
+
+    monkeypatch.setattr(old_keys, "on_host", lose_connection)
+    assert rescuer.save_backup().stored
+
+
+def test_members_that_were_all_rolled_back_do_not_outrank_the_backup_by_new_writes(rescuer):
+    backup = rescuer.back_up(6)
+    rescuer.befall(*[Fate.ROLLED_BACK] * 3)
+    rescuer.status()
+    write(rescuer)
+    assert rescuer.advised() == f"restore --from {backup}"
 
 
 def test_the_warning_stays_while_the_host_is_unreachable(rescuer):
