@@ -12,7 +12,14 @@ from pathlib import Path
 
 import pytest
 
-COMMITS = {"0.1.0": "09ad2a7", "0.2.0": "e6c6d6b", "0.3.0": "35d937c", "0.4.0": "0059769", "0.5.0": "2e40f9e"}
+COMMITS = {
+    "0.1.0": "09ad2a7",
+    "0.2.0": "e6c6d6b",
+    "0.3.0": "35d937c",
+    "0.4.0": "0059769",
+    "0.5.0": "2e40f9e",
+    "0.6.0": "f1cff14",
+}
 """The commit of each released version, oldest first."""
 ROOT = Path(__file__).parents[1]
 

@@ -142,7 +142,9 @@ def test_killed_removal_and_killed_addition_are_finished(deployed, former):
     members = compatibility.member_ids(deployed)
     roles = {row["node"]: row["role"] for row in drive.document(deployed, "status")["members"]}
     assert roles["n3"] == "learner"
-    assert "learner" in advice_codes(deployed)
+    # 0.5.0 did not record an addition.
+    expected = "learner" if former.version == "0.5.0" else "member-change-unfinished"
+    assert expected in advice_codes(deployed)
     drive.must(deployed, "add-node", "-y")
     assert compatibility.member_ids(deployed) == members
     assert_finished(deployed, "later")
