@@ -19,9 +19,11 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
+START_EMPTY = 'systemctl stop "$1"; rm -r "$2/member"; systemctl start "$1"'
 SINCE_0_3 = pytest.mark.parametrize("former", released.since("0.3.0"), indirect=True)
 SINCE_0_4 = pytest.mark.parametrize("former", released.since("0.4.0"), indirect=True)
 SINCE_0_5 = pytest.mark.parametrize("former", released.since("0.5.0"), indirect=True)
+SINCE_0_6 = pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
 
 
 @pytest.mark.parametrize("former", released.COMMITS, indirect=True)
@@ -188,12 +190,7 @@ def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_
     with installed(lab, installer, tmp_path):
         adopting.attach(lab, program=program)
         good = drive.must(lab, "backup", "-o", "json", program=program).json()
-        execute(
-            node,
-            'systemctl stop "$1"; rm -r "$2/member"; systemctl start "$1"',
-            installer.unit,
-            installer.data,
-        )
+        execute(node, START_EMPTY, installer.unit, installer.data)
         empty = drive.run(lab, "backup", "-o", "json", program=program).json()
         assert (empty["format"], empty["drilled"]) == (4, True)
 
@@ -203,6 +200,66 @@ def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_
         folders.confirmed(lab, "restore", "--from", "latest")
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
         attached.await_healthy(lab)
+
+
+@SINCE_0_6
+def test_fall_that_a_released_version_saw_is_reported_until_it_is_accepted(lab_factory, former, tmp_path):
+    """New writes have raised the revision again, so only the journal shows the fall."""
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    installer = INSTALLERS["how-to"]
+    program = compatibility.program(former)
+    with installed(lab, installer, tmp_path):
+        adopting.attach(lab, program=program)
+        reached = drive.must(lab, "backup", "-o", "json", program=program).json()["content"]["revision"]
+        execute(node, START_EMPTY, installer.unit, installer.data)
+        assert drive.run(lab, "health", program=program).code == 1
+        for _ in range(reached):
+            installers.etcdctl(node, installer, "put", "precious", "later")
+
+        assert compatibility.advice_codes(lab) == ["revision-fell"]
+        assert drive.run(lab, "health").code == 1
+        drive.must(lab, "backup", "--accept", program=program)
+        assert compatibility.advice_codes(lab) == []
+
+
+@pytest.mark.preinstalled
+@SINCE_0_6
+def test_ending_that_a_released_version_owes_turns_auth_on_again(lab_factory, former):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    program = compatibility.program(former)
+    folders.confirmed(lab, "deploy", program=program)
+    drive.must(lab, "backup", program=program)
+    clients.declare(lab, True, app={"hosts": ["n1"], "prefix": "/app/"})
+    folders.confirmed(lab, "deploy", program=program)
+    kill_before_ending(lab, former, "record * that the data is in place")
+    drive.put(node, "/app/since", "kept")
+    assert clients.users(node) == []
+
+    folders.confirmed(lab, "start")
+    assert clients.ask(lab, node, "app", "get", "/app/since") == "kept"
+    assert "permission denied" in clients.ask(lab, node, "app", "get", "/other")
+    assert "restore-unfinished" not in compatibility.advice_codes(lab)
+    drive.assert_converged(lab)
+
+
+@SINCE_0_6
+def test_ending_that_a_released_version_owes_an_attached_cluster_is_done(lab_factory, former, tmp_path):
+    lab = lab_factory(1)
+    with attached.changed_after_backup(lab, "kubespray", tmp_path, compatibility.program(former)) as etcdctl:
+        kill_before_ending(lab, former, "Record that the data is in place: write *.unfinished")
+        attached.run(lab, "start -y")
+        assert etcdctl("get", "precious") == "kept"
+        assert "restore-unfinished" not in compatibility.advice_codes(lab)
+        folders.confirmed(lab, "restore", "--undo")
+        assert etcdctl("get", "precious") == "later"
+
+
+def kill_before_ending(lab, former, step):
+    """Kill a released version's restore once its data serves. This version must read that phase from the record."""
+    compatibility.kill_after(lab, former, step, "restore", "--from", "latest", "--confirm", lab.name)
+    assert "its data is in place" in " ".join(drive.document(lab, "status")["advice"])
 
 
 @pytest.mark.preinstalled
