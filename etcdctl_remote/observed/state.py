@@ -26,7 +26,7 @@ from .member.member_state import NO_LEADER, Endpoint, Member, Wire
 FRESH = 2.0
 """Seconds after which the members' answers are too old for a gate, unless the operator has confirmed an outage."""
 EMPTY_DATABASE = 32 << 10
-"""Bytes that the database of an etcd without keys does not exceed."""
+"""Bytes that the database of an etcd without keys does not exceed. One with a few keys is no larger."""
 
 
 class AllLinks(tuple[str, ...]):

@@ -112,7 +112,8 @@ def test_v2_keys_are_removed_only_once_all_are_saved(begin, tmp_path):
     def files():
         etcdctl = (str(member.programs / "etcdctl"), f"--endpoints={member.url}")
         AddEntries("n1", 3, etcdctl).run(local, no_progress)
-        return read_files(local, Layout(data=str(member.data)))
+        paths = Layout(data=str(member.data))
+        return read_files(local, paths.data, paths.log)
 
     def remove(keys):
         RemoveV2Keys("n1", tmp_path / "saved/keys.json", api, keys).run(local, no_progress)

@@ -46,8 +46,8 @@ class MemberFacts:
         return self.observed.data is Data.MEMBER
 
     @property
-    def is_new(self) -> bool:
-        """Whether its data is proven to hold no keys: no member of its cluster has ever served, and it was not restored."""
+    def looks_new(self) -> bool:
+        """Whether its member list shows no start, and its files no restore. That does not prove that it holds no keys."""
         never_served = bool(self.stored) and not any(entry.started for entry in self.stored)
         return never_served and not self.may_be_restored
 
@@ -168,9 +168,9 @@ class ConnectionEvidence:
 
     @property
     def never_served(self) -> bool:
-        """Whether no member's data can hold a key."""
+        """Whether all data of the members looks new."""
         return not self.untested and all(
-            member.is_new or not member.has_data for member in self.members.values()
+            member.looks_new or not member.has_data for member in self.members.values()
         )
 
     def owner_of(self, address: Address) -> str:

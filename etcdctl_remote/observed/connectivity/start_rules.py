@@ -253,9 +253,9 @@ def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Connecti
 
 
 def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> str:
-    """Let it start empty only if that loses nothing. Beside restored members it would serve without their keys."""
+    """Let it start empty only if it looks new. Beside restored members it would serve without their keys."""
     flags = member.setup.flags
-    if not member.is_new or any(other.may_be_restored for other in ours):
+    if not member.looks_new or any(other.may_be_restored for other in ours):
         return (
             "find out whether its data has keys that you need. If not, stop it, move "
             f"{flags['data-dir']}/member aside, and run `replace-node --name {member.node}`"
@@ -278,4 +278,4 @@ def advise_after_correction(evidence: ConnectionEvidence) -> Iterator[str]:
 def _advise_moving(member: MemberFacts, hosts: str) -> str:
     flags = member.setup.flags
     wal = flags.get("wal-dir", "")
-    return FirstIdentity(hosts, flags["name"], member.setup.runner, flags["data-dir"], wal, 0).advise_moving()
+    return FirstIdentity(hosts, flags["name"], member.setup.runner, flags["data-dir"], wal).advise_moving()

@@ -10,7 +10,6 @@ from typing import Any
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
-from ...desired.layout import Layout
 from ...errors import Failed
 from ...etcd_api import protobuf
 from ...etcd_api.gateway import ERRORS, Gateway
@@ -70,12 +69,10 @@ def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     return names
 
 
-def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
-    """Read a member's files. It may keep running, so a snapshot may be half written."""
+def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
+    """Read the directories of a member's data and log. It may keep running, so a snapshot may be half written."""
     about = "look for data of the v2 API"
-    command = Command(
-        scripts.load("releases/read_v2"), (paths.data, paths.log), about=about, writes=False, timeout=300
-    )
+    command = Command(scripts.load("releases/read_v2"), (data, log), about=about, writes=False, timeout=300)
     answer = sections(host.run(command).text)
     encoded = "".join(answer.get("snapshot", []))
     try:
@@ -84,9 +81,9 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
         accounts = any(entry.key.count("/") > 2 for entry in _stored(directories.get("2", {})))
     except _MALFORMED:
         if tries > 1:
-            return read_files(host, paths, tries - 1)
+            return read_files(host, data, log, tries - 1)
         raise Failed(
-            f"{host.name}: the newest file {paths.data}/member/snap/*.snap cannot be read",
+            f"{host.name}: the newest file {data}/member/snap/*.snap cannot be read",
             f"if that lasts, the file is damaged: run `replace-node --name {host.name}`. If it is the only member, "
             "run `backup`, then `restore --from latest`",
         ) from None

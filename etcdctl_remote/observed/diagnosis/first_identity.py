@@ -1,6 +1,9 @@
 """Recognise an etcd that first started alone, and was configured as one of several members afterwards. Pure.
 
 Debian's package starts etcd when it is installed. etcd reads `initial-cluster` only without data, so it stays alone.
+
+Nothing here says that data holds no keys: etcd counts only those of the v3 API. Only `operations/reinstall/contents.py`
+proves that.
 """
 
 from __future__ import annotations
@@ -42,7 +45,7 @@ def keeps_first_identity(state: ClusterState, node: str) -> bool:
 
 @dataclass(frozen=True)
 class FirstIdentity:
-    """An etcd that keeps the identity of its first start. `keys` is None if it does not say how many it has."""
+    """An etcd that keeps the identity of its first start."""
 
     node: str
     member: str
@@ -51,19 +54,24 @@ class FirstIdentity:
     data: str
     wal: str
     """Its `wal-dir`, if it has one."""
-    keys: int | None
+    v3_keys: int | None = None
+    """None if it was not examined."""
+    shows_v2_use: bool = False
+    """Whether its files show keys or requests of the v2 API."""
 
     @property
     def symptom(self) -> Coded:
-        key_count = "an unknown number of keys" if self.keys is None else counted(self.keys, "key")
-        return Coded(
-            "first-identity", f"{self.node}: it keeps the identity of its first start, and holds {key_count}"
-        )
+        symptom = f"{self.node}: it keeps the identity of its first start"
+        if self.v3_keys:
+            symptom += f", and holds {counted(self.v3_keys, 'key')} of the v3 API"
+        if self.shows_v2_use:
+            symptom += ". Its files show use of the v2 API"
+        return Coded("first-identity", symptom)
 
     def advice(self, state: ClusterState) -> str:
         """Advise how this etcd can join the observed cluster. A former member of that cluster must never start empty."""
         entry = next((member for member in state.last_members if member.name == self.member), None)
-        if self.keys is None:
+        if self.v3_keys is None:
             return f"{CAUSE}. Keep its data. If it is down, {self.runner.advise_start(self.node)}; then run `status`"
         if entry and entry.started:
             return (
@@ -71,25 +79,38 @@ class FirstIdentity:
                 f"give it that data again, or run `remove-node --name {self.node}` and add it as a new member"
             )
         condition = "To make it join" if entry else "If it has never run as a member of this cluster"
-        return f"{CAUSE}. {condition}, {self.advise_moving()}{self._advise_keys()}"
+        steps = self._advise_saving_v2_keys() if self.shows_v2_use else self.advise_moving()
+        return f"{CAUSE}. {condition}, {steps}{self._advise_restoring()}"
 
     @property
     def _aside(self) -> str:
         return f"{self.data}/{_ASIDE}"
 
     def advise_moving(self) -> str:
+        """Say how the data is moved aside, and what that costs: no caller has proof that it holds no keys."""
+        cost = "Clients then no longer see any keys in that data"
         if self.wal or not isinstance(self.runner, Unit):
-            log = f", move the files in {self.wal} to a safe place" if self.wal else ""
-            return f"stop {self.runner}{log}, move {self.data}/member to {self._aside}, and start it again"
+            return f"{self._describe_moving()}. {cost}"
         move = shlex.join(("mv", "-T", f"{self.data}/member", self._aside))
         start = f"systemctl daemon-reload && systemctl --no-block start {self.runner}"
         steps = f"systemctl stop {self.runner} && {move} && {start}"
-        return f"move its data aside: run `sudo sh -c {shlex.quote(steps)}` on {self.node}"
+        return f"move its data aside: run `sudo sh -c {shlex.quote(steps)}` on {self.node}. {cost}"
 
-    def _advise_keys(self) -> str:
-        if not self.keys:
+    def _describe_moving(self) -> str:
+        log = f", move the files in {self.wal} to a safe place" if self.wal else ""
+        return f"stop {self.runner}{log}, move {self.data}/member to {self._aside}, and start it again"
+
+    def _advise_saving_v2_keys(self) -> str:
+        """Print no command for the move, because people type advice as printed."""
+        return (
+            "first copy the v2 keys that you need, while it runs with enable-v2: no backup or restore holds them. "
+            f"Only then {self._describe_moving()}"
+        )
+
+    def _advise_restoring(self) -> str:
+        if not self.v3_keys:
             return ""
         return (
-            ". Its clients then no longer see those keys. To bring them into the cluster, run "
+            ". To bring its v3 keys into the cluster afterwards, run "
             f"`restore --from {self.node}:{_ASIDE} --foreign --prefix /`, or with the prefix that they have"
         )

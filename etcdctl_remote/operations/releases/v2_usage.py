@@ -78,7 +78,8 @@ def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | N
 
 def read_v2_files(session: Session, nodes: Iterable[str]) -> list[V2Files]:
     """Read what the files of these members hold of the v2 API."""
-    read = partial(read_files, paths=session.cluster.paths)
+    paths = session.cluster.paths
+    read = partial(read_files, data=paths.data, log=paths.log)
     return list(session.fleet.each(read, tuple(nodes), doing="look for v2 data").values())
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
 
@@ -16,6 +17,12 @@ from tests.cluster.installers import installed
 pytestmark = pytest.mark.cluster
 
 START_EMPTY = "systemctl stop etcd; rm -r /var/lib/etcd/default; systemctl start --no-block etcd"
+START_ALONE_AGAIN = """systemctl stop etcd
+rm -r /var/lib/etcd/default
+mv /etc/default/etcd /etc/default/etcd.later
+systemctl start etcd
+mv /etc/default/etcd.later /etc/default/etcd
+systemctl restart etcd"""
 
 
 @contextmanager
@@ -69,3 +76,34 @@ def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
         attached.obey(lab, recover)
         attached.await_healthy(lab)
         assert execute(lab.nodes[2], "etcdctl get /n1").split() == ["/n1", "own"]
+
+
+def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(lab_factory, tmp_path):
+    """etcd counts 0 keys on all three. The inventory first has no cluster ID, and later that of n2 and n3."""
+    lab = lab_factory(3)
+    first, *unused = lab.nodes
+    with installed(lab, replace(PACKAGE, settings={"enable-v2": "true"}), tmp_path):
+        each(lab.nodes, lambda node: execute(node, START_ALONE_AGAIN))
+        execute(first, "ETCDCTL_API=2 etcdctl --no-sync set /service/leader pg1")
+        adopting.attach(lab)
+        on_first, *on_unused = advice_on_outsiders(lab)
+        assert_v2_keys_stay(on_first)
+        for node, advice in zip(unused, on_unused, strict=True):
+            execute(node, re.findall("`(.+?)`", advice)[0])
+        each(unused, lambda node: execute(node, "systemctl start etcd"))
+
+        execute(first, "sed -i /ENABLE_V2/d /etc/default/etcd; systemctl restart etcd")
+        lab.inventory.unlink()
+        adopting.attach(lab)
+        (on_first,) = advice_on_outsiders(lab)
+        assert_v2_keys_stay(on_first)
+
+
+def advice_on_outsiders(lab):
+    return [line for line in attached.status(lab)["advice"] if "is outside the cluster" in line]
+
+
+def assert_v2_keys_stay(advice):
+    assert "0 keys" not in advice
+    assert "first copy the v2 keys" in advice
+    assert "`" not in advice

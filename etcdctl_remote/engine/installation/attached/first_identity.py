@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from contextlib import closing, suppress
+from dataclasses import replace
 
-from ....errors import NotOurs
+from ....errors import NotOurs, Problem
 from ....etcd_api.gateway import ERRORS
+from ....observed.data import v2_store
 from ....observed.diagnosis.first_identity import CAUSE, FirstIdentity
 from ....observed.member import answers
 from ....plan.requests.by_api import ByApi
@@ -29,12 +31,16 @@ def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None
         if len(answers.ask_status_and_members(etcd, quorum=False).members or ()) > 1:
             return None
         count = ByApi(host, connections.open, "count its keys").count("", prefix=True)
-    return first_identity(host.name, member, count)
+    return first_identity(host, member, count)
 
 
-def first_identity(node: str, member: AttachedMember, keys: int | None) -> FirstIdentity:
+def first_identity(host: Host, member: AttachedMember, v3_keys: int | None) -> FirstIdentity:
+    """Look for use of the v2 API in the files, because that API may have been turned off since."""
     flags = member.etcd.flags
     wal = flags.get("wal-dir", "")
-    return FirstIdentity(
-        node, member=flags["name"], runner=member.etcd.runner, data=member.data, wal=wal, keys=keys
-    )
+    unexamined = FirstIdentity(host.name, flags["name"], member.etcd.runner, member.data, wal)
+    try:
+        v2 = v2_store.read_files(host, member.data, wal or f"{member.data}/member/wal")
+    except Problem:
+        return unexamined
+    return replace(unexamined, v3_keys=v3_keys, shows_v2_use=bool(v2.keys) or v2.logged)

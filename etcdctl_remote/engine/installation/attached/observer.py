@@ -83,7 +83,7 @@ class AttachedObserver(Observer):
             began = clock()
             hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
         self.contact.listening.update(hosts)
-        problems = {**self.unreachable, **failed, **self._empty_and_alone(hosts)}
+        problems = {**self.unreachable, **failed, **self._alone_without_v3_keys(hosts)}
         hosts = {name: host for name, host in hosts.items() if name not in problems}
         unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
@@ -91,19 +91,19 @@ class AttachedObserver(Observer):
         state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, theirs))
         return self._test_links(None, without_split(state))
 
-    def _empty_and_alone(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
-        """Find the members without keys that keep the identity of their first start.
+    def _alone_without_v3_keys(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
+        """Find the members without v3 keys that keep the identity of their first start.
 
         If the inventory has a cluster ID, that ID has shown them already.
         """
-        return {
-            name: KeepsFirstIdentity(first_identity(name, self.connections.members[name], keys=0), "")
+        if self.cluster.cluster_id is not None:
+            return {}
+        found = (
+            first_identity(self.fleet.hosts[name], self.connections.members[name], v3_keys=0)
             for name, host in hosts.items()
-            if self.cluster.cluster_id is None
-            and host.endpoint
-            and started_alone(host)
-            and not host.shows_keys
-        }
+            if host.endpoint and started_alone(host) and not host.shows_keys
+        )
+        return {each.node: KeepsFirstIdentity(each, "") for each in found}
 
     def refresh(self, seen: ClusterState) -> ClusterState | None:
         """Return None, so that the hosts are read again: the owner's tools do not respect our lock."""

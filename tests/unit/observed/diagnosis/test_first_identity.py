@@ -11,7 +11,7 @@ from etcdctl_remote.remote.runners import OUR_UNIT
 from tests.unit.observed.host_states import healthy_hosts
 
 DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)
-FOUND = FirstIdentity("n3", "n3", OUR_UNIT, "/data", "", keys=0)
+FOUND = FirstIdentity("n3", "n3", OUR_UNIT, "/data", "", v3_keys=0)
 
 
 def host(listed, ids=DEFAULT_IDS):
@@ -32,4 +32,20 @@ def test_a_member_that_has_run_in_the_cluster_is_not_told_to_start_empty():
 
 def test_uncounted_keys_are_not_moved():
     assert "mv " in FOUND.advice(ClusterState({}))
-    assert "mv " not in replace(FOUND, keys=None).advice(ClusterState({}))
+    assert "mv " not in replace(FOUND, v3_keys=None).advice(ClusterState({}))
+
+
+def test_a_count_of_zero_is_not_taken_for_empty_data():
+    assert "holds" not in FOUND.symptom
+    for found in (FOUND, replace(FOUND, wal="/log")):
+        assert "no longer see any keys" in found.advice(ClusterState({}))
+
+
+def test_v2_keys_get_no_command_that_moves_them():
+    for v3_keys in (0, 2):
+        found = replace(FOUND, v3_keys=v3_keys, shows_v2_use=True)
+        advice = found.advice(ClusterState({}))
+        assert "v2 API" in found.symptom
+        assert "first copy the v2 keys" in advice
+        assert "`sudo" not in advice
+        assert ("`restore" in advice) == bool(v3_keys)

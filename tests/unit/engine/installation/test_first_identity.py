@@ -1,0 +1,38 @@
+"""The files of an etcd outside the cluster decide whether the command that moves them is printed."""
+
+from __future__ import annotations
+
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcdctl_remote.engine.installation.attached.certificates import Access
+from etcdctl_remote.engine.installation.attached.connections import AttachedMember
+from etcdctl_remote.engine.installation.attached.first_identity import first_identity
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.remote.runners import OUR_UNIT
+from tests.simulation.fake_hosts import LocalHost
+
+OWN_REQUEST = b"\x12\x03PUT\x1a\x0a/0/version"
+CLIENTS_REQUEST = b"\x12\x03PUT\x1a\x06/1/key"
+
+
+@pytest.mark.parametrize(
+    ("file", "content", "expected"),
+    [
+        ("member/wal/0.wal", OWN_REQUEST, "`sudo"),
+        ("member/wal/0.wal", CLIENTS_REQUEST, "first copy the v2 keys"),
+        ("wal-dir/0.wal", CLIENTS_REQUEST, "first copy the v2 keys"),
+        ("member/snap/0.snap", b"damaged", "Keep its data"),
+    ],
+)
+def test_the_advice_follows_the_files_if_etcd_counts_no_keys(tmp_path, file, content, expected):
+    path = tmp_path / file
+    path.parent.mkdir(parents=True)
+    path.write_bytes(content)
+    flags = {"name": "n1", "data-dir": str(tmp_path)}
+    if path.parent.name == "wal-dir":
+        flags["wal-dir"] = str(path.parent)
+    member = AttachedMember(FoundEtcd(OUR_UNIT, flags), urlsplit("http://127.0.0.1:2379"), Access())
+    assert expected in first_identity(LocalHost("n1"), member, v3_keys=0).advice(ClusterState({}))
