@@ -92,6 +92,7 @@ ELSEWHERE = {
     "ByApi": "the same",
     "FirstIdentity": "it only prints the command",
     "update_command": "the same",
+    "RejoinByHand": "the same",
 }
 """The other places that contain such a command, each with its reason."""
 

@@ -1,4 +1,4 @@
-"""Spell the command with which the owner of a cluster changes a member's stored peer URLs."""
+"""Spell the requests with which the owner of a cluster changes a member, such as its stored peer URLs."""
 
 from __future__ import annotations
 
@@ -18,23 +18,27 @@ from .connections import AttachedConnections, AttachedMember
 def update_command(host: Host, connections: AttachedConnections, member_id: int, urls: Sequence[str]) -> str:
     """Spell the command for this host. If it has no etcdctl, as under kubeadm, curl asks etcd's JSON gateway."""
     member = connections.members[host.name]
-    etcdctl = _find_etcdctl(host, member)
+    etcdctl = find_etcdctl(host, member)
     if etcdctl or connections.logs_in or not _has_gateway(member):
-        login = ["--user", "root"] if connections.logs_in else []
-        options = [
-            "--endpoints",
-            _endpoint(member),
-            *_tls_options(member, "--insecure-skip-tls-verify"),
-            *login,
-        ]
+        options = etcdctl_options(connections, host.name, _endpoint(member))
         request = ["member", "update", f"{member_id:x}", "--peer-urls", ",".join(urls)]
-        return _with_sudo(member, [etcdctl or "etcdctl", *options, *request])
+        return as_user(client_user(member), [etcdctl or "etcdctl", *options, *request])
     body = json.dumps({"ID": str(member_id), "peerURLs": urls}, separators=(",", ":"))
     url = f"{_endpoint(member)}/v3/cluster/member/update"
-    return _with_sudo(member, ["curl", "-fsS", *_tls_options(member, "--insecure"), "-d", body, url])
+    return as_user(
+        client_user(member), ["curl", "-fsS", *_tls_options(member, url, "--insecure"), "-d", body, url]
+    )
 
 
-def _find_etcdctl(host: Host, member: AttachedMember) -> str:
+def etcdctl_options(connections: AttachedConnections, node: str, url: str) -> list[str]:
+    """List the options with which etcdctl on this node reaches the member at `url`."""
+    tls = _tls_options(connections.members[node], url, "--insecure-skip-tls-verify")
+    login = ["--user", "root"] if connections.logs_in else []
+    return ["--endpoints", url, *tls, *login]
+
+
+def find_etcdctl(host: Host, member: AttachedMember) -> str:
+    """Return the path of the host's etcdctl; empty if it has none."""
     folder = posixpath.dirname(member.etcd.program) if member.etcd.mounts is None else ""
     look = Command(scripts.load("attach/find_etcdctl"), (folder,), "look for etcdctl", writes=False)
     return untrusted.line(host.run(look).text.strip())
@@ -55,21 +59,28 @@ def _endpoint(member: AttachedMember) -> str:
     return next(iter(member.etcd.addresses.urls(CLIENT_URLS)), located_url)
 
 
-def _tls_options(member: AttachedMember, unverified: str) -> list[str]:
+def _tls_options(member: AttachedMember, url: str, unverified: str) -> list[str]:
     """List the TLS options, which etcdctl and curl share. The option `unverified` is used if there is no CA (`auto-tls`)."""
-    if member.endpoint.scheme == "http":
+    if url.startswith("http:"):
         return []
-    ca = member.etcd.flags.get("trusted-ca-file") or member.etcd.flags.get("cert-file")
+    flags = member.etcd.flags
+    ca = flags.get("trusted-ca-file") or flags.get("cert-file")
     options = ["--cacert", ca] if ca else [unverified]
     if files := member.access.client_files:
         options += ["--cert", files.certificate, "--key", files.key]
+    elif member.endpoint.scheme == "http" and "key-file" in flags:  # none was borrowed for a plain endpoint
+        options += ["--cert", flags.get("cert-file", ""), "--key", flags["key-file"]]
     return options
 
 
-def _with_sudo(member: AttachedMember, words: Sequence[str]) -> str:
-    """Prefix the command with sudo. Prefer etcd's user to root, because that user may own the program."""
+def client_user(member: AttachedMember) -> str:
+    """Choose who runs a request. Prefer etcd's user to root, because that user may own the program."""
     files = member.access.client_files
-    user = files.reader if files else member.etcd.user
+    return files.reader if files else member.etcd.user
+
+
+def as_user(user: str, words: Sequence[str]) -> str:
+    """Prefix the command with sudo."""
     if user in ("0", "root"):
         return shlex.join(["sudo", *words])
     return shlex.join(["sudo", "-u", f"#{user}" if user.isdecimal() else user, *words])

@@ -67,12 +67,17 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
 
 def obstacles_to_new_data(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
     """Say what would keep a member from stopping, or from starting with the restored data."""
+    yield from obstacles_to_rejoin(member, host, facts)
+    if "wal-dir" in member.etcd.flags:
+        yield "it has a wal-dir, which cannot be swapped safely. Keep that setting, and restore by hand: see `help attached`"
+
+
+def obstacles_to_rejoin(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
+    """Say what would keep a member from stopping, or from starting with other data, whoever puts that in place."""
     etcd = member.etcd
     data = shlex.quote(member.data)
     yield from obstacles_to_restart(member, host, facts)
     yield from _unproven_data(member, host, facts)
-    if "wal-dir" in etcd.flags:
-        yield "it has a wal-dir, which cannot be swapped safely. Keep that setting, and restore by hand: see `help attached`"
     if host.data is Data.ABSENT and not (isinstance(etcd.runner, Unit | StaticPod) or etcd.container_user):
         yield f"{data} does not exist, and only the image knows etcd's user: create that directory for that user"
     if host.data is Data.UNKNOWN:

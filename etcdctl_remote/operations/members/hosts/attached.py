@@ -5,6 +5,9 @@ first start, beside the old data, and the owner's etcd then starts with the resu
 
 A reboot may start the owner's etcd at any time, and does no harm. Before the data is swapped, that etcd is either the
 removed member, which the others reject, or the learner. If the learner loses its data, the next run replaces it.
+
+A `wal-dir` cannot be swapped in one rename with the data. For such a member, the task makes its checks, and then prints
+the commands for the owner.
 """
 
 from __future__ import annotations
@@ -13,11 +16,14 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Self
+from urllib.parse import urlsplit
 
 from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....desired.inventory.value_checks import is_local
 from ....desired.layout import Layout
-from ....engine.installation.attached import stop_checks
+from ....engine.installation.attached import member_update, stop_checks
 from ....engine.installation.attached.installation import AttachedInstallation
+from ....engine.installation.attached.rejoin_by_hand import RejoinByHand
 from ....engine.installation.discovery import config
 from ....engine.installation.discovery.locate import Located
 from ....engine.rollout import membership
@@ -33,7 +39,7 @@ from ....observed.host.owners_files import read_files
 from ....observed.member.matching import member_of
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data
-from ....plan import conditions
+from ....plan import conditions, permit
 from ....plan.step import Plan, Stage
 from ....plan.steps.api_server import SECONDS, StartApiServer, StopApiServer
 from ....plan.steps.data import ASIDE
@@ -51,6 +57,7 @@ from ..replaced_member import Replacement
 from .interface import MemberHosts
 
 _PEER_URLS = "initial-advertise-peer-urls"
+_ALL_ADDRESSES = ("0.0.0.0", "::")  # noqa: S104
 _FOR_PEERS = (
     "name", "advertise-client-urls", "listen-peer-urls", "peer-", "experimental-peer-", "cipher-suites", "tls-",
     "heartbeat-interval", "election-timeout",
@@ -83,6 +90,18 @@ def _unsupported(why: str) -> Refused:
     return unchanged(Refused(Coded("not-managed", why), "use the tool that installed the cluster"))
 
 
+def _client_url(state: ClusterState, node: str) -> str:
+    """Choose a URL at which other hosts reach a member. If it advertises none, try the address that its peers use."""
+    member = next(member for member in state.members if member.id == state.hosts[node].member_id)
+    for url in member.client_urls:
+        host = urlsplit(url).hostname or ""
+        if not is_local(host) and host not in _ALL_ADDRESSES:
+            return url
+    advertised = urlsplit(next(iter(member.client_urls), "http://localhost:2379"))
+    address, _, _ = urlsplit(member.peer_urls[0]).netloc.rpartition(":")
+    return f"{advertised.scheme}://{address}:{advertised.port}"
+
+
 @dataclass(frozen=True)
 class AttachedHost(MemberHosts):
     """The host of an attached cluster on which both the old and the new member run."""
@@ -109,7 +128,7 @@ class AttachedHost(MemberHosts):
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
         stop_checks.refuse_bad_certificates(self.installation.observer)
         self._refuse_rejected(state)
-        data_obstacles = stop_checks.obstacles_to_new_data(
+        data_obstacles = stop_checks.obstacles_to_rejoin(
             self.located, state.hosts[self.node], self.surroundings
         )
         join_obstacles = () if self._successor(state, change) else self._obstacles_to_join(state, change)
@@ -123,7 +142,8 @@ class AttachedHost(MemberHosts):
             )
 
     def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
-        return replace(self, installation=self.installation.with_release(state, dry_run=dry_run))
+        uploads_nothing = dry_run or self._has_wal_dir
+        return replace(self, installation=self.installation.with_release(state, dry_run=uploads_nothing))
 
     def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
         """Plan a trial start of a member that has data: if only a setting is wrong, a new member would fail too."""
@@ -147,7 +167,7 @@ class AttachedHost(MemberHosts):
         successor = self._successor(state, change)
         if successor and not successor.learner:
             return
-        urls = (change.member_to_remove or self.installation.member(state, node)).peer_urls
+        urls = self._peer_urls(state, change)
         if successor is None:
             yield from self._first_start(state, change, members, urls)
         yield catching_up(StartEtcd(node, runner=self.runner), membership.listed_at(urls[0], node, state))
@@ -172,7 +192,64 @@ class AttachedHost(MemberHosts):
             )
 
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
+        if self._has_wal_dir and not self._successor(state, change):
+            permit.refuse_closed_gates(plan)
+            raise self._refusal_with_commands(state, change, permit.dangers(plan))
         return plan.with_notes(stop_checks.bound_units(self.node, self.surroundings))
+
+    @property
+    def _has_wal_dir(self) -> bool:
+        return "wal-dir" in self.located.etcd.flags
+
+    def _refusal_with_commands(
+        self, state: ClusterState, change: Replacement, dangers: Iterable[str]
+    ) -> Refused:
+        node = self.node
+        by_hand = self._by_hand(state, change)
+        lines = [
+            "run these commands in this order. If one fails, fix the cause, and run the task again for new commands. "
+            f"The old data is kept in {by_hand.aside}"
+        ]
+        if missing := [name for name in (by_hand.etcd[0], by_hand.etcdctl[0]) if "/" not in name]:
+            lines.append(f"first install {' and '.join(missing)} {self.cluster.version} on {node}")
+        if (source := self._source(state)) != state.leader:
+            lines.append(f"on this computer: `move-leader --to {source}`")
+        lines += [f"on {node}: `{command}`" for command in by_hand.commands()]
+        lines.append(f"on this computer: `replace-node --name {node}`")
+        lines.append("on this computer: `compare`")
+        message = f"{node} has a wal-dir, so its data must be replaced by hand"
+        warnings = "; ".join((*dangers, *stop_checks.bound_units(node, self.surroundings)))
+        return unchanged(Refused(message, "\n".join(lines), {node: warnings} if warnings else {}, rerun=True))
+
+    def _by_hand(self, state: ClusterState, change: Replacement) -> RejoinByHand:
+        connections = self.installation.observer.connections
+        member = connections.members[self.node]
+        etcdctl = member_update.find_etcdctl(self.installation.session.fleet.hosts[self.node], member)
+        options = member_update.etcdctl_options(
+            connections, self.node, _client_url(state, self._source(state))
+        )
+        etcd = member.etcd.program if member.etcd.program.startswith("/") else "etcd"  # a pod has an image
+        urls = self._peer_urls(state, change)
+        _, *flags = self._command(change.old.remaining_members(state.members), urls)
+        return RejoinByHand(
+            member,
+            old=change.member_to_remove,
+            peer_urls=urls,
+            etcdctl=(etcdctl or "etcdctl", *options),
+            etcd=(etcd, *flags),
+            stamp=change.old.stamp,
+        )
+
+    def _source(self, state: ClusterState) -> str:
+        """Choose the node whose database is copied. The comparison has approved the leader, or else all other members.
+
+        It must lead during the join: on 3.4, a follower's database may look older than the snapshot that the leader sends.
+        """
+        others = [name for name in state.serving if name != self.node]
+        return min(others, key=lambda name: name != state.leader)
+
+    def _peer_urls(self, state: ClusterState, change: Replacement) -> tuple[str, ...]:
+        return (change.member_to_remove or self.installation.member(state, self.node)).peer_urls
 
     def _refuse_rejected(self, state: ClusterState) -> None:
         """Refuse if the new member and its peers could not connect. It would stay in the member list as a dead learner."""

@@ -23,6 +23,7 @@ from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import HashingHost
+from tests.simulation.fake_hosts import command_result
 from tests.simulation.membership import lose_data, membership_world
 from tests.simulation.rejoining import RejoinWorld
 from tests.unit.operations.members.inventories import THREE_NODES
@@ -35,6 +36,8 @@ class RejoinHost(AttachedHost):
             return self.world.machines[self.name].paths.pop(Layout.PENDING_CHANGE)
         if command.script == scripts.load("etcdctl/hash"):
             return HashingHost(self.name, {}).run(command)
+        if command.script == scripts.load("attach/find_etcdctl"):
+            return command_result("")
         return super().run(command)
 
 
@@ -156,3 +159,53 @@ def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monk
     with pytest.raises(Refused, match=r"/ has 200 MiB free.*: free up [\d.]+ MiB there"):
         rejoin(desired, world)
     assert len(world.roster) == 3
+
+
+def give_wal_dir(monkeypatch):
+    found_member = attached.found_member
+
+    def with_wal_dir(machine):
+        member = found_member(machine)
+        return replace(member, etcd=replace(member.etcd, flags={**member.etcd.flags, "wal-dir": "/wal"}))
+
+    monkeypatch.setattr(attached, "found_member", with_wal_dir)
+
+
+def refusal(desired, world):
+    before = deepcopy(world)
+    with pytest.raises(Refused) as refused:
+        rejoin(desired, world)
+    assert (world.roster, world.machines) == (before.roster, before.machines)
+    return refused.value
+
+
+@pytest.mark.parametrize("fault", [damaged, emptied, alone, removed])
+def test_a_member_with_a_wal_dir_gets_commands(desired, world, monkeypatch, fault):
+    give_wal_dir(monkeypatch)
+    fault(world)
+    hint = refusal(desired, world).hint
+    assert (f"member remove {world.who['n1']:x}`" in hint) == (fault is not removed)
+    assert "first install etcd and etcdctl 3.6" in hint
+    assert "\non n1: `sudo systemctl stop theirs.service`\n" in hint
+
+
+def test_commands_for_a_healthy_leader_come_with_a_warning_and_a_handover(desired, world, monkeypatch):
+    give_wal_dir(monkeypatch)
+    refused = refusal(desired, world)
+    assert "is a healthy voter" in refused.hosts["n1"]
+    assert refused.hint.index("`move-leader --to n2`") < refused.hint.index("member remove")
+
+
+def test_no_commands_are_printed_that_would_cost_the_quorum(desired, world, monkeypatch):
+    give_wal_dir(monkeypatch)
+    world.stop("n2")
+    assert "member remove" not in str(refusal(desired, world))
+
+
+def test_a_learner_with_a_wal_dir_and_its_data_is_started_and_promoted(desired, world, monkeypatch):
+    give_wal_dir(monkeypatch)
+    world.stop("n1")
+    world.roster[world.who["n1"]].learner = True
+    rejoin(desired, world)
+    assert not world.roster[world.who["n1"]].learner
+    assert world.well() == 3

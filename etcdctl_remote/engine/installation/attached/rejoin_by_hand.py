@@ -1,0 +1,137 @@
+"""Spell the commands with which the owner replaces a member that has a `wal-dir`. Pure.
+
+They do what `replace-node` does: a temporary etcd makes a learner's first start beside the old data, and the result takes
+the place of that data. `replace-node` then finds a learner with its data, and starts and promotes it.
+
+In addition, the learner gets a copy of a voter's database. A leader that still has its whole log sends only that log,
+and the log lacks the keys of a restore that has overlooked the `wal-dir`. The copy knows which entries it contains, so
+etcd applies none twice. It is taken after the first start, because it must not be older than the learner's log.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ....observed.member.member_state import Member
+from ....plan.steps.data import ASIDE
+from ....plan.steps.first_start import CATCH_UP
+from ....plan.steps.restore import PREPARED
+from ....remote.runners import StaticPod
+from .connections import AttachedMember
+from .member_update import as_user, client_user
+
+_TEMPORARY_UNIT = "etcdctl-remote-join"
+
+
+@dataclass(frozen=True)
+class RejoinByHand:
+    """The commands for the host of one member."""
+
+    member: AttachedMember
+    old: Member | None
+    """Its entry in the member list, unless that is removed already."""
+    peer_urls: tuple[str, ...]
+    etcdctl: tuple[str, ...]
+    """etcdctl, and the options with which it reaches a voter that has the majority's data."""
+    etcd: tuple[str, ...]
+    """etcd, and the flags that say who the learner is and how it reaches its peers."""
+    stamp: str
+
+    @property
+    def aside(self) -> str:
+        """The folder for the old database and the old log, which has the layout of a data directory."""
+        return f"{self.member.data}/{ASIDE}.{self.stamp}"
+
+    def commands(self) -> Iterator[str]:
+        """List the commands in their order. The removal precedes the stop, so that one of two voters keeps a quorum."""
+        name = self.member.etcd.flags["name"]
+        if self.old:
+            yield self._request("member", "remove", f"{self.old.id:x}")
+        yield from self._stop()
+        yield from self._make_directories()
+        yield self._request("member", "add", name, "--learner", "--peer-urls", ",".join(self.peer_urls))
+        yield self._first_start()
+        yield f"sudo systemctl stop {_TEMPORARY_UNIT}"
+        yield from self._copy_database()
+        yield self._move_old_data()
+        yield self._move_new_data()
+
+    @property
+    def _user(self) -> str:
+        return self.member.etcd.user
+
+    @property
+    def _prepared(self) -> str:
+        """A new folder for each attempt, inside the one that `replace-node` removes at its end."""
+        return f"{self.member.data}/{PREPARED}/{self.stamp}"
+
+    def _request(self, *words: str) -> str:
+        return as_user(client_user(self.member), [*self.etcdctl, *words])
+
+    def _stop(self) -> Iterator[str]:
+        runner = self.member.etcd.runner
+        if not isinstance(runner, StaticPod):
+            yield f"sudo systemctl stop {shlex.quote(runner.service)}"
+        elif not runner.stopped:
+            yield shlex.join(["sudo", "mv", runner.manifest, runner.stopped_manifest])
+
+    def _make_directories(self) -> Iterator[str]:
+        """Make all that the moves need, even on a new disk. The `wal-dir` comes last: it may be inside the others."""
+        folders = (f"{self.member.data}/member/snap", f"{self.aside}/member/wal", self._prepared)
+        yield self._make_if_lost(self.member.data)
+        yield as_user(self._user, ["mkdir", "-p", "-m", "700", *folders])
+        yield self._make_if_lost(self.member.wal)
+
+    def _make_if_lost(self, directory: str) -> str:
+        path = shlex.quote(directory)
+        return f"sudo test -d {path} || sudo install -d -m 700 -o {shlex.quote(self._user)} {path}"
+
+    def _first_start(self) -> str:
+        """Spell what `scripts/attach/join.owner.sh` runs. The command returns once the learner has caught up."""
+        properties = [
+            "Type=notify",
+            f"TimeoutStartSec={CATCH_UP:.0f}",
+            f"User={self._user}",
+            *(f"SupplementaryGroups={group}" for group in self.member.etcd.groups),
+            f"WorkingDirectory={self._prepared}",
+            "Environment=ETCD_UNSUPPORTED_ARCH=arm64",
+        ]
+        etcd = [
+            *self.etcd,
+            "--data-dir=.",
+            "--initial-cluster-state=existing",
+            "--quota-backend-bytes=-1",
+            "--listen-client-urls=unix://localhost:0",
+        ]
+        options = [word for setting in properties for word in ("-p", setting)]
+        literal = [word.replace("$", "$$") for word in etcd]  # systemd expands variables
+        return shlex.join(["sudo", "systemd-run", "--collect", "--unit", _TEMPORARY_UNIT, *options, *literal])
+
+    def _copy_database(self) -> Iterator[str]:
+        database = f"{self._prepared}/member/snap/db"
+        yield self._request("snapshot", "save", database)
+        if client_user(self.member) != self._user:
+            yield shlex.join(["sudo", "chown", "-h", self._user, database])
+
+    def _move_old_data(self) -> str:
+        """Move the log's files and not their directory, which may be a mount point."""
+        aside = shlex.quote(f"{self.aside}/member")
+        return self._in_wal_dir(
+            f"mv {shlex.quote(self.member.data)}/member/snap {aside}",
+            f'find . -maxdepth 1 -name "*.wal" -exec mv -t {aside}/wal {{}} +',
+        )
+
+    def _move_new_data(self) -> str:
+        """Move the log last: its IDs tell `replace-node` that the learner has its data."""
+        new = shlex.quote(f"{self._prepared}/member")
+        return self._in_wal_dir(
+            f"mv {new}/snap {shlex.quote(self.member.data)}/member",
+            f"mv {new}/wal/*.wal .",
+            "sync",
+        )
+
+    def _in_wal_dir(self, *commands: str) -> str:
+        script = " && ".join((f"cd {shlex.quote(self.member.wal)}", *commands))
+        return as_user(self._user, ["sh", "-c", script])

@@ -1,0 +1,59 @@
+"""The printed commands for a member with a `wal-dir`, run by a real shell with stand-ins for etcd and systemd."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcdctl_remote.engine.installation.attached.certificates import Access, BorrowedFiles
+from etcdctl_remote.engine.installation.attached.connections import AttachedMember
+from etcdctl_remote.engine.installation.attached.rejoin_by_hand import RejoinByHand
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, OUR_UNIT
+
+STAND_INS = """sudo() { [ "$1" != -u ] || shift 2; "$@"; }
+systemctl() { :; }
+systemd-run() {
+  for word; do [[ $word != WorkingDirectory=* ]] || cd "${word#*=}"; done
+  mkdir -p member/{snap,wal}
+  echo -n empty >member/snap/db
+  echo -n new >member/wal/0.wal
+}
+etcdctl() { [ "$1" != snapshot ] || echo -n copied >"$3"; }
+"""
+
+
+def commands(data="/d", wal="/w", runner=OUR_UNIT, user="0", client_files=None):
+    etcd = FoundEtcd(runner, {"name": "n1", "data-dir": str(data), "wal-dir": str(wal)}, user)
+    member = AttachedMember(etcd, urlsplit("https://127.0.0.1:2379"), Access(client_files=client_files))
+    return list(RejoinByHand(member, None, ("https://n1:2380",), ("etcdctl",), ("etcd",), "1").commands())
+
+
+@pytest.mark.parametrize("has_data", [True, False])
+@pytest.mark.parametrize("wal", ["log", "data/wal", "data/member/wal"])
+def test_old_files_are_kept_and_new_ones_take_their_place_whatever_the_path(tmp_path, wal, has_data):
+    root = tmp_path / "it's a $(false) *"
+    for name in ("data/member/snap/db", f"{wal}/0.wal") if has_data else ():
+        (root / name).parent.mkdir(parents=True)
+        (root / name).write_text("old")
+    (tmp_path / "sync").symlink_to("/bin/true")
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+
+    for command in commands(root / "data", root / wal, user=str(os.getuid())):
+        subprocess.run(["bash", "-ec", STAND_INS + command], cwd=tmp_path, env=environment, check=True)
+
+    files = {str(path.relative_to(root)): path.read_text() for path in root.rglob("*") if path.is_file()}
+    kept = {f"data/moved-aside.1/member/{name}": "old" for name in ("snap/db", "wal/0.wal") if has_data}
+    assert files == {"data/member/snap/db": "copied", f"{wal}/0.wal": "new", **kept}
+
+
+def test_a_pods_manifest_goes_where_the_task_finds_it_again():
+    assert f"sudo mv {KUBEADM_ETCD.manifest} {KUBEADM_ETCD.stopped_manifest}" in commands(runner=KUBEADM_ETCD)
+
+
+def test_a_database_that_root_has_fetched_is_given_to_etcds_user():
+    printed = commands(user="etcd", client_files=BorrowedFiles("/c.crt", "/c.key", "0"))
+    assert "sudo chown -h etcd /d/etcdctl-remote.restored/1/member/snap/db" in printed
