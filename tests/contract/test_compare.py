@@ -252,4 +252,4 @@ def test_the_keys_of_another_side_are_counted_and_covered_by_prefixes(members):
     sides = sides_of(members, n1=1, n2=1, n3=1)
     assert sides["n2"].startswith("n2 has 2 keys that n1 lacks or has deleted, and 1 with another value")
     assert shlex.split(sides["n2"].split("`")[1])[3:] == ["--prefix", "/app/", "--prefix", "it's"]
-    assert sides["n3"].startswith("n3 had no key that n1 lacks")
+    assert sides["n3"].startswith("n3 had no v3 key that n1 lacks")

@@ -91,7 +91,7 @@ class DataChoice:
             return f"To get those writes back, make {away} reachable. {accept}"
         overlap = self._compare_databases()
         if overlap is Overlap.OTHERS_HAVE_ALL:
-            return f"But by now, they have all keys and values of its database. {accept}"
+            return f"But by now, they have all v3 keys and values of its database. {accept}"
         rebuild = advise_rebuild(self.ranking)
         rebuild = rebuild or f"keep its files, and try `recover --salvage --partial --node {self.ahead[0]}`"
         if overlap is Overlap.UNPROVEN:

@@ -13,7 +13,7 @@ from ..backups.surviving_logs import read_logs
 
 
 def never_ran(session: Session, state: ClusterState) -> frozenset[str]:
-    """Name the members without a log for which the member list, or all other logs, show that nothing is lost."""
+    """Name the members without a log for which the member list, or all other logs, show no earlier start."""
     cluster = session.cluster
     without_log = frozenset(name for name, host in state.hosts.items() if _has_no_log(cluster, host))
     if has_start_guard(cluster) or not without_log:
@@ -34,5 +34,5 @@ def _has_no_log(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether it has no log, and its settings still lead to the directory that it was attached with."""
     attached_with = cluster.attach.members.get(host.node, MemberPlace()).data_dir
     is_same_directory = host.installed is not None and attached_with in (None, host.installed.data)
-    has_no_keys = host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE)
-    return is_same_directory and host.endpoint is None and has_no_keys
+    looks_new = host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE)
+    return is_same_directory and host.endpoint is None and looks_new

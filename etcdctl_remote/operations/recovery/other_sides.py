@@ -46,7 +46,7 @@ class Side:
         if self.keys is None:
             return f"{self.node} may have keys that {chosen} lacks. {saved}"
         if not self.keys:
-            return f"{self.node} had no key that {chosen} lacks, except with a lease. {saved}"
+            return f"{self.node} had no v3 key that {chosen} lacks, except with a lease. {saved}"
         own_keys = f"{self.node} has {_count_keys(self.keys, chosen)}"
         return f"{own_keys}. This run saves its data as a backup. {self.advice(cluster)}"
 

@@ -50,6 +50,7 @@ from ....plan.steps.restore import MARGIN, PREPARED, Places
 from ....remote.runners import API_SERVER, Stoppable
 from ....values.codes import Coded
 from ....values.quantities import size
+from ...recovery.newer_data_part import NewerDataPart
 from .. import leave
 from ..join import catching_up, why_not_addable
 from ..promote import promoting
@@ -194,6 +195,7 @@ class AttachedHost(MemberHosts):
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         if self._has_wal_dir and not self._successor(state, change):
             permit.refuse_closed_gates(plan)
+            plan = plan.then(NewerDataPart(session).forecast(plan))  # no part sees a plan that is refused
             raise self._refusal_with_commands(state, change, permit.dangers(plan))
         return plan.with_notes(stop_checks.bound_units(self.node, self.surroundings))
 
