@@ -55,8 +55,7 @@ class RejoinByHand:
         yield self._first_start()
         yield f"sudo systemctl stop {_TEMPORARY_UNIT}"
         yield from self._copy_database()
-        yield self._move_old_data()
-        yield self._move_new_data()
+        yield from self._swap_data()
 
     @property
     def _user(self) -> str:
@@ -115,23 +114,18 @@ class RejoinByHand:
         if client_user(self.member) != self._user:
             yield shlex.join(["sudo", "chown", "-h", self._user, database])
 
-    def _move_old_data(self) -> str:
+    def _swap_data(self) -> Iterator[str]:
+        """Move the new log last: its IDs tell `replace-node` that the learner has its data."""
+        in_use = f"{self.member.data}/member"
+        old = f"{self.aside}/member"
+        new = f"{self._prepared}/member"
+        yield as_user(self._user, ["mv", f"{in_use}/snap", old])
+        yield self._move_log(self.member.wal, f"{old}/wal")
+        yield as_user(self._user, ["mv", f"{new}/snap", in_use])
+        yield self._move_log(f"{new}/wal", self.member.wal)
+        yield shlex.join(["sudo", "sync", "-f", in_use, self.member.wal])
+
+    def _move_log(self, source: str, target: str) -> str:
         """Move the log's files and not their directory, which may be a mount point."""
-        aside = shlex.quote(f"{self.aside}/member")
-        return self._in_wal_dir(
-            f"mv {shlex.quote(self.member.data)}/member/snap {aside}",
-            f'find . -maxdepth 1 -name "*.wal" -exec mv -t {aside}/wal {{}} +',
-        )
-
-    def _move_new_data(self) -> str:
-        """Move the log last: its IDs tell `replace-node` that the learner has its data."""
-        new = shlex.quote(f"{self._prepared}/member")
-        return self._in_wal_dir(
-            f"mv {new}/snap {shlex.quote(self.member.data)}/member",
-            f"mv {new}/wal/*.wal .",
-            "sync",
-        )
-
-    def _in_wal_dir(self, *commands: str) -> str:
-        script = " && ".join((f"cd {shlex.quote(self.member.wal)}", *commands))
-        return as_user(self._user, ["sh", "-c", script])
+        find = ["find", ".", "-maxdepth", "1", "-name", "*.wal", "-exec", "mv", "-t", target, "{}", "+"]
+        return as_user(self._user, ["env", "-C", source, *find])

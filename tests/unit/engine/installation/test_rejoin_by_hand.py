@@ -16,6 +16,7 @@ from etcdctl_remote.remote.runners import KUBEADM_ETCD, OUR_UNIT
 
 STAND_INS = """sudo() { [ "$1" != -u ] || shift 2; "$@"; }
 systemctl() { :; }
+sync() { :; }
 systemd-run() {
   for word; do [[ $word != WorkingDirectory=* ]] || cd "${word#*=}"; done
   mkdir -p member/{snap,wal}
@@ -39,11 +40,9 @@ def test_old_files_are_kept_and_new_ones_take_their_place_whatever_the_path(tmp_
     for name in ("data/member/snap/db", f"{wal}/0.wal") if has_data else ():
         (root / name).parent.mkdir(parents=True)
         (root / name).write_text("old")
-    (tmp_path / "sync").symlink_to("/bin/true")
-    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
 
     for command in commands(root / "data", root / wal, user=str(os.getuid())):
-        subprocess.run(["bash", "-ec", STAND_INS + command], cwd=tmp_path, env=environment, check=True)
+        subprocess.run(["bash", "-ec", STAND_INS + command], cwd=tmp_path, check=True)
 
     files = {str(path.relative_to(root)): path.read_text() for path in root.rglob("*") if path.is_file()}
     kept = {f"data/moved-aside.1/member/{name}": "old" for name in ("snap/db", "wal/0.wal") if has_data}
