@@ -6,14 +6,14 @@ import shutil
 from dataclasses import replace
 
 from tests import released
-from tests.cluster.database_load import fill_with_text
+from tests.cluster.database_load import fill_with_text, writing
 
 from .program import CHECKOUT, Program
 from .rounds import TEXT, Bench
 
 LAST_RELEASE = list(released.COMMITS)[-1]
 THIS_VERSION = "this version"
-TASKS = ("deploy", "health", "rotate-certs", "backup")
+TASKS = ("deploy", "health", "health under writes", "rotate-certs", "backup")
 
 
 def compare_with_last_release(bench: Bench) -> None:
@@ -42,6 +42,8 @@ def _measure_tasks(bench: Bench, program: Program, version: str) -> None:
     shutil.rmtree(program.inventory.with_name("backups"), ignore_errors=True)
     bench.measure(f"deploy, {version}", program.deploy())
     bench.measure(f"health, {version}", program.health())
+    with bench.client() as client, writing(client):
+        bench.measure(f"health under writes, {version}", program.health())
     bench.measure(f"rotate-certs, {version}", program.rotate())
     with bench.client() as client:
         fill_with_text(client, TEXT)

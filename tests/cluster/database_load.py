@@ -11,6 +11,7 @@ import ssl
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -83,6 +84,26 @@ def fill_with_text(ask: GatewayClient, size: int) -> None:
             for part in range(EACH)
         ]
         ask("/v3/kv/txn", {"success": puts})
+
+
+@contextmanager
+def writing(ask: GatewayClient) -> Iterator[None]:
+    """Write one key up to 50 times a second during the block, for ten minutes at most."""
+    ended = threading.Event()
+
+    def write() -> None:
+        for _ in range(30_000):
+            ask("/v3/kv/put", {"key": text(b"busy"), "value": text(b"value")})
+            if ended.wait(0.02):
+                return
+
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            ended.set()
+        writer.result()
 
 
 def document() -> bytes:
