@@ -67,7 +67,7 @@ class Baseline:
         return bool(self.fell_from) and not self.name
 
 
-class Decision(StrEnum):
+class DataDecision(StrEnum):
     """What has become of a member's newer data. The journal stores the values: never change one."""
 
     OPEN = "open"
@@ -90,7 +90,7 @@ class NewerMember:
     """The revision of its database; 0 if unknown."""
     at: datetime
     """When this was recorded."""
-    decision: Decision = Decision.OPEN
+    decision: DataDecision = DataDecision.OPEN
 
 
 def beside(inventory: Path) -> Path:

@@ -25,7 +25,7 @@ from ...observed.diagnosis.data_loss import describe_damage, with_remains
 from ...observed.diagnosis.split import describe_split
 from ...observed.member.member_state import Endpoint
 from ...observed.state import ClusterState, Data
-from ...plan.journal_entries import Decision
+from ...plan.journal_entries import DataDecision
 from ...salvage.findings import Examination
 from ...salvage.method import Outcome
 from ..patroni import old_keys
@@ -103,7 +103,7 @@ class CopySurvey:
             copy = self._with_files(copy, name, (config.data, config.wal))
         if name in self.anew:
             return replace(copy, side=ANEW)
-        if name in self.newer and self.newer[name].decision is Decision.GIVEN_UP:
+        if name in self.newer and self.newer[name].decision is DataDecision.GIVEN_UP:
             return replace(copy, side=ENDED)
         return replace(copy, side=name) if describe_split(self.state) else copy
 

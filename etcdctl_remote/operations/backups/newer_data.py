@@ -17,7 +17,7 @@ from ...engine.session.session import Session
 from ...observed.diagnosis.data_loss import voter_count
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, Data, HostState, quorum
-from ...plan.journal_entries import Baseline, Decision, NewerMember
+from ...plan.journal_entries import Baseline, DataDecision, NewerMember
 from ..patroni import old_keys
 from .baselines import local_baselines, observed_fall, stored_fall_since
 from .newer_records import NewerMembers, remembered, undecided
@@ -72,7 +72,9 @@ def accept_serving_data(session: Session, records: NewerMembers, agreement: Agre
     """Record that the operator has chosen the data of a backup with this `agreement`, by `backup --accept`."""
     agreeing = agreement.members if agreement and agreement.verdict is Confirmation.CONFIRMED else ()
     for name, record in records.items():
-        session.announce(replace(record, decision=Decision.AGREES if name in agreeing else Decision.GIVEN_UP))
+        session.announce(
+            replace(record, decision=DataDecision.AGREES if name in agreeing else DataDecision.GIVEN_UP)
+        )
 
 
 def follow_acceptance(session: Session, state: ClusterState, baselines: Sequence[Baseline]) -> None:
@@ -80,8 +82,8 @@ def follow_acceptance(session: Session, state: ClusterState, baselines: Sequence
     if not state.has_quorum or not state.endpoints or observed_fall(baselines, state):
         return
     for record in remembered(session.cluster, state).values():
-        if record.decision is Decision.OPEN and stored_fall_since(session.cluster, record.at):
-            _remember(session, replace(record, decision=Decision.GIVEN_UP))
+        if record.decision is DataDecision.OPEN and stored_fall_since(session.cluster, record.at):
+            _remember(session, replace(record, decision=DataDecision.GIVEN_UP))
 
 
 def _logs_ahead(session: Session, state: ClusterState, down: Mapping[str, HostState]) -> NewerMembers:
@@ -150,7 +152,7 @@ def _record_of(session: Session, state: ClusterState, log: Survivor) -> NewerMem
         log_id=state.hosts[log.node].log_id,
         revision=database.revision or 0,
         at=datetime.now(UTC),
-        decision=Decision.GIVEN_UP if _accepted_after(session, log.written) else Decision.OPEN,
+        decision=DataDecision.GIVEN_UP if _accepted_after(session, log.written) else DataDecision.OPEN,
     )
 
 

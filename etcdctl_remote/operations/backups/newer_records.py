@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
-from ...plan.journal_entries import Decision, Entry, NewerMember, beside, entries, read_lines
+from ...plan.journal_entries import DataDecision, Entry, NewerMember, beside, entries, read_lines
 
 if TYPE_CHECKING:
     from ...observed.state import ClusterState
@@ -29,7 +29,7 @@ def read_records(cluster: ClusterSpec) -> NewerMembers:
         for entry in entries(line for line in read_lines(beside(cluster.source)) if '"newer-data"' in line):
             if entry["event"] == "newer-data" and (record := _parse(entry)):
                 records[record.host] = record
-    return {name: record for name, record in records.items() if record.decision is not Decision.AGREES}
+    return {name: record for name, record in records.items() if record.decision is not DataDecision.AGREES}
 
 
 def remembered(cluster: ClusterSpec, state: ClusterState) -> NewerMembers:
@@ -40,7 +40,7 @@ def remembered(cluster: ClusterSpec, state: ClusterState) -> NewerMembers:
 
 
 def undecided(records: NewerMembers) -> list[str]:
-    return sorted(name for name, record in records.items() if record.decision is Decision.OPEN)
+    return sorted(name for name, record in records.items() if record.decision is DataDecision.OPEN)
 
 
 def _still_applies(record: NewerMember, state: ClusterState) -> bool:
@@ -63,6 +63,6 @@ def _parse(entry: Entry) -> NewerMember | None:
             log_id=entry["log_id"],
             revision=entry["revision"],
             at=datetime.fromisoformat(entry["at"]),
-            decision=Decision(entry["decision"]),
+            decision=DataDecision(entry["decision"]),
         )
     return None

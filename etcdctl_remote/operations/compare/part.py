@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from ...engine.change import ChangeRun, Part
 from ...errors import Failed
 from ...plan.step import Plan
+from ...plan.steps.membership import PromoteMember
 from ...plan.unsafe_starts import starting
 from ...values.codes import Coded
-from .revisions import COMPARE, observed_gap
+from .revisions import COMPARE, RevisionGap, observed_gap
 
 
 @dataclass(eq=False)
@@ -27,6 +28,20 @@ class RevisionsPart(Part):
         # Observe again, because the last answer from a host may be that of a member which the plan has removed.
         if gap := observed_gap(session.fleet, session.observe()):
             if not self.is_repair or starting(plan.steps).intersection(gap.minority):
-                raise Failed(Coded("data-differs", f"the plan ran, but {gap.description}"), COMPARE)
+                raise Failed(
+                    Coded("data-differs", f"the plan ran, but {gap.description}"), _advise(plan, gap)
+                )
             session.ui.warn(gap.advice)
         return Plan("")
+
+
+def _advise(plan: Plan, gap: RevisionGap) -> str:
+    """A member that has just joined would be no better after another replacement."""
+    joined = {step.target for step in plan.steps if isinstance(step, PromoteMember)}
+    if not joined.issuperset(gap.lower):
+        return COMPARE
+    return (
+        "the leader's log may lack keys that its database has, as after a restore by hand, so every new member lacks "
+        "them. To give all members a new log, with an outage, stop the clients, and run `backup`, then "
+        "`restore --from latest`"
+    )

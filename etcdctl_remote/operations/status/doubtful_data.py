@@ -10,7 +10,7 @@ from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt
 from ...observed.diagnosis.data_loss import advise_replacement
 from ...observed.state import ClusterState, Data, HostState
-from ...plan.journal_entries import Decision
+from ...plan.journal_entries import DataDecision
 from ...values.codes import Coded
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_advice import DataChoice, describe_given_up, describe_newer
@@ -34,7 +34,7 @@ def _replacements(
 ) -> Iterator[tuple[str, Coded]]:
     cluster = session.cluster
     for name, record in records.items():
-        if name in state.hosts and record.decision is Decision.GIVEN_UP:
+        if name in state.hosts and record.decision is DataDecision.GIVEN_UP:
             yield name, _with_fix(describe_given_up(name), advise_replacement(cluster, state, name))
     others = [name for name, host in state.hosts.items() if name not in records and not _has_lost_data(host)]
     for name in empty_beside_restored(session, state, others):
@@ -48,11 +48,11 @@ def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]
     faults = {
         name: describe_newer(state, ahead) if name in ahead else describe_given_up(name) for name in records
     }
-    return {name: Coded(fault.code, f"{fault}; see `status`") for name, fault in faults.items()}
+    return {name: fault.reworded(f"{fault}; see `status`") for name, fault in faults.items()}
 
 
 def _with_fix(fault: Coded, fix: str) -> Coded:
-    return Coded(fault.code, f"{fault}: {fix}")
+    return fault.reworded(f"{fault}: {fix}")
 
 
 def _has_lost_data(host: HostState) -> bool:

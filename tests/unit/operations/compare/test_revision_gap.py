@@ -7,11 +7,15 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.engine.change import ChangeRun
 from etcdctl_remote.engine.session.duties import upkeep
 from etcdctl_remote.errors import CommandFailed, Failed
 from etcdctl_remote.observed.member.member_state import Endpoint
+from etcdctl_remote.operations.compare.part import RevisionsPart
 from etcdctl_remote.operations.compare.revisions import find_gap
 from etcdctl_remote.operations.deploy.restart import restart
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.membership import PromoteMember
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.damaged_cluster import Base, Fate
 from tests.simulation.disasters import new_rescuer
@@ -86,3 +90,11 @@ def test_a_change_fails_afterwards_but_a_repair_only_for_a_member_that_it_starte
     for node, repair in (("n2", False), ("n3", True)):
         with pytest.raises(Failed, match="the plan ran, but the members serve different data"):
             restart_one(node, repair=repair)
+
+
+def test_a_new_member_without_the_keys_is_not_told_to_join_again(with_empty_n3):
+    session = with_empty_n3.session()
+    session.observe()
+    plan = Plan("add", (Stage("Promote", (PromoteMember("n1", "n3", "", ()),)),))
+    with pytest.raises(Failed, match="`backup`, then `restore --from latest`"):
+        RevisionsPart(is_repair=False).finish(ChangeRun(session, None, ()), plan)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from copy import deepcopy
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
@@ -11,11 +12,14 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.installation.attached.installation import AttachedInstallation
 from etcdctl_remote.engine.rollout import pending_change
+from etcdctl_remote.engine.session.observer import Observer
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.diagnosis.faults import diagnose
 from etcdctl_remote.observed.diagnosis.split import describe_split
 from etcdctl_remote.observed.host.file_state import Disk
 from etcdctl_remote.operations.members.replace import replace_node
+from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import NewerMember, beside
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation import attached
 from tests.simulation.attached import AttachedHost, attached_session
@@ -36,7 +40,7 @@ class RejoinHost(AttachedHost):
             return self.world.machines[self.name].paths.pop(Layout.PENDING_CHANGE)
         if command.script == scripts.load("etcdctl/hash"):
             return HashingHost(self.name, {}).run(command)
-        if command.script == scripts.load("attach/find_etcdctl"):
+        if command.script in map(scripts.load, ("attach/find_etcdctl", "data/list_aside")):
             return command_result("")
         return super().run(command)
 
@@ -200,6 +204,17 @@ def test_no_commands_are_printed_that_would_cost_the_quorum(desired, world, monk
     give_wal_dir(monkeypatch)
     world.stop("n2")
     assert "member remove" not in str(refusal(desired, world))
+
+
+def test_no_commands_are_printed_that_would_give_up_newer_data(desired, world, monkeypatch):
+    give_wal_dir(monkeypatch)
+    world.stop("n1")
+    state = world.observe()
+    monkeypatch.setattr(Observer, "last_seen", state)
+    (cluster_id,) = state.cluster_ids
+    record = NewerMember("n1", cluster_id, world.who["n1"], "", 9, datetime.now(UTC))
+    Journal(beside(desired.cluster.source))(record)
+    assert refusal(desired, world).code == "newer-data"
 
 
 def test_a_learner_with_a_wal_dir_and_its_data_is_started_and_promoted(desired, world, monkeypatch):
