@@ -1,4 +1,4 @@
-"""Certificates with EC keys, right and wrong, made without any code of the product."""
+"""Certificates, right and wrong, made without any code of the product."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ class Certificate:
     usages: tuple = (SERVER, CLIENT)
     days: tuple = (-500, 3650)
     """Its first and its last day, counted from today."""
-    key: ec.EllipticCurvePrivateKey = field(default_factory=new_key)
+    key: object = field(default_factory=new_key)
+    names: tuple = ()
+    extensions: tuple = ()
+    """They are added, or replace the usual ones of their kind."""
 
     def pem(self):
         signer = self.issuer or self
@@ -40,13 +43,17 @@ class Certificate:
         builder = x509.CertificateBuilder(
             _subject(signer), _subject(self), self.key.public_key(), x509.random_serial_number(), first, last
         )
-        builder = builder.add_extension(x509.BasicConstraints(self.issuer is None, None), critical=True)
-        if self.issuer:
-            builder = builder.add_extension(x509.ExtendedKeyUsage(self.usages), critical=False)
-        if self.addresses:
-            names = [x509.IPAddress(ipaddress.ip_address(address)) for address in self.addresses]
-            builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
+        for extension in {each.oid: each for each in (*self._usual_extensions(), *self.extensions)}.values():
+            builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
         return builder.sign(signer.key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+
+    def _usual_extensions(self):
+        yield x509.BasicConstraints(self.issuer is None, None)
+        if self.issuer and self.usages:
+            yield x509.ExtendedKeyUsage(self.usages)
+        addresses = (x509.IPAddress(ipaddress.ip_address(address)) for address in self.addresses)
+        if names := [*addresses, *map(x509.DNSName, self.names)]:
+            yield x509.SubjectAlternativeName(names)
 
 
 def key_pem(key):

@@ -25,7 +25,7 @@ sed -i '/^hosts:/d' /etc/nsswitch.conf; echo 'hosts: files' >>/etc/nsswitch.conf
 LINK_PROGRAMS = """set -e; rm -f /usr/local/bin/etcd*
 find /opt/etcd -type f -name 'etcd*' -perm -100 -exec ln -t /usr/local/bin {} +; rm -r /opt/etcd"""
 WIPE = f"""systemctl stop --no-block etcd planted; systemctl kill -s KILL etcd; systemctl stop etcd planted
-systemctl reset-failed; iptables -w -F INPUT
+systemctl reset-failed; iptables -w -F INPUT; iptables -w -F OUTPUT
 rm -rf /etc/etcd {DATA} {UNIT} /var/lib/etcdctl-remote
 journalctl -q --sync; journalctl -q --rotate --vacuum-time=1us; :"""
 UNPACK = 'set -e; echo "$1" | base64 -d | tar -C / -xpf -; shift; rm -f "$@"'
@@ -45,6 +45,8 @@ class HandMade:
         self.lab = replace(lab, nodes=lab.nodes[:-1])
         self.client = lab.nodes[-1]
         self.ca = Certificate(CA_NAME)
+        self.application = Certificate("application", self.ca, usages=(CLIENT,))
+        """What the oracle shows to the members."""
         self.working = working([host_of(node) for node in self.lab.nodes], host_of(self.client), self.ca)
         self.setups = {}
         self.style = ""
@@ -60,7 +62,7 @@ class HandMade:
         self.setups = {}
         self.style = style
         self.has_key = False
-        self.give_client(oracle.CERTIFICATE, Certificate("application", self.ca, usages=(CLIENT,)))
+        self.give_client(oracle.CERTIFICATE, self.application)
         self.edit(self.working | (changed or {}))
         each(self.lab.nodes, self._start)
 
@@ -114,6 +116,8 @@ class HandMade:
     def _start(self, node):
         setup = self.setups[node.name]
         execute(node, OWN_DATA, setup.data_owner)
+        for command in setup.commands:
+            execute(node, command)
         for port, target in setup.closed.items():
             execute(node, CLOSE, port, target)
         for port in setup.taken:

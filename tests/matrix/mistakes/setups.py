@@ -53,6 +53,8 @@ class Setup:
     certificates: dict
     """What each certificate among the files says, by its path."""
     limits: dict = field(default_factory=dict)
+    options: tuple = ()
+    """More lines of the unit's section `Service`. They come last, so they override the usual ones."""
     variables: dict = field(default_factory=dict)
     """Those that the unit itself sets."""
     closed: dict = field(default_factory=dict)
@@ -60,6 +62,8 @@ class Setup:
     taken: tuple = ()
     """The ports on which another process listens."""
     data_owner: str = USER
+    commands: tuple = ()
+    """What root runs on the host before etcd starts."""
 
     def with_settings(self, changes):
         """Return the setup with other settings; None removes one."""
@@ -68,6 +72,12 @@ class Setup:
     def with_files(self, changes):
         """Return the setup with other files; None removes one."""
         return replace(self, files=_merged(self.files, changes))
+
+    def with_options(self, *lines):
+        return replace(self, options=(*self.options, *lines))
+
+    def with_commands(self, *commands):
+        return replace(self, commands=(*self.commands, *commands))
 
 
 def working(hosts, client, ca):

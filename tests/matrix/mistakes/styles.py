@@ -11,7 +11,7 @@ UNIT = "/etc/systemd/system/etcd.service"
 VARIABLES = "/etc/etcd/etcd.env"
 CONFIG = "/etc/etcd/etcd.yaml"
 PROGRAM = "/usr/local/bin/etcd"
-_IN_SECTIONS = ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth")
+_IN_SECTIONS = ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "auto-tls")
 
 
 def variable(setting):
@@ -42,7 +42,7 @@ def all_files(setup, style):
     else:
         lines.append(f"ExecStart={PROGRAM} --config-file {CONFIG}")
         texts[CONFIG] = _config(setup.settings)
-    texts[UNIT] = _unit(lines)
+    texts[UNIT] = _unit([*lines, *setup.options])
     return setup.files | {path: File(text.encode()) for path, text in texts.items()}
 
 

@@ -1,0 +1,47 @@
+"""What the tasks must do on a cluster that is set up in an unusual way, and works."""
+
+from __future__ import annotations
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive
+from tests.lab.fixture_types import NEWEST
+from tests.matrix.mistakes import oracle
+
+
+def assert_accepted(cluster, change, *, version=NEWEST, style="variables", attach=None):
+    """Give every member the setup that `change` makes of the usual one, and run the tasks."""
+    attach_working(cluster, change, version=version, style=style, attach=attach)
+    assert_tasks_pass(cluster)
+
+
+def attach_working(cluster, change, *, version=NEWEST, style="variables", attach=None):
+    """A restart by systemd decides whether the set-up works. `attach` has more keys for the inventory."""
+    cluster.create_working(version, style, {name: change(setup) for name, setup in cluster.working.items()})
+    execute(cluster.lab.node("n2"), "timeout 40 systemctl restart etcd")
+    cluster.await_working()
+    print(adopting.attach(cluster.lab))
+    if attach:
+        adopting.edit(cluster.lab, attach=attach)
+
+
+def assert_tasks_pass(cluster):
+    """Run all tasks before any is judged, so that a failure shows them all."""
+    before = attached.processes(cluster.lab)
+    commands = ("status -o json", "check", "restart -y", "backup")
+    runs = {command: drive.run(cluster.lab, *command.split()) for command in commands}
+    for command, done in runs.items():
+        print(f"$ {command}\n{done}")
+    assert {command: done.code for command, done in runs.items()} == dict.fromkeys(commands, 0)
+    status = runs["status -o json"].json()
+    assert (status["state"], status["advice"]) == ("healthy", [])
+    assert not any(old == new for old, new in zip(before, attached.processes(cluster.lab), strict=True))
+    assert oracle.ask(cluster, seconds=5).unusable == {}
+
+
+def assert_restart_refused(cluster, *words):
+    """A dry run and a real one refuse with all these words, and stop no member."""
+    before = attached.processes(cluster.lab)
+    for flag in ("--dry-run", "-y"):
+        done = attached.run(cluster.lab, f"restart {flag}", 4)
+        assert [word for word in words if word not in " ".join(done.err.split())] == []
+    assert attached.processes(cluster.lab) == before

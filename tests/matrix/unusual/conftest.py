@@ -1,0 +1,20 @@
+"""The hand-made cluster of the part `mistakes`, on a lab whose networks are put back afterwards."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.matrix.mistakes.hand_made import hand_made
+
+# The engine mounts /etc/hosts, so it can only be overwritten. Its own rules in the table `nat` must stay.
+PUT_BACK = """kept=$(grep -v '[.]test$' /etc/hosts); echo "$kept" >/etc/hosts
+iptables -w -t nat -S | sed -n '/--comment unusual/s/^-A/-D/p' | xargs -rL 1 iptables -w -t nat"""
+
+
+@pytest.fixture
+def cluster(lab_factory, release):
+    with hand_made(lab_factory(4), release) as cluster:
+        yield cluster
+        each(cluster.whole_lab.nodes, lambda node: execute(node, PUT_BACK))

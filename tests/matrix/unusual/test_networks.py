@@ -1,0 +1,60 @@
+"""Names, translations and firewalls through which etcd gets, and an operator's login may not."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from tests.matrix.mistakes.setups import File
+
+from .acceptance import assert_accepted
+from .changes import (
+    behind_nat,
+    hosts_lines,
+    hosts_of,
+    only_etcd_reaches_peers,
+    with_peer_names,
+    with_peer_urls,
+)
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.mark.parametrize("target", ["REJECT", "DROP"])
+def test_firewall_that_lets_only_etcds_user_reach_the_peers(cluster, target):
+    assert_accepted(cluster, lambda setup: only_etcd_reaches_peers(setup, target))
+
+
+def test_peer_names_that_only_etcds_own_hosts_file_has(cluster):
+    def own_names(setup):
+        setup = with_peer_names(setup, cluster).with_files(
+            {"/etc/etcd/hosts": File(hosts_lines(cluster).encode())}
+        )
+        return setup.with_options("BindReadOnlyPaths=/etc/etcd/hosts:/etc/hosts")
+
+    assert_accepted(cluster, own_names)
+
+
+def test_peer_names_behind_nat(cluster):
+    assert_accepted(cluster, lambda setup: behind_nat(setup, cluster))
+
+
+def test_peer_port_that_is_forwarded(cluster):
+    forward = "-p tcp --dport 12380 -m comment --comment unusual -j REDIRECT --to-ports 2380"
+
+    def forwarded(setup):
+        setup = with_peer_urls(setup, cluster, lambda host: [f"https://{host.address}:12380"])
+        return setup.with_commands(f"iptables -w -t nat -A PREROUTING {forward}")
+
+    assert_accepted(cluster, forwarded)
+
+
+def test_proxy_for_everything_but_the_peers(cluster):
+    peers = ",".join(host.address for host in hosts_of(cluster))
+
+    def with_proxy(setup):
+        variables = {"HTTPS_PROXY": f"http://{setup.client.address}:3128", "NO_PROXY": peers}
+        return replace(setup, variables=variables)
+
+    assert_accepted(cluster, with_proxy)

@@ -1,0 +1,133 @@
+"""Options of systemd that change what etcd sees, or how it starts."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.matrix.mistakes.setups import DATA, PKI, USER
+from tests.matrix.mistakes.styles import PROGRAM
+
+from .acceptance import assert_accepted
+from .changes import give_keys_to_root, move_files, replace_in_settings
+
+pytestmark = pytest.mark.cluster
+
+VAULT = "/etc/etcd/vault"
+SANDBOX = (
+    "ProtectSystem=strict",
+    f"ReadWritePaths={DATA}",
+    "ProtectHome=yes",
+    "PrivateTmp=yes",
+    "PrivateDevices=yes",
+    "ProtectProc=invisible",
+    "NoNewPrivileges=yes",
+    "CapabilityBoundingSet=",
+    "RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK",
+    "SystemCallFilter=@system-service",
+    "MemoryDenyWriteExecute=yes",
+    "UMask=0077",
+)
+
+
+def options(*lines):
+    return lambda setup: setup.with_options(*lines)
+
+
+def in_vault(setup):
+    """Keep the certificates and keys where only root reads them."""
+    return move_files(give_keys_to_root(setup), VAULT).with_commands(f"chmod 700 {VAULT}")
+
+
+def with_credentials(setup, folder):
+    return replace_in_settings(in_vault(setup), f"{PKI}/", f"{folder}/tls_").with_options(
+        f"LoadCredential=tls:{VAULT}"
+    )
+
+
+def test_strict_sandbox(cluster):
+    assert_accepted(cluster, options(*SANDBOX))
+
+
+def test_only_etcd_may_be_executed(cluster):
+    assert_accepted(cluster, options("NoExecPaths=/", f"ExecPaths={PROGRAM} /usr/lib"))
+
+
+def test_empty_file_systems_over_var_and_run(cluster):
+    hidden = options("TemporaryFileSystem=/var:ro /run:ro", f"BindPaths={DATA} /run/systemd/notify")
+    assert_accepted(cluster, hidden)
+
+
+def test_certificates_mounted_from_another_folder(cluster):
+    def mount(setup):
+        return move_files(setup, VAULT).with_options(f"BindReadOnlyPaths={VAULT}:{PKI}")
+
+    assert_accepted(cluster, mount)
+
+
+def test_data_mounted_from_another_folder(cluster):
+    def mount(setup):
+        setup = setup.with_commands(f"install -d -m 700 -o {USER} /srv/etcd")
+        return setup.with_options(f"BindPaths=/srv/etcd:{DATA}")
+
+    assert_accepted(cluster, mount)
+
+
+def test_keys_of_root_read_by_a_capability(cluster):
+    def capable(setup):
+        return give_keys_to_root(setup).with_options("AmbientCapabilities=CAP_DAC_OVERRIDE")
+
+    assert_accepted(cluster, capable)
+
+
+def test_credentials_named_by_their_variable(cluster):
+    assert_accepted(cluster, lambda setup: with_credentials(setup, "${CREDENTIALS_DIRECTORY}"), style="flags")
+
+
+def test_credentials_named_by_their_path(cluster):
+    assert_accepted(cluster, lambda setup: with_credentials(setup, "/run/credentials/etcd.service"))
+
+
+def test_dynamic_user_with_a_state_directory(cluster):
+    def dynamic(setup):
+        setup = with_credentials(setup, "%d").with_settings({"data-dir": "%S/etcd-state"})
+        return setup.with_options("User=etcd-dynamic", "DynamicUser=yes", "StateDirectory=etcd-state")
+
+    assert_accepted(cluster, dynamic, style="flags")
+
+
+def test_data_directory_named_by_a_variable_of_systemd(cluster):
+    def by_variable(setup):
+        setup = setup.with_settings({"data-dir": "${STATE_DIRECTORY}", "name": "%H"})
+        return setup.with_options("StateDirectory=etcd", "StateDirectoryMode=0700")
+
+    assert_accepted(cluster, by_variable, style="flags")
+
+
+def test_keys_copied_into_a_private_tmp_before_each_start(cluster):
+    def copy(setup):
+        setup = replace_in_settings(in_vault(setup), PKI, "/tmp/ssl")
+        command = f"ExecStartPre=!/bin/sh -c 'cp -r {VAULT} /tmp/ssl && chown -R {USER} /tmp/ssl'"
+        return setup.with_options("PrivateTmp=yes", command)
+
+    assert_accepted(cluster, copy)
+
+
+def test_files_of_variables_named_by_a_pattern(cluster):
+    assert_accepted(cluster, options("EnvironmentFile=", "EnvironmentFile=/etc/etcd/*.env"))
+
+
+def test_simple_service_that_starts_etcd_through_a_shell(cluster):
+    command = f'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) {PROGRAM}"'
+    assert_accepted(cluster, options("Type=simple", "ExecStart=", command), version="3.4.23")
+
+
+def test_program_with_the_version_in_its_name(cluster):
+    def renamed(setup):
+        setup = setup.with_commands(f"ln {PROGRAM} {PROGRAM}-3.6")
+        return setup.with_options("ExecStart=", f"ExecStart={PROGRAM}-3.6")
+
+    assert_accepted(cluster, renamed)
+
+
+def test_low_limits(cluster):
+    assert_accepted(cluster, options("LimitNOFILE=256", "TasksMax=20", "MemoryMax=200M", "Nice=5"))
