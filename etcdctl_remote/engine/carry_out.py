@@ -43,10 +43,10 @@ def carry_out(
     refuse_unlinked_log(plan, state)
     refuse_closed_gates(plan)
     _refuse_without_room(session, plan)
+    refuse_unreachable_peers(session, state, plan, dry_run=consent.dry_run)
     if consent.dry_run:
         return False
     if plan or plan.dangers:
-        refuse_unreachable_peers(session, state, plan)
         consent.obtain(plan)
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.

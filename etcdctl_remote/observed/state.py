@@ -134,6 +134,8 @@ class HostState:
     """The other node, if this host runs a copy of another node's data. This host's answers are then left out."""
     endpoint: Endpoint | None = None
     endpoint_error: str = ""
+    unasked: bool = False
+    """Whether it has no answer here for a reason of ours: we lack a certificate that it accepts, or it is in a split."""
     members: tuple[Member, ...] | None = None
     """The member list by a linearizable read through this member; None if that read failed."""
     members_error: str = ""
@@ -169,6 +171,11 @@ class HostState:
     def health(self) -> Health:
         leaderless = code_of(self.endpoint_error) == NO_LEADER.code
         return Health(self.unit, self.endpoint, self.members is not None, self.denied, leaderless)
+
+    @property
+    def may_serve_unasked(self) -> bool:
+        """Whether its member may serve clients, although it could not be asked. Silence is an answer."""
+        return self.unasked and self.health.uncertain
 
     @property
     def shows_keys(self) -> bool:

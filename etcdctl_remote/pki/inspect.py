@@ -67,11 +67,17 @@ def read_leaf(pem: bytes, key: Secret | None = None) -> Leaf:
 @lru_cache(maxsize=1024)
 def _read(pem: bytes) -> Leaf:
     certificate, *carried = chain.load(pem)
+    leaf = without_extensions(certificate)
+    return replace(leaf, names=_names(certificate), usages=_usages(certificate), carried=tuple(carried))
+
+
+def without_extensions(certificate: x509.Certificate) -> Leaf:
+    """Read all but the names and usages. That also works if an extension is not strictly DER."""
     return Leaf(
         subject=plain_name(certificate.subject),
         issuer=plain_name(certificate.issuer),
-        names=_names(certificate),
-        usages=_usages(certificate),
+        names=frozenset(),
+        usages=(),
         serial=f"{certificate.serial_number:x}",
         fingerprint=certificate.fingerprint(hashes.SHA256()).hex(),
         not_before=certificate.not_valid_before_utc,
@@ -79,7 +85,6 @@ def _read(pem: bytes) -> Leaf:
         key_type=key_type(certificate),
         key_matches=None,
         certificate=certificate,
-        carried=tuple(carried),
     )
 
 

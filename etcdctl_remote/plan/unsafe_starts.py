@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from ..errors import Failed, Refused
+from ..observed.basis import Basis
 from ..observed.diagnosis.next_start import Obstacle
 from ..observed.diagnosis.remedies import ERASES
 from ..observed.state import ClusterState, HostState
@@ -42,7 +43,9 @@ def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
         overrides = state.hosts[name].overrides
         remaining = [override for override in overrides if not (override.by_deploy and name in rewritten)]
         if copy_for(state.hosts[name]) and name not in planned_copies(steps):
-            remaining.append(Obstacle(f"{ERASES}, and this plan makes no copy of it", "run `start`"))
+            remaining.append(
+                Obstacle(f"{ERASES}, and this plan makes no copy of it", "run `start`", Basis.CERTAIN)
+            )
         if remaining:
             reasons[name] = "; ".join(map(str, remaining))
     message = Coded("needs-repair", f"{', '.join(reasons)} must not be started")

@@ -183,7 +183,11 @@ def _room(host: CheckedHost, path: str, required: int, recommended: int, purpose
 
 
 def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
-    """Find directories that the unit's sandbox would hide or make read-only, also through symbolic links."""
+    """Find directories that the unit's sandbox would hide or make read-only, also through symbolic links.
+
+    This is our model of systemd. Beside a running member it only warns, because a trial start decides. A hidden data
+    directory always fails: the trial would pass, and the member might start with other data.
+    """
     from_dropins: dict[str, list[str]] = {}
     for option, value in host.facts.dropins:
         from_dropins.setdefault(option, []).append(value)
@@ -206,7 +210,10 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
             fix = "choose another directory under `paths`"
             if restriction.option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
                 fix += f", or change {restriction.option} {by}"
-            yield host.finding("sandbox", Grade.FAIL, f"{where}{restriction}; {fix}")
+            is_tried = host.facts.runs_our_etcd and path not in host.cluster.paths.directories
+            yield host.finding(
+                "sandbox", Grade.WARN if is_tried else Grade.FAIL, f"{where}{restriction}; {fix}"
+            )
     if not restricted:
         yield host.finding("sandbox", Grade.PASS, "the unit lets etcd use its directories")
 

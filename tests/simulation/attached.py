@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
-from etcdctl_remote.engine.installation.attached.certificates import Access
+from etcdctl_remote.engine.installation.attached.access import Access
 from etcdctl_remote.engine.installation.attached.connections import AttachedConnections, AttachedMember
 from etcdctl_remote.engine.installation.attached.observer import AttachedObserver
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
@@ -119,7 +119,7 @@ class AttachedHost:
 
     def run(self, command):
         if command.script == scripts.load("attach/read"):
-            files = map(self.world.machines[self.name].paths.get, command.args[2:])
+            files = map(self.world.machines[self.name].paths.get, command.args[3:])
             return command_result("\n".join(_encoded(file.text if file else "") for file in files))
         if command.script == scripts.load("data/list_aside"):
             return list_aside(command, self.name, self.world.kept)

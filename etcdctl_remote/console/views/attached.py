@@ -41,7 +41,7 @@ def _facts(attached: AttachResult, node: NodeSpec) -> dict[str, str | None]:
     endpoint = SshTarget.of(node).endpoint
     host = attached.state.hosts.get(endpoint)
     member = attached.members.get(endpoint)
-    if not host:
+    if not host or host.may_serve_unasked:
         state = "unknown"
     elif host.health.ok:
         state = "serving"

@@ -25,6 +25,10 @@ class Connectivity:
     causes: tuple[ConnectionCause, ...] = ()
     wording: Wording = OURS
 
+    @property
+    def summary(self) -> str:
+        return wording.summary(self.evidence)
+
     def advice(self, causes: Collection[ConnectionCause] | None = None) -> tuple[Coded, ...]:
         """Say these causes, or else all, each once."""
         return tuple(wording.advice(self.evidence, self.causes if causes is None else causes, self.wording))

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from ...observed.connectivity.setup import MemberSetup
     from ...observed.member.answers import MemberConnections
     from ...observed.member.links import LinkTrial, PeerLink
     from ...observed.state import HostState
@@ -21,3 +22,5 @@ class Contact:
     """Each host as last seen. Its member may listen on another address than the inventory asks for."""
     link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
     """The last result of testing each link between members with a new connection."""
+    old_setups: dict[str, MemberSetup] = field(default_factory=dict)
+    """During an adoption: the settings of each member that still runs from its old unit."""

@@ -26,7 +26,7 @@ from ...observed.diagnosis.next_start import NextStart
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
 from ...observed.diagnosis.split import several_serve_alone, without_answers
 from ...observed.host.addresses import AddressFault
-from ...observed.host.owners_files import with_groups
+from ...observed.host.owners_files import Reader
 from ...observed.member.answers import SECONDS, TIMEOUT
 from ...observed.member.links import LinkProbe
 from ...observed.member.matching import case_matched
@@ -186,21 +186,24 @@ class Observer:
         Without an observation, it has only the client URL that the inventory gives it.
         """
         spec = self.cluster.node(node)
+        if observed and observed.old_unit:
+            return self.contact.old_setups.get(node)
         if observed:
             words = (untrusted.name_and_value(flag.removeprefix("--")) for flag in observed.unit.flags or ())
             flags = {flag: value or "true" for flag, value in words}
         else:
             flags = {Port.CLIENT.advertise: self.cluster.client_url(spec)} if spec.address else {}
-        if Port.CLIENT.advertise not in flags or (observed and observed.old_unit):
+        if Port.CLIENT.advertise not in flags:
             return None
         generation = self.certs.readable()
         start = observed.next_start if observed else NextStart()
+        groups = (start.group.name, *start.more_groups)
         return MemberSetup(
             node,
             flags,
             place=lambda flag: f"--{flag} in {OUR_UNIT}",
             addresses=names_in_inventory(spec),
-            user=with_groups(start.user.name or self.cluster.user, (start.group.name, *start.more_groups)),
+            reader=Reader(start.user.name or self.cluster.user, groups, observed.unit.pid if observed else 0),
             client=credential_to_present(generation, (node, Kind.CLIENT)),
             client_cas=generation.ca_bundle if generation else b"",
             stored_peer=credential_to_present(generation, (node, Kind.PEER)),

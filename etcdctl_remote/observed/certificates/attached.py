@@ -19,8 +19,14 @@ def rows(survey: Survey) -> Iterator[Row]:
     """Yield a row of `certs` for each certificate file and for each unreachable host."""
     for node, on_node in survey.nodes.items():
         for file in (*on_node.owners, *on_node.other_clients):
+            if file.is_unreadable and not file.is_used:
+                continue
             left = file.leaf.not_after - survey.now if file.leaf else None
             flaws = [*_flaws(survey, node, file), *_issuer_flaws(survey, node, file)]
+            if file.is_unknown and not file.leaf:
+                flaws.append(
+                    Flaw(Validity.NOT_SEEN, "this program cannot parse it", "see its dates with openssl")
+                )
             if file.lacks:
                 flaws.append(wrong_names(node, file))
             yield Row(
@@ -33,7 +39,7 @@ def rows(survey: Survey) -> Iterator[Row]:
 def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator[Coded]:
     """Yield a line of `status` for each file that is unreadable or expires, except for the `blamed` nodes and paths."""
     for node, on_node in survey.nodes.items():
-        by_path = {file.path: file for file in (*on_node.owners, *on_node.other_clients)}
+        by_path = {file.path: file for file in (*on_node.owners, *on_node.other_clients) if file.is_used}
         for file in (file for path, file in by_path.items() if (node, path) not in blamed):
             for flaw in _flaws(survey, node, file):
                 text = f"{node}: {file.path}: {flaw.symptom}; {flaw.fix}"
@@ -73,8 +79,9 @@ def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterato
 
 
 def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
-    if file.leaf is None:
+    if file.is_unreadable:
         yield Flaw(Validity.UNREADABLE, "it is missing, or etcd cannot read it", f"put {file.path} back")
+    if file.leaf is None:
         return
     fix = f"run `{file.renew}` on {node}" if file.renew else f"renew {file.path} with the tool that issued it"
     if file in survey.nodes[node].other_clients:

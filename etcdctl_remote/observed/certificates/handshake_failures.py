@@ -14,8 +14,9 @@ from ...values.codes import Coded
 from ..host.addresses import addresses_in
 from ..state import ClusterState
 from . import leaf_checks
-from .leaf_checks import BUNDLES, parse_bundle
+from .leaf_checks import BUNDLES
 from .on_node import NodeCertificates
+from .pem_files import parse_bundle
 from .report_model import CLIENT_CA, PEER_CA, Survey
 
 _EFFECT = "so new connections fail. Do not restart any member"

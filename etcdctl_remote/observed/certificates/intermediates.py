@@ -11,8 +11,9 @@ from dataclasses import replace
 from ...pki import chain
 from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
-from .leaf_checks import DEPLOY, parse_bundle, port
+from .leaf_checks import DEPLOY, port
 from .on_node import NodeCertificates
+from .pem_files import parse_bundle
 from .report_model import (
     CLIENT_INTERMEDIATE,
     DISK,

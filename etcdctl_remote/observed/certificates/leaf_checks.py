@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
-from contextlib import suppress
 from datetime import timedelta
 from enum import StrEnum
-
-from cryptography import x509
-from cryptography.exceptions import UnsupportedAlgorithm
 
 from ...desired.inventory.durations import duration
 from ...pki import chain
 from ...pki.inspect import Leaf, adopted, lacking_names, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
+from .pem_files import parse_bundle
 from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
 
 ROTATE = "`rotate-certs`"
@@ -22,15 +18,6 @@ ROTATE_CA = "`rotate-certs --ca`"
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
 SLACK = timedelta(seconds=2)
 """The tolerance for the clocks of two healthy hosts, including the round trip."""
-_UNREADABLE = (
-    ValueError,
-    UnsupportedAlgorithm,
-    x509.DuplicateExtension,
-    x509.InvalidVersion,
-    x509.UnsupportedGeneralNameType,
-)
-"""Everything that parsing a certificate may raise: a host's file can contain anything."""
-_PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
 
 
 class Advice(StrEnum):
@@ -63,15 +50,6 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
     root = signer.chain[-1]
     certificate = root if signer.outside else signer.parsed
     return read_leaf(chain.pem([certificate])).fingerprint
-
-
-def parse_bundle(pem: bytes | None) -> tuple[Leaf, ...]:
-    """Read every certificate of a file; unreadable ones are skipped."""
-    certificates = []
-    for block in _PEM.findall(pem or b""):
-        with suppress(*_UNREADABLE):
-            certificates.append(read_leaf(block))
-    return tuple(certificates)
 
 
 def leaf_flaws(

@@ -46,7 +46,7 @@ class OwnersCertificate:
     role: str
     path: str
     leaf: Leaf | None
-    """None if the file is missing or unreadable."""
+    """None if the file is missing or unreadable, or if we cannot even parse its dates."""
     renew: str = ""
     """The command that renews it on its host, if we know one."""
     lacks: tuple[str, ...] = ()
@@ -54,7 +54,15 @@ class OwnersCertificate:
     extend: str = ""
     """The command that adds the lacking addresses, if we know one."""
     bundle: tuple[Leaf, ...] = ()
-    """All certificates in a member's own file."""
+    """All certificates in a member's own file; none if we cannot parse one of them."""
+    is_unknown: bool = False
+    """Whether the file has certificates that we cannot parse. etcd may."""
+    is_used: bool = True
+    """False if its port has no TLS, or etcd makes its own certificate for it."""
+
+    @property
+    def is_unreadable(self) -> bool:
+        return self.leaf is None and not self.is_unknown
 
 
 @dataclass(frozen=True)

@@ -16,8 +16,9 @@ from ...pki.profiles import Kind
 from ..member.member_state import Served
 from . import leaf_checks
 from .intermediates import intermediates
-from .leaf_checks import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, parse_bundle, stored_cas
+from .leaf_checks import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, stored_cas
 from .on_node import File, NodeCertificates
+from .pem_files import parse_bundle
 from .report_model import APPLICATION, DISK, LAPTOP, WIRE, Flaw, Row, Survey, Validity, worst_first
 
 _OPEN_TO_OTHERS = 0o007

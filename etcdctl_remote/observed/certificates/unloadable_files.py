@@ -9,8 +9,9 @@ from dataclasses import replace
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ..state import ClusterState
-from .leaf_checks import BUNDLES, parse_bundle
+from .leaf_checks import BUNDLES
 from .on_node import NodeCertificates
+from .pem_files import parse_bundle
 
 
 def with_unusable(

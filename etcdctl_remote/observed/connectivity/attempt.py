@@ -22,7 +22,7 @@ from ...etcd_api.stream import AnyStream, stream_over
 from ...pki.authority import Credential
 from ...pki.inspect import Leaf
 from ...remote.host import Host, Tunnel
-from ..certificates.leaf_checks import parse_bundle
+from ..certificates.pem_files import parse_bundle
 from ..certificates.tls import HTTP1, HTTP2, unverified_context
 from .setup import Port, Url
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ...values.codes import Coded
+from ..basis import Basis
 from .setup import Port
 
 DEPLOY = "run `deploy`, which writes the settings and the CAs of the inventory"
@@ -24,6 +25,7 @@ class ConnectionCause:
     """The setting, file or port that it is about."""
     symptom: Coded
     fix: str
+    basis: Basis
     ours: str = ""
     """What helps instead of `fix` in a cluster that we manage; empty if it is the same."""
     restart: bool = False

@@ -10,8 +10,9 @@ from datetime import UTC, datetime
 
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
-from ..certificates.leaf_checks import parse_bundle
+from ..certificates.pem_files import parse_bundle
 from ..certificates.verification import Bundle, anchors, usable_as, valid_for
+from ..host.owners_files import ROOT
 from . import routes
 from .attempt import Reach, connect
 from .setup import MemberSetup, Port, Url, public
@@ -50,7 +51,7 @@ def _address(host: Host, target: MemberSetup, url: Url) -> str:
         return url.host if host.name == target.node else ""
     if url.host in target.addresses:
         return url.host
-    found = () if url.is_address else routes.ask(host, [url.host])[url.host]
+    found = () if url.is_address else routes.ask(host, ROOT, [url.host])[url.host]
     return next((str(route.address) for route in found if str(route.address) in target.addresses), "")
 
 

@@ -19,6 +19,7 @@ from .setup import MemberSetup, Port, Url, public, urls_in
 
 SYSTEM_CAS = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt")
 """Where Go finds the CAs that it trusts if etcd's settings name none."""
+Bundles = Mapping[str, tuple[Leaf, ...]]
 
 
 @dataclass(frozen=True)
@@ -28,8 +29,8 @@ class MemberFacts:
     setup: MemberSetup
     observed: HostState
     host: HostFacts
-    bundles: Mapping[str, tuple[Leaf, ...]] = field(default_factory=dict)
-    """The certificates in each file that could be read, by path."""
+    bundles: Bundles = field(default_factory=dict)
+    """By the path of each file that has certificates: all of them, or none if we cannot parse one."""
     key_fits: Mapping[str, bool | None] = field(default_factory=dict)
     """By the flag of each key that was read: whether it is its certificate's. None if it is no usable key."""
     stored: tuple[Member, ...] = ()
@@ -66,6 +67,25 @@ class MemberFacts:
     @property
     def runs(self) -> bool:
         return self.observed.unit.running and not (self.exits or self.observed.unit.frozen)
+
+    @property
+    def has_files_of_its_start(self) -> bool:
+        """Whether the certificates, keys and CAs for its peers are those with which it has started."""
+        paths = {path for flag, path in self.setup.flags.items() if flag.startswith("peer-")}
+        return all(file.as_at_start for path, file in self.host.files.items() if path in paths)
+
+    def is_linked_to(self, other: MemberFacts) -> bool:
+        """Whether both members are healthy, and neither is known to miss the other."""
+        ends = (self.observed, other.observed)
+        missing = (
+            one.wire and one.wire.links is not None and peer.member_id not in one.wire.links
+            for one, peer in (ends, ends[::-1])
+        )
+        return all(end.health.ok for end in ends) and not any(missing)
+
+    def is_proven_with(self, other: MemberFacts) -> bool:
+        """Whether both have linked with the files that they have now. That outranks what we make of those files."""
+        return self.is_linked_to(other) and self.has_files_of_its_start and other.has_files_of_its_start
 
     def certificates(self, flag: str) -> tuple[Leaf, ...]:
         return self.bundles.get(self.setup.flags.get(flag, ""), ())
@@ -127,7 +147,7 @@ class Attempt:
 
     @property
     def result(self) -> str:
-        has_reason = self.reply.detail and self.reply.outcome in (Reach.UNTRIED, Reach.REJECTED)
+        has_reason = self.reply.detail and self.reply.outcome in (Reach.OK, Reach.UNTRIED, Reach.REJECTED)
         return f"{self.outcome} ({self.reply.detail})" if has_reason else str(self.outcome)
 
     @property

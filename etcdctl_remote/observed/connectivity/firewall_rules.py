@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from ...values.codes import Coded
 from ...values.quantities import enumerated
+from ..basis import Basis
 from .attempt import Reach
 from .cause import ConnectionCause
 from .firewall import SAVE, HostRules, Rules, advise_without_rule, opening_commands
@@ -33,7 +34,9 @@ def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCa
         symptom = (
             Coded("no-peer-link", problem) if side is Port.PEER else Coded("client-port-closed", problem)
         )
-        yield ConnectionCause(node, f"firewall {side}", symptom, fix, side=side, victims=_victims(own, side))
+        yield ConnectionCause(
+            node, f"firewall {side}", symptom, fix, Basis.SEEN, side=side, victims=_victims(own, side)
+        )
 
 
 def _ends(hop: Hop) -> tuple[HostRules, HostRules]:

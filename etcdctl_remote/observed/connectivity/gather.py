@@ -9,18 +9,15 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 
-from cryptography.exceptions import UnsupportedAlgorithm
-from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 
 from ...errors import Problem, message_without_host, split_answers
 from ...local.background import start_in_background
-from ...pki import chain
 from ...pki.authority import Credential
-from ...pki.inspect import Leaf
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
 from ...values.secret import Secret
-from ..certificates.leaf_checks import parse_bundle
+from ..certificates.pem_files import CertificateFile, parse_bundle, read_certificate_file, read_key
 from ..certificates.verification import anchors
 from ..diagnosis import log_reader
 from ..host.owners_files import UNREACHABLE, read_files
@@ -28,9 +25,10 @@ from ..member.member_state import Member
 from ..member.own_list import ask_own_list
 from ..state import HostState
 from . import bash_dial, firewall, host_facts, routes
-from .attempt import Reach, Reply, TimeLimits, connect
+from .as_etcd import opens_for_etcd
+from .attempt import Destination, Reach, Reply, TimeLimits, connect
 from .connections import DIAL_SECONDS, MAX_HOSTS_FOR_ALL_PAIRS, WITNESSES, Connection
-from .evidence import SYSTEM_CAS, Attempt, ConnectionEvidence, MemberFacts, Path
+from .evidence import SYSTEM_CAS, Attempt, Bundles, ConnectionEvidence, MemberFacts, Path
 from .routes import IpRoute, Routes
 from .setup import MemberSetup, Port, Subject
 from .sockets import as_address
@@ -61,6 +59,7 @@ def gather(
     evidence = ConnectionEvidence(facts, outsiders=outside, untested=untested)
     paths = [path for path in _sampled(evidence) if path.side in sides]
     attempts = _with_relayed_checked(fleet, _try_all(fleet, evidence, readings, paths))
+    attempts = _with_blocked_repeated(fleet, evidence, attempts)
     attempts = _without_exited(fleet, evidence, attempts)
     blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
     ends = [end for path in blocked for end in (path.source, path.target)]
@@ -82,7 +81,7 @@ def _sampled(evidence: ConnectionEvidence) -> Iterator[Path]:
 def _read(subject: Subject) -> _Reading:
     host = subject.host
     observed = subject.observed
-    setup = replace(subject.setup, pid=subject.setup.pid or observed.unit.pid)
+    setup = subject.setup
     paths = {
         flag: setup.flags[flag] for flag in tls_flags(setup) if not setup.flags[flag].startswith(UNREACHABLE)
     }
@@ -91,37 +90,40 @@ def _read(subject: Subject) -> _Reading:
     asking = start_in_background(host_facts.ask, host, setup, sorted(set(paths.values())))
     reading_log = start_in_background(_read_complaints, host, setup, observed)
     reading_keys = start_in_background(_read_keys, host, setup, key_paths)
-    bundles = _read_bundles(host, setup, bundle_paths)
+    files = _read_certificates(host, setup, bundle_paths)
+    bundles = {path: file.leaves for path, file in files.items() if file.pem}
+    bundles |= _read_system_cas(host, setup, bundles)
     facts = MemberFacts(setup, observed, asking.result(), bundles, complaints=reading_log.result())
     keys = reading_keys.result()
-    key_fits = {
-        key_flag: _fits(facts.certificates(flag)[0], keys[key_flag])
+    pairs = {
+        key_flag: (files[paths[flag]], keys[key_flag])
         for flag, key_flag in key_flags(setup).items()
-        if facts.certificates(flag) and key_flag in keys
+        if paths.get(flag) in bundles and key_flag in keys
     }
+    key_fits = {flag: file.has_key(key) if key else None for flag, (file, key) in pairs.items()}
     facts = replace(facts, key_fits=key_fits)
-    peer = _peer_credential(facts, keys)
+    peer = _peer_credential(facts, pairs)
     stored = observed.members or observed.own_members
     if not (stored or subject.was_asked):
         stored = _ask_own_port(host, facts, peer)
     return _Reading(replace(facts, stored=stored), peer)
 
 
-def _read_bundles(host: Host, setup: MemberSetup, paths: Collection[str]) -> dict[str, tuple[Leaf, ...]]:
-    """Read certificates. The system's many CAs are read only if the member's CA has not signed its own certificate."""
+def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -> dict[str, CertificateFile]:
+    files = read_files(host, setup.reader, "certificates", sorted(paths))
+    return {path: read_certificate_file(content) for path, content in files.items()}
 
-    def read(wanted: Collection[str]) -> dict[str, tuple[Leaf, ...]]:
-        files = read_files(host, setup.user, "certificates", sorted(wanted))
-        return {path: parse_bundle(pem) for path, pem in files.items()}
 
-    bundles = read(paths)
-    for side in filter(setup.has_tls, Port):
+def _read_system_cas(host: Host, setup: MemberSetup, bundles: Bundles) -> Bundles:
+    """The system's many CAs are read only if the member's CA has not signed its own certificate."""
+    for side in filter(setup.uses_tls_files, Port):
         own, cas = (
             bundles.get(setup.flags.get(side.flag(name), ""), ()) for name in ("cert-file", "trusted-ca-file")
         )
         if own and not anchors(own, cas):
-            return bundles | read(SYSTEM_CAS)
-    return bundles
+            files = read_files(host, setup.reader, "certificates", SYSTEM_CAS)
+            return {path: parse_bundle(content) for path, content in files.items()}
+    return {}
 
 
 def _read_complaints(
@@ -134,32 +136,23 @@ def _read_complaints(
     return ()
 
 
-def _read_keys(host: Host, setup: MemberSetup, paths: Mapping[str, str]) -> dict[str, Secret]:
+def _read_keys(host: Host, setup: MemberSetup, paths: Mapping[str, str]) -> dict[str, PrivateKeyTypes | None]:
     """Read keys by their flags. None is read if sudo would record it."""
     if paths and not setup.from_inventory:
         with suppress(Problem):
-            files = read_files(host, setup.user, "whole", sorted(set(paths.values())), secret=True)
-            return {flag: Secret(files.get(path, b"")) for flag, path in paths.items()}
+            files = read_files(host, setup.reader, "whole", sorted(set(paths.values())), secret=True)
+            return {flag: read_key(Secret(files.get(path, b""))) for flag, path in paths.items()}
     return {}
 
 
-def _fits(leaf: Leaf, key: Secret) -> bool | None:
-    """Whether a key is the certificate's; None if it is no key. Unlike our own, it may be of any type."""
-    with suppress(ValueError, TypeError, UnsupportedAlgorithm):
-        private = load_pem_private_key(key.reveal, None, unsafe_skip_rsa_key_validation=True)
-        return private.public_key() == leaf.certificate.public_key()
-    return None
-
-
-def _peer_credential(member: MemberFacts, keys: Mapping[str, Secret]) -> Credential | None:
+def _peer_credential(
+    member: MemberFacts, pairs: Mapping[str, tuple[CertificateFile, PrivateKeyTypes | None]]
+) -> Credential | None:
     flag = peer_client_flag(member.setup)
-    leaves = member.certificates(flag)
     if stored := member.setup.stored_peer:
-        return stored if leaves[:1] == parse_bundle(stored.certificate_pem)[:1] else None
-    key_flag = key_flags(member.setup).get(flag, "")
-    if not member.key_fits.get(key_flag):
-        return None
-    return Credential(chain.pem(leaf.certificate for leaf in leaves), keys[key_flag])
+        return stored if member.certificates(flag)[:1] == parse_bundle(stored.certificate_pem)[:1] else None
+    file, key = pairs.get(key_flags(member.setup).get(flag, ""), (CertificateFile(), None))
+    return file.with_key(key) if key and file.has_key(key) else None
 
 
 def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
@@ -185,7 +178,9 @@ def _try_all(
     for path in paths:
         names.setdefault(path.source, set()).add(path.url.host)
     looking_up = {
-        source: start_in_background(routes.ask, fleet.hosts[source], sorted(hosts))
+        source: start_in_background(
+            routes.ask, fleet.hosts[source], evidence.members[source].setup.reader, sorted(hosts)
+        )
         for source, hosts in names.items()
     }
 
@@ -251,6 +246,24 @@ def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[At
         return attempt
 
     return tuple(map(corrected, attempts))
+
+
+def _with_blocked_repeated(
+    fleet: Fleet, evidence: ConnectionEvidence, attempts: Sequence[Attempt]
+) -> tuple[Attempt, ...]:
+    """Repeat the blocked connections to peers as etcd. Open links prove nothing here, because they outlive a new rule."""
+
+    def opens(attempt: Attempt) -> bool:
+        source = evidence.members[attempt.path.source]
+        destination = Destination(str(attempt.address), attempt.path.url.port, DIAL_SECONDS)
+        return opens_for_etcd(fleet.hosts[source.node], source.setup.reader, destination)
+
+    blocked = {str(each.path): each for each in attempts if each.is_blocked and each.path.side is Port.PEER}
+    answers = fleet.spread(blocked, opens, HOSTS)
+    opened = Reply(Reach.OK, "only for etcd's user, so TLS was not tried")
+    return tuple(
+        replace(each, reply=opened) if answers.get(str(each.path)) is True else each for each in attempts
+    )
 
 
 def _without_exited(

@@ -47,6 +47,8 @@ class FileState:
 
     access: Literal["readable", "denied", "missing"]
     changed: float = 0.0
+    as_at_start: bool = False
+    """Whether its content, owner and mode are those with which the running etcd has started."""
 
 
 @dataclass(frozen=True)
@@ -80,8 +82,7 @@ class HostFacts:
 
 def ask(host: Host, setup: MemberSetup, paths: Sequence[str]) -> HostFacts:
     values = (
-        setup.user,
-        str(setup.pid),
+        *setup.reader.arguments,
         setup.runner.service,
         setup.flags.get("data-dir", ""),
         setup.former_data,
@@ -136,8 +137,8 @@ def _connections(lines: Sequence[str]) -> dict[int, Counter[str]]:
 def _files(paths: Sequence[str], lines: Sequence[str]) -> Iterator[tuple[str, FileState]]:
     for path, line in zip(paths, lines, strict=False):
         match line.split():
-            case ["readable", changed]:
-                yield path, FileState("readable", untrusted.seconds(changed) or 0.0)
+            case ["readable", changed, *rest]:
+                yield path, FileState("readable", untrusted.seconds(changed) or 0.0, rest == ["unchanged"])
             case ["denied"]:
                 yield path, FileState("denied")
             case ["missing"]:

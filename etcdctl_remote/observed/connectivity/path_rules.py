@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from ...values.codes import Coded
 from ...values.quantities import enumerated
+from ..basis import Basis
 from . import differences, start_rules, tls_rules
 from .attempt import Reach
 from .cause import DEPLOY, ConnectionCause
@@ -60,13 +61,20 @@ class Hop:
 
     @property
     def is_linked(self) -> bool:
-        """Whether both members are healthy, and neither reports that it misses the other."""
-        ends = (self.source.observed, self.target.observed)
-        missing = (
-            one.wire and one.wire.links is not None and other.member_id not in one.wire.links
-            for one, other in (ends, ends[::-1])
-        )
-        return all(end.health.ok for end in ends) and not any(missing)
+        return self.source.is_linked_to(self.target)
+
+    @property
+    def basis(self) -> Basis:
+        """How we know that this connection fails. We do not try an address that may be that of a NAT."""
+        attempt = self.attempt
+        if attempt.unresolved or attempt.reply.outcome is not Reach.UNTRIED:
+            return Basis.SEEN
+        address = attempt.address
+        if address and (self.url.is_local or address.is_loopback or self.evidence.owner_of(address)):
+            return Basis.CERTAIN
+        both_serve = self.source.observed.health.ok and self.target.observed.health.ok
+        has_lost_link = self.side is Port.PEER and both_serve and not self.is_linked
+        return Basis.SEEN if has_lost_link else Basis.INFERRED
 
     @property
     def known_at(self) -> str:
@@ -83,13 +91,17 @@ class Hop:
 
     def cause(self, node: str, topic: str, problem: str, fix: str) -> ConnectionCause:
         if self.side is Port.CLIENT:
-            return ConnectionCause(node, topic, Coded("client-url-fails", problem), fix, side=self.side)
+            return ConnectionCause(
+                node, topic, Coded("client-url-fails", problem), fix, self.basis, side=self.side
+            )
         victims = frozenset({self.source.node, self.target.node})
-        return ConnectionCause(node, topic, Coded("no-peer-link", problem), fix, victims=victims)
+        return ConnectionCause(node, topic, Coded("no-peer-link", problem), fix, self.basis, victims=victims)
 
 
 def first_fault(hop: Hop) -> ConnectionCause | None:
     """Follow a connection that has failed, and return the first thing that is wrong. Firewalls are judged later."""
+    if hop.basis is Basis.INFERRED and hop.side is Port.PEER and hop.is_linked:
+        return None  # etcd has found its way
     rules = (_listener, _answer) if hop.attempt.reply.connected else (_name, _address, _listener, _route)
     return next(filter(None, (rule(hop) for rule in rules)), None)
 
@@ -242,7 +254,8 @@ def proxy(hop: Hop) -> ConnectionCause | None:
         f"tried: {variable} is set in {place}. Without the proxy they work"
     )
     fix = f"remove {variable}, or add the members' addresses to NO_PROXY"
-    return replace(hop.cause(source.node, variable, problem.replace("`", "'"), fix), restart=True)
+    cause = hop.cause(source.node, variable, problem.replace("`", "'"), fix)
+    return replace(cause, basis=Basis.INFERRED, restart=True)
 
 
 def no_room(member: MemberFacts) -> ConnectionCause | None:
@@ -269,6 +282,7 @@ def no_room(member: MemberFacts) -> ConnectionCause | None:
         "LimitNOFILE",
         Coded("connection-limit", f"{problem}, and {most}" if most else problem),
         "restart an application that leaks connections. If they are all needed, raise LimitNOFILE",
+        Basis.CERTAIN,
         ours="restart an application that leaks connections, or raise `service.LimitNOFILE` and run `deploy`",
         restart=True,
         side=Port.CLIENT,

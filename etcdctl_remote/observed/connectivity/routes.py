@@ -11,6 +11,7 @@ from ... import scripts
 from ...pki.profiles import Address
 from ...remote.host import Command, Host
 from ...values import untrusted
+from ..host.owners_files import Reader
 from .setup import Url
 from .sockets import as_address
 
@@ -31,15 +32,10 @@ Routes = Mapping[str, tuple[IpRoute, ...]]
 """By name. A name that does not resolve has no route."""
 
 
-def ask(host: Host, names: Collection[str]) -> Routes:
-    command = Command(
-        scripts.load("connectivity/routes"),
-        tuple(names),
-        "look up routes",
-        root=False,
-        writes=False,
-        timeout=10,
-    )
+def ask(host: Host, reader: Reader, names: Collection[str]) -> Routes:
+    """Look names up as the reader's process would: it may have an /etc/hosts of its own."""
+    values = (*reader.arguments, *names)
+    command = Command(scripts.load("connectivity/routes"), values, "look up routes", writes=False, timeout=10)
     return parse(host.run(command).text, names)
 
 

@@ -13,6 +13,7 @@ from ...pki.authority import Credential
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 from ...values import untrusted
+from ..host.owners_files import ROOT, Reader
 from ..state import HostState
 from .sockets import as_address
 
@@ -105,6 +106,17 @@ DEFAULT_URLS = {
 }
 
 
+def makes_own_certificate(flags: Mapping[str, str], side: Port) -> bool:
+    """Whether `auto-tls` is in force. etcd then ignores the port's other settings for TLS, even its CA."""
+    return flags.get(side.flag("auto-tls")) == "true" and side.flag("cert-file") not in flags
+
+
+def uses_tls_files(flags: Mapping[str, str], side: Port) -> bool:
+    """Whether a port has TLS with the files that the settings name."""
+    has_tls = any(url.has_tls for url in urls_in(flags.get(side.listen, "")))
+    return has_tls and not makes_own_certificate(flags, side)
+
+
 @dataclass(frozen=True)
 class MemberSetup:
     """A member's settings, where they stand, and the certificates with which we may ask it."""
@@ -117,9 +129,7 @@ class MemberSetup:
     addresses: frozenset[str] = frozenset()
     """The names and addresses that the inventory has for its host, and those that the host is known to have."""
     runner: Runner = OUR_UNIT
-    user: str = "0"
-    """Who reads its files, spelled `with_groups`."""
-    pid: int = 0
+    reader: Reader = ROOT
     own_network: bool = False
     """Whether it runs in a container that has other addresses and names than its host."""
     former_data: str = ""
@@ -140,6 +150,9 @@ class MemberSetup:
 
     def has_tls(self, side: Port) -> bool:
         return any(url.has_tls for url in self.urls(side.listen))
+
+    def uses_tls_files(self, side: Port) -> bool:
+        return uses_tls_files(self.flags, side)
 
     @property
     def founders(self) -> dict[str, set[Url]]:

@@ -13,9 +13,10 @@ from ...desired.etcd import settings
 from ...remote.runners import Stoppable
 from ...values.codes import Coded
 from ...values.quantities import enumerated
+from ..basis import Basis
 from ..diagnosis.first_identity import FirstIdentity
 from ..diagnosis.log_patterns import Topic
-from ..diagnosis.start_obstacles import LEAST
+from ..diagnosis.start_obstacles import NEEDS
 from . import differences
 from .cause import DATA_DIR, DEPLOY, IDENTITY, ConnectionCause
 from .evidence import ConnectionEvidence, MemberFacts
@@ -53,7 +54,7 @@ def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
 def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> ConnectionCause:
     symptom = Coded("unhealthy", f"{member.node} does not start: {problem}")
     return ConnectionCause(
-        member.node, topic, symptom, fix, DEPLOY, restart=True, victims=frozenset({member.node})
+        member.node, topic, symptom, fix, Basis.SEEN, DEPLOY, restart=True, victims=frozenset({member.node})
     )
 
 
@@ -70,7 +71,7 @@ def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
         fix = f"{setup.runner.advise_stop(member.node) if isinstance(setup.runner, Stoppable) else 'stop etcd'}, {fix}"
     victims = frozenset({member.node})
     return ConnectionCause(
-        member.node, DATA_DIR, Coded("wrong-data", problem), fix, restart=True, victims=victims
+        member.node, DATA_DIR, Coded("wrong-data", problem), fix, Basis.CERTAIN, restart=True, victims=victims
     )
 
 
@@ -87,7 +88,9 @@ def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> Conne
     )
     symptom = Coded("first-identity", problem)
     fix = _advise_new_start(member, ())
-    return ConnectionCause(member.node, IDENTITY, symptom, fix, victims=frozenset({member.node}))
+    return ConnectionCause(
+        member.node, IDENTITY, symptom, fix, Basis.CERTAIN, victims=frozenset({member.node})
+    )
 
 
 def _edited(member: MemberFacts) -> ConnectionCause | None:
@@ -107,9 +110,9 @@ def _last_words(member: MemberFacts) -> str:
 def _limit(member: MemberFacts) -> ConnectionCause | None:
     logged = " ".join((_last_words(member), *(complaint.text for complaint in member.complaints)))
     for name, limit in member.host.limits.items():
-        least, resource = LEAST[name]
-        if limit.size < least or re.search(_LIMITS[name], logged):
-            problem = f"{limit.file} sets {limit.setting}, and etcd needs more {resource}"
+        need = NEEDS[name]
+        if limit.size < need.usual or re.search(_LIMITS[name], logged):
+            problem = f"{limit.file} sets {limit.setting}, and etcd needs more {need.resource}"
             return _cause(member, name, problem, f"raise or remove {name} there")
     return None
 
@@ -211,7 +214,13 @@ def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connecti
             symptom = Coded("unhealthy", f"{member.node} does not serve: etcd logs {complaint}, and {values}")
             fix = f"correct {differences.places(member.setup, flags)}"
             return ConnectionCause(
-                member.node, flags[0], symptom, fix, restart=True, victims=frozenset({member.node})
+                member.node,
+                flags[0],
+                symptom,
+                fix,
+                Basis.SEEN,
+                restart=True,
+                victims=frozenset({member.node}),
             )
     return None
 
@@ -248,7 +257,12 @@ def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Connecti
             ": its settings agree now, but its data keeps the identity of a first start with other settings"
         )
     return ConnectionCause(
-        setup.node, IDENTITY, Coded("first-identity", problem), fix, victims=frozenset({setup.node})
+        setup.node,
+        IDENTITY,
+        Coded("first-identity", problem),
+        fix,
+        Basis.CERTAIN,
+        victims=frozenset({setup.node}),
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...values.codes import Coded
+from ..basis import Basis
 from .cause import DEPLOY, ConnectionCause
 from .evidence import MemberFacts
 from .setup import MemberSetup, Port
@@ -13,7 +14,7 @@ _PAIRS = {"cert-file": "key-file", "client-cert-file": "client-key-file"}
 
 
 def _in_use(setup: MemberSetup) -> Iterator[Port]:
-    return (side for side in Port if setup.has_tls(side))
+    return filter(setup.uses_tls_files, Port)
 
 
 def key_flags(setup: MemberSetup) -> dict[str, str]:
@@ -38,7 +39,7 @@ def unloadable_files(member: MemberFacts) -> Iterator[ConnectionCause]:
     setup = member.setup
     for side in _in_use(setup):
         for flag in map(side.flag, ("cert-file", "key-file")):
-            if flag not in setup.flags and not setup.is_on(side.flag("auto-tls")):
+            if flag not in setup.flags:
                 problem = f"{setup.place(side.listen)} has an https URL, but {setup.place(flag)} is not set"
                 yield _cause(member, flag, problem, f"set {setup.place(flag)}", restart=True)
                 break
@@ -61,9 +62,10 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
     if state.access == "denied":
         return "cannot be read by etcd's user", "give that user access to the file and to its folders"
     if certificate is None:
-        return (
-            None if member.certificates(flag) else ("holds no valid certificate", "put the right file back")
-        )
+        return None if path in member.bundles else ("holds no valid certificate", "put the right file back")
+    pair = (state, member.host.files.get(setup.flags.get(certificate, "")))
+    if member.observed.health.ok and all(file and file.as_at_start for file in pair):
+        return None  # etcd has loaded this key
     if member.key_fits.get(flag, True) is None:
         return "holds no key that etcd can use without a password", "put the right file back"
     if member.key_fits.get(flag) is False:
@@ -81,6 +83,7 @@ def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: b
         member.setup.flags.get(flag, flag),
         Coded("needs-repair", f"{member.node}: {problem}"),
         fix,
+        Basis.CERTAIN,
         ours=DEPLOY,
         restart=restart,
         side=side if member.runs else Port.PEER,

@@ -1,6 +1,7 @@
 """Rules about TLS: each member's certificates must pass the checks of its peers, and those of its clients. Pure.
 
-Most are decided by the files, so they also hold for a member that is stopped. `rejection` explains the rest.
+Most are decided by the files, so they also hold for a member that is stopped. `rejection` explains the rest. Between two
+members that have linked with the files that they have now, only the dates are judged.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from ...pki.profiles import Usage
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import enumerated
+from ..basis import Basis
 from ..certificates.verification import Bundle, anchors, has_namesake, usable_as, usual_bundle, valid_for
 from . import differences
 from .attempt import Reach
@@ -51,13 +53,17 @@ class _Check:
     def who(self) -> str:
         return "its peers" if self.side is Port.PEER else "clients"
 
-    def cause(self, problem: Coded, fix: str) -> ConnectionCause:
+    @property
+    def is_proven(self) -> bool:
+        return self.side is Port.PEER and self.owner.is_proven_with(self.verifier)
+
+    def cause(self, problem: Coded, fix: str, basis: Basis = Basis.CERTAIN) -> ConnectionCause:
         """Blame the certificate."""
         symptom = problem.reworded(f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
         path = self.owner.setup.flags[self.flag]
         victims = frozenset({self.owner.node})
         return ConnectionCause(
-            self.owner.node, path, symptom, fix, ROTATE, side=self.side, victims=victims, tls=True
+            self.owner.node, path, symptom, fix, basis, ROTATE, side=self.side, victims=victims, tls=True
         )
 
 
@@ -65,20 +71,26 @@ def certificate_causes(evidence: ConnectionEvidence) -> Iterator[ConnectionCause
     """Check every certificate as each party does that gets to see it, and yield the first fault of each check."""
     for member in evidence.members.values():
         yield from _odd_authorities(evidence, member)
-    for check in _checks(evidence):
-        if check.shown and (cause := _trust(evidence, check) or _dates(check) or _purpose(check)):
+    for check in (check for check in _checks(evidence) if check.shown):
+        cause = _dates(check) if check.is_proven else _first_fault(evidence, check)
+        if cause:
             yield cause
+
+
+def _first_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
+    """An inference must not hide a fact."""
+    causes = filter(None, (_trust(evidence, check), _dates(check), _purpose(check)))
+    return min(causes, key=lambda cause: not cause.basis.is_decisive, default=None)
 
 
 def _checks(evidence: ConnectionEvidence) -> Iterator[_Check]:
     for owner in evidence.members.values():
         for other in evidence.others(owner):
-            if not (owner.setup.has_tls(Port.PEER) and other.setup.has_tls(Port.PEER)):
-                continue
-            if "peer-cert-file" in other.setup.flags:  # with `peer-auto-tls`, a member verifies nobody
-                yield _Check(
-                    owner, "peer-cert-file", Port.PEER, "server", other, evidence.peer_urls(other, owner)
-                )
+            if not (owner.setup.has_tls(Port.PEER) and other.setup.uses_tls_files(Port.PEER)):
+                continue  # with `peer-auto-tls`, a member verifies nobody
+            yield _Check(
+                owner, "peer-cert-file", Port.PEER, "server", other, evidence.peer_urls(other, owner)
+            )
             if _asks_for_certificates(other, Port.PEER):
                 yield _Check(owner, peer_client_flag(owner.setup), Port.PEER, "client", other)
         if urls := [url for url in evidence.client_urls(owner) if url.has_tls]:
@@ -101,7 +113,7 @@ def _is_odd(evidence: ConnectionEvidence, member: MemberFacts, side: Port) -> bo
     """Whether a member trusts none of the CAs that most members trust."""
     usual = _usual_cas(evidence, side)
     own = member.trusted(side)
-    in_use = member.setup.has_tls(side) and _asks_for_certificates(member, side)
+    in_use = member.setup.uses_tls_files(side) and _asks_for_certificates(member, side)
     return bool(in_use and usual and own) and not any(anchors([ca], own) for ca in usual)
 
 
@@ -109,7 +121,9 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
     """Find a member with another CA than the others, unless it accepts their certificates all the same."""
     for side in Port:
         flag = side.flag("trusted-ca-file")
-        theirs = [other.certificates(side.flag("cert-file")) for other in evidence.others(member)]
+        others = evidence.others(member)
+        unproven = (other for other in others if side is Port.CLIENT or not member.is_proven_with(other))
+        theirs = [other.certificates(side.flag("cert-file")) for other in unproven]
         if not _is_odd(evidence, member, side) or all(
             anchors(shown, member.trusted(side)) for shown in theirs if shown
         ):
@@ -118,7 +132,7 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
             yield _without_ca(member, side)
             continue
         usual = _usual_cas(evidence, side)
-        models = [other.node for other in evidence.others(member) if not _is_odd(evidence, other, side)]
+        models = [other.node for other in others if not _is_odd(evidence, other, side)]
         problem = f"{member.node} has another CA than the other members: {member.setup.file(flag)} holds "
         problem += _named(member.trusted(side))
         if has_namesake(usual, member.trusted(side)):
@@ -127,15 +141,17 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
         own = member.certificates(side.flag("cert-file"))
         if own and not anchors(own, usual):
             fix += f", and replace {member.node}'s certificates by ones from that CA"
-        yield _ca_cause(member, side, Coded("wrong-certificate", problem), fix)
+        cause = _ca_cause(member, side, Coded("wrong-certificate", problem), fix)
+        # We know the certificates of its peers, but not those of its clients.
+        yield cause if side is Port.PEER else replace(cause, basis=Basis.INFERRED)
 
 
 def _without_ca(member: MemberFacts, side: Port) -> ConnectionCause:
+    """Go has more places for the system's CAs than we read."""
     place = member.setup.place(side.flag("trusted-ca-file"))
     problem = f"{member.node} trusts only the system's CAs, which have not signed the cluster's certificates"
-    return _ca_cause(
-        member, side, Coded("wrong-certificate", f"{problem}: {place} is not set"), f"set {place}"
-    )
+    symptom = Coded("wrong-certificate", f"{problem}: {place} is not set")
+    return replace(_ca_cause(member, side, symptom, f"set {place}"), basis=Basis.INFERRED)
 
 
 def _ca_cause(member: MemberFacts, side: Port, symptom: Coded, fix: str) -> ConnectionCause:
@@ -145,6 +161,7 @@ def _ca_cause(member: MemberFacts, side: Port, symptom: Coded, fix: str) -> Conn
         member.setup.flags.get(flag, flag),
         symptom,
         fix,
+        Basis.CERTAIN,
         DEPLOY,
         restart=True,
         side=side,
@@ -177,11 +194,10 @@ def _trust(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | Non
         return None
     if flag not in verifier.setup.flags:
         # Clients have CAs of their own. Only a member that asks for their certificates needs one.
-        return (
-            _without_ca(verifier, side)
-            if side is Port.PEER or _asks_for_certificates(verifier, side)
-            else None
+        needs_ca = side is Port.PEER or (
+            _asks_for_certificates(verifier, side) and not _admits(evidence, verifier)
         )
+        return _without_ca(verifier, side) if needs_ca else None
     if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
         problem = f"{verifier.node}: {verifier.setup.file(flag)} holds no CA, only {_named(trusted)}"
         return _ca_cause(verifier, side, Coded("wrong-certificate", problem), "put the cluster's CA there")
@@ -190,9 +206,26 @@ def _trust(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | Non
         problem += f"but the CA of that name in {verifier.setup.file(flag)} has another key"
     else:
         problem += f"which is not in {verifier.setup.file(flag)}"
-    who = "its peers" if side is Port.PEER else "clients with that CA"
+    if side is Port.CLIENT and not check.owner.setup.from_inventory:
+        return _other_server_ca(check, problem)
     fix = "replace the certificate by one from that CA. If the CA's file is the wrong one, correct that and restart etcd"
-    return check.cause(Coded("wrong-certificate", f"{problem}, so {who} reject it"), fix)
+    return check.cause(Coded("wrong-certificate", f"{problem}, so {check.who} reject it"), fix)
+
+
+def _admits(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
+    paths = (attempt.path for attempt in evidence.attempts if attempt.works)
+    return any((path.target, path.side) == (member.node, Port.CLIENT) for path in paths)
+
+
+def _other_server_ca(check: _Check, problem: str) -> ConnectionCause | None:
+    """`trusted-ca-file` verifies the clients. They may trust another CA, and a new certificate would lock them out."""
+    if anchors(check.shown, check.owner.certificates("peer-trusted-ca-file")):
+        return None  # one CA for the members, and another for the clients
+    fix = (
+        "change nothing if clients connect: they may trust another CA than the one that signs their own certificates. "
+        "If they reject it, compare their CA with that certificate and with that file"
+    )
+    return check.cause(Coded("wrong-certificate", problem), fix, Basis.INFERRED)
 
 
 def _dates(check: _Check) -> ConnectionCause | None:
@@ -226,14 +259,18 @@ def _purpose(check: _Check) -> ConnectionCause | None:
         problem = f"may not be used as a {check.usage} certificate, so {check.who} reject it"
         usages = "serverAuth and clientAuth" if check.side is Port.PEER else "serverAuth"
         return check.cause(Coded("wrong-certificate", problem), f"issue it again with the usages {usages}")
-    reachable = [url for url in check.urls if _is_at(check.owner, url)]
-    if lacking := [url.host for url in reachable if url.has_tls and not valid_for(leaf, url.host)]:
-        names = untrusted.line(enumerated(sorted(leaf.names)), 300).replace("`", "'") or "no address or name"
-        problem = f"lacks {enumerated(lacking)}, so {check.who} reject it. It is valid for {names}"
-        return check.cause(
-            Coded("wrong-certificate", problem), "issue it again with its member's own addresses"
-        )
-    return None
+    reachable = (url for url in check.urls if _is_at(check.owner, url))
+    lacking = [url.host for url in reachable if url.has_tls and not valid_for(leaf, url.host)]
+    if not lacking:
+        return None
+    has_other_url = any(valid_for(leaf, url.host) or not url.has_tls for url in check.urls)
+    names = untrusted.line(enumerated(sorted(leaf.names)), 300).replace("`", "'") or "no address or name"
+    there = " there" if has_other_url else ""
+    problem = f"lacks {enumerated(lacking)}, so {check.who} reject it{there}. It is valid for {names}"
+    basis = Basis.INFERRED if has_other_url else Basis.CERTAIN
+    return check.cause(
+        Coded("wrong-certificate", problem), "issue it again with its member's own addresses", basis
+    )
 
 
 def _is_at(member: MemberFacts, url: Url) -> bool:
@@ -244,6 +281,11 @@ def _is_at(member: MemberFacts, url: Url) -> bool:
 
 def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause | None:
     """Explain a connection that the target has ended, although the files allow it."""
+    cause = _explain_rejection(evidence, attempt)
+    return cause and replace(cause, basis=Basis.SEEN)
+
+
+def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause | None:
     path = attempt.path
     source = evidence.members[path.source]
     target = evidence.members[path.target]
@@ -270,6 +312,7 @@ def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause
         " ".join(suspects),
         Coded("wrong-certificate", problem),
         fix,
+        Basis.SEEN,
         restart=bool(suspects),
         side=path.side,
         victims=frozenset({source.node, target.node} if path.side is Port.PEER else {target.node}),

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
+from ..basis import Basis
 from . import path_rules, start_rules, tls_files, tls_rules
 from .cause import ConnectionCause
 from .evidence import ConnectionEvidence, MemberFacts
@@ -54,10 +55,13 @@ def _follow(
     blocked = []
     certificates = [cause for cause in certificates if cause.side is side]
     with_wrong_certificate = _nodes(certificates, side)
+    confirmed: set[str] = set()
     for hop in _hops(evidence, side, settled):
         ends = {hop.source.node, hop.target.node} if side is Port.PEER else {hop.target.node}
         cause = path_rules.proxy(hop) if hop.attempt.works else path_rules.first_fault(hop)
         is_consequence = cause is not None and cause.tls and bool(ends & with_wrong_certificate)
+        if is_consequence:
+            confirmed |= ends
         from_own_host = hop.source is hop.target and len(evidence.members) > 1
         if cause and not (is_consequence or from_own_host):
             causes.append(cause)
@@ -65,7 +69,9 @@ def _follow(
             blocked.append(hop)
     misplaced = {cause.node for cause in causes if cause.topic in (side.advertise, side.listen)}
     kept = [
-        _with_peers(evidence, cause) for cause in certificates if cause.node not in {*settled, *misplaced}
+        _with_peers(evidence, replace(cause, basis=Basis.SEEN) if cause.node in confirmed else cause)
+        for cause in certificates
+        if cause.node not in {*settled, *misplaced}
     ]
     return [*causes, *firewall_causes(blocked, side), *kept]
 
@@ -98,9 +104,10 @@ def _hops(evidence: ConnectionEvidence, side: Port, settled: Collection[str]) ->
 
 
 def _distinct(causes: Iterable[ConnectionCause]) -> list[ConnectionCause]:
-    """Keep the first cause for each node and topic, with the victims of all."""
+    """Keep the first cause for each node and topic, with the victims of all. An inference yields to a fact."""
     first: dict[tuple[str, str], ConnectionCause] = {}
     for cause in causes:
         kept = first.setdefault((cause.node, cause.topic), cause)
-        first[cause.node, cause.topic] = replace(kept, victims=kept.victims | cause.victims)
+        better = cause if cause.basis.is_decisive and not kept.basis.is_decisive else kept
+        first[cause.node, cause.topic] = replace(better, victims=kept.victims | cause.victims)
     return list(first.values())

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ...values.codes import Coded
 from ...values.quantities import counted, enumerated
+from ..basis import UNCONFIRMED
 from ..diagnosis.remedies import Remedy, Wording
 from . import differences
 from .attempt import Reach
@@ -36,7 +37,8 @@ def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wor
     first, *rest = group
     also = f" It is the same on {enumerated(cause.node for cause in rest)}." if rest else ""
     fix = _describe_fix(evidence, group, wording)
-    return first.symptom.reworded(f"{first.symptom}.{also} {fix[0].upper()}{fix[1:]}")
+    doubt = "" if any(cause.basis.is_decisive for cause in group) else f" {UNCONFIRMED}."
+    return first.symptom.reworded(f"{first.symptom}.{also}{doubt} {fix[0].upper()}{fix[1:]}")
 
 
 def _closed_ports(evidence: ConnectionEvidence) -> Coded:
@@ -84,14 +86,22 @@ def without_cause(evidence: ConnectionEvidence, nodes: Collection[str]) -> Coded
     return Coded("no-cause-found", ". ".join(lines))
 
 
-def _describe_tested(evidence: ConnectionEvidence) -> str:
-    def working(side: Port) -> str:
-        attempts = [each for each in evidence.attempts if each.path.side is side]
-        tried = [each for each in attempts if each.outcome is not Reach.UNTRIED]
-        return f"{sum(each.works for each in tried)} of {counted(len(tried), f'new {side} connection')}"
+def summary(evidence: ConnectionEvidence) -> str:
+    """Say what a test of the connections between the members has shown, and what it has left out."""
+    gaps = "; ".join(_describe_untested(evidence))
+    tested = f"tested for a restart: {_count_working(evidence, Port.PEER)} work"
+    return f"{tested}. Not tested: {gaps}" if gaps else tested
 
+
+def _describe_tested(evidence: ConnectionEvidence) -> str:
     files = f"the settings, ports and certificates of {enumerated(evidence.members) or 'no member'}"
-    return f"{files}; {working(Port.PEER)} and {working(Port.CLIENT)} work"
+    return f"{files}; {_count_working(evidence, Port.PEER)} and {_count_working(evidence, Port.CLIENT)} work"
+
+
+def _count_working(evidence: ConnectionEvidence, side: Port) -> str:
+    attempts = [each for each in evidence.attempts if each.path.side is side]
+    tried = [each for each in attempts if each.outcome is not Reach.UNTRIED]
+    return f"{sum(each.works for each in tried)} of {counted(len(tried), f'new {side} connection')}"
 
 
 def _describe_untested(evidence: ConnectionEvidence) -> Iterator[str]:
@@ -105,5 +115,8 @@ def _describe_untested(evidence: ConnectionEvidence) -> Iterator[str]:
         each.path.source for each in evidence.attempts if each.anonymous and each.path.side is Port.PEER
     ]:
         yield f"TLS from {enumerated(keyless)} to the peers, because its key was not available"
+    for name, member in evidence.members.items():
+        if unknown := [path for path, leaves in member.bundles.items() if not leaves]:
+            yield f"the rules for {enumerated(unknown)} on {name}, because this program cannot parse it"
     if blind := [name for name, member in evidence.members.items() if member.host.listeners is None]:
         yield f"the listeners on {enumerated(blind)}, because ss is not installed"

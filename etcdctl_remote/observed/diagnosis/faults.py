@@ -24,7 +24,7 @@ from .new_address import describe_lost_address
 from .other_clusters import describe_clone, describe_other_data
 from .remedies import Remedy, runner_on, wording_of
 from .split import serves_alone
-from .start_obstacles import obstacles
+from .start_obstacles import doubts, obstacles
 from .vacancies import vacancies
 
 
@@ -214,6 +214,8 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return lost
     if description := describe_cause(cluster, state, name):
         return _coded_cause(cluster, host, f"{name} {description}")
+    if host.may_serve_unasked:
+        return Coded("unhealthy", f"{name} runs, but could not be asked: {host.endpoint_error}")
     if name in state.stalled and (
         state.has_quorum or (row.unresponsive and isinstance(fix, data_loss.NoneToStart))
     ):
@@ -250,6 +252,8 @@ def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusR
         if (host := state.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
                 yield row, Coded("few-inodes", warning)
+            for doubt in doubts(host) if host.health.ok else ():
+                yield row, Coded("needs-repair", f"{host.node} may not start again: {doubt}")
             if host.health.ok and host.unit.enabled == "disabled":
                 message = f"{host.node} would not start after a reboot, because {runner_on(host)} is disabled"
                 fix = wording_of(cluster, state).say(Remedy.ENABLE, host.node)

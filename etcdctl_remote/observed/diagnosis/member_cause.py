@@ -9,6 +9,7 @@ from __future__ import annotations
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ...values.quantities import size
+from ..basis import Basis
 from ..host.disk import full
 from ..host.unit_state import YOUNG
 from ..member.ports import rebinding
@@ -35,12 +36,15 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
     if copies := [other.node for other in state.hosts.values() if other.copy_of == name]:
         return Obstacle(
-            f"{copies[0]} has taken its place", f"keep its data, and stop etcd on {copies[0]} first"
+            f"{copies[0]} has taken its place",
+            f"keep its data, and stop etcd on {copies[0]} first",
+            Basis.CERTAIN,
         )
     if damage := data_loss.describe_damage(host):
         return Obstacle(
             damage,
             f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, state, name)}",
+            Basis.CERTAIN,
         )
     if cause := current_obstacle(host):
         return cause
@@ -50,10 +54,13 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         return Obstacle(
             f"it still binds {bound_address}, not its new address {cluster.node(name).bind}",
             "run `readdress`",
+            Basis.CERTAIN,
         )
     if host.failure and host.failure.ended and not host.failure.means:
         start = wording_of(cluster, state).say(Remedy.START, name)
-        return Obstacle(host.failure.symptom, f"`logs --node {name}` shows more. Once it is fixed, {start}")
+        return Obstacle(
+            host.failure.symptom, f"`logs --node {name}` shows more. Once it is fixed, {start}", Basis.SEEN
+        )
     return None
 
 

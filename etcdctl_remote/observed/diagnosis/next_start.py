@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...values import untrusted
+from ..basis import UNCONFIRMED, Basis
 
 _OWNER = re.compile(r"(?P<user_id>[0-9]{1,10}) (?P<group_id>[0-9]{1,10}) (?P<user>\S+) (?P<group>\S+)")
 _LIMIT = re.compile(r"(?P<file>/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")
@@ -20,11 +21,13 @@ class Obstacle:
 
     symptom: str
     fix: str
+    basis: Basis
     by_deploy: bool = False
     """Whether `deploy` removes it, by writing the member's files."""
 
     def __str__(self) -> str:
-        return f"{self.symptom}; {self.fix}"
+        doubt = "" if self.basis.is_decisive else f". {UNCONFIRMED}"
+        return f"{self.symptom}{doubt}; {self.fix}"
 
 
 @dataclass(frozen=True)
@@ -34,6 +37,8 @@ class Limit:
     file: str
     setting: str
     size: int
+    changed: float | None = None
+    """When its file has last changed, as a Unix time; None if unknown."""
 
 
 @dataclass(frozen=True)
@@ -77,6 +82,7 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
     pairs = [(key, untrusted.clean(value)) for key, _, value in (line.partition("=") for line in lines)]
     facts = dict(pairs)
     owner = _OWNER.fullmatch(facts.get("owner", ""))
+    changed = dict(untrusted.name_and_value(value, "|") for key, value in pairs if key == "changed")
 
     def account(kind: str) -> SystemAccount:
         former = int(owner[f"{kind}_id"]) if owner and owner[kind] == "UNKNOWN" else None
@@ -90,14 +96,14 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         denied=facts.get("denied") or facts.get("denied-data", ""),
         in_data="denied-data" in facts,
         read_only=facts.get("read-only", ""),
-        limits=_limits(value for key, value in pairs if key == "limit"),
+        limits=_limits((value for key, value in pairs if key == "limit"), changed),
         needs=tuple(untrusted.name_and_value(value, "|") for key, value in pairs if key == "needs"),
         flags=tuple(flag.lstrip("-") for flag in facts.get("flags", "").split()),
         damaged="database" in facts,
     )
 
 
-def _limits(lines: Iterable[str]) -> dict[str, Limit]:
+def _limits(lines: Iterable[str], changed: Mapping[str, str]) -> dict[str, Limit]:
     """Read the limits in force. The last line for each counts, and a percentage is left out."""
     matches = [match for line in lines if (match := _LIMIT.fullmatch(line))]
     # systemd reads the unit first, then the drop-ins in the order of their names.
@@ -109,5 +115,6 @@ def _limits(lines: Iterable[str]) -> dict[str, Limit]:
         hard_limit = value.rpartition(":")[2]  # Go raises the soft limit to the hard one
         if amount := _AMOUNT.fullmatch(hard_limit):
             number, suffix = amount.groups()
-            limits[name] = Limit(file, f"{key}={value}", int(float(number) * _FACTORS[suffix]))
+            size = int(float(number) * _FACTORS[suffix])
+            limits[name] = Limit(file, f"{key}={value}", size, untrusted.seconds(changed.get(file, "")))
     return limits

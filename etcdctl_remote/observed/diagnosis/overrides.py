@@ -17,6 +17,7 @@ from ...desired.host.build_host_spec import Membership, flags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...values import untrusted
+from ..basis import Basis
 from ..state import Data, HostState
 from .next_start import Obstacle
 from .start_sources import Launch, SourcedValue, SourceKind, StartSource, in_order, launch, option
@@ -199,4 +200,6 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
             fix = f"remove it there, or rename it with `{edit} 's/{variable} *=/OFF_&/g' {file} && {_RELOAD}` on {node}"
         case _:
             fix = f"correct that file, or disable it with `sudo mv {file} {file}.off && {_RELOAD}` on {node}"
-    return Obstacle(symptom, fix, by_deploy=source.kind in (SourceKind.UNIT, SourceKind.LOADED))
+    return Obstacle(
+        symptom, fix, Basis.CERTAIN, by_deploy=source.kind in (SourceKind.UNIT, SourceKind.LOADED)
+    )

@@ -45,7 +45,9 @@ def without_answers(state: ClusterState) -> ClusterState:
 
 
 def _without_answer(host: HostState, why: Coded) -> HostState:
-    return replace(host, endpoint=None, members=None, listed_by=None, own_members=(), endpoint_error=why)
+    return replace(
+        host, endpoint=None, members=None, listed_by=None, own_members=(), endpoint_error=why, unasked=True
+    )
 
 
 def describe_split(state: ClusterState) -> str:

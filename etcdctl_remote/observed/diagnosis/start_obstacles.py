@@ -9,11 +9,13 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import partial
 
 from ...desired.etcd import settings
 from ...desired.layout import Layout
 from ...values.quantities import size
+from ..basis import Basis
 from ..host.disk import FEWEST_INODES, SEGMENT, full
 from ..state import Data, HostState
 from .log_patterns import Topic
@@ -21,8 +23,24 @@ from .log_reader import RECENT
 from .next_start import Limit, Obstacle
 from .remedies import Remedy, command_for_lost_data, kubelet_retries, runner_on, wording_on
 
-LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), "TasksMax": (5, "threads")}
-"""The lowest limits with which etcd runs. An empty etcd takes 30 to 60 MiB, and reserves 150 file descriptors."""
+
+@dataclass(frozen=True)
+class Need:
+    """How much of a resource etcd needs to start."""
+
+    resource: str
+    least: int
+    """With less, no etcd starts."""
+    usual: int
+    """With less, it may or may not start."""
+
+
+NEEDS = {
+    "MemoryMax": Need("memory", least=12 << 20, usual=32 << 20),
+    "LimitNOFILE": Need("open files", least=151, usual=151),
+    "TasksMax": Need("threads", least=5, usual=5),
+}
+"""By the limit of the unit. An empty etcd takes 30 to 60 MiB, much of it for its program, and reserves 150 files."""
 
 RETRY = 5.0
 """Seconds after which a new process has got past the data that its predecessor could not read."""
@@ -38,7 +56,12 @@ def obstacles(host: HostState) -> tuple[Obstacle, ...]:
         in_the_way += check(host)
     if damage := damaged_database(host):
         in_the_way.append(damage)
-    return tuple(in_the_way)
+    return tuple(obstacle for obstacle in in_the_way if obstacle.basis.is_decisive)
+
+
+def doubts(host: HostState) -> tuple[Obstacle, ...]:
+    """List what we only infer to be in the way. Tasks warn of it, and go on."""
+    return tuple(obstacle for obstacle in _limits(host) if not obstacle.basis.is_decisive)
 
 
 def obstacles_to_stop(host: HostState) -> tuple[Obstacle, ...]:
@@ -54,10 +77,10 @@ def current_obstacle(host: HostState) -> Obstacle | None:
     say = partial(wording_on(host).say, node=host.node)
     if host.unit.frozen == "signal":
         fix = f"{say(Remedy.CONTINUE, pid=host.unit.pid)} on {host.node}"
-        return Obstacle("its process is frozen by the signal STOP", fix)
+        return Obstacle("its process is frozen by the signal STOP", fix, Basis.CERTAIN)
     if host.unit.frozen:
         fix = f"run `sudo systemctl thaw {_unit_name(host)}` on {host.node}"
-        return Obstacle("its process is frozen by the cgroup freezer", fix)
+        return Obstacle("its process is frozen by the cgroup freezer", fix, Basis.CERTAIN)
     if in_the_way := obstacles(host):
         return in_the_way[0]
     if host.missing:
@@ -70,20 +93,24 @@ def current_obstacle(host: HostState) -> Obstacle | None:
         return Obstacle(
             f"at an earlier start, {failure.symptom}",
             f"{say(Remedy.START)}, which shows whether that still holds",
+            Basis.SEEN,
         )
     if host.unit.needs_reload:
         return Obstacle(
             failure.symptom,
             "its unit or a drop-in has changed since: run `deploy` to load it",
+            Basis.SEEN,
             by_deploy=True,
         )
     if failure.kind is Topic.MEMORY and limit:
         return Obstacle(
-            f"{limit.file} sets {limit.setting}, and {failure.symptom}", _advise_raising_limit(host, limit)
+            f"{limit.file} sets {limit.setting}, and {failure.symptom}",
+            _advise_raising_limit(host, limit),
+            Basis.SEEN,
         )
     if failure.kind is Topic.SETTINGS:
-        return Obstacle(failure.symptom, say(Remedy.FIX_SETTING, fix=failure.fix))
-    return Obstacle(failure.symptom, failure.fix)
+        return Obstacle(failure.symptom, say(Remedy.FIX_SETTING, fix=failure.fix), Basis.SEEN)
+    return Obstacle(failure.symptom, failure.fix, Basis.SEEN)
 
 
 def just_failed(host: HostState) -> bool:
@@ -110,19 +137,24 @@ def _unit_name(host: HostState) -> str:
 
 def _unit(host: HostState) -> Iterator[Obstacle]:
     if host.unit.enabled == "masked":
-        yield Obstacle(f"{runner_on(host)} is masked", _advise_unmask(host))
+        yield Obstacle(f"{runner_on(host)} is masked", _advise_unmask(host), Basis.CERTAIN)
     elif host.installed is None and host.marker and host.unit.digest:
         yield Obstacle(
-            f"{Layout.UNIT} is missing or was replaced", "run `deploy` to put it back", by_deploy=True
+            f"{Layout.UNIT} is missing or was replaced",
+            "run `deploy` to put it back",
+            Basis.CERTAIN,
+            by_deploy=True,
         )
     elif host.installed and host.unit.load in ("bad-setting", "error"):
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
-        yield Obstacle("systemd rejects a setting of etcd.service", fix, by_deploy=True)
+        yield Obstacle("systemd rejects a setting of etcd.service", fix, Basis.CERTAIN, by_deploy=True)
     for path, drop_in in host.next_start.needs:
         by_inventory = "take it out of `service` in the inventory and run `deploy`"
         alternative = _advise_disabling(host, drop_in) if drop_in else by_inventory
         symptom = f"{drop_in or 'its unit'} requires {path}, which does not exist"
-        yield Obstacle(symptom, f"put back what it requires, or {alternative}", by_deploy=not drop_in)
+        yield Obstacle(
+            symptom, f"put back what it requires, or {alternative}", Basis.CERTAIN, by_deploy=not drop_in
+        )
 
 
 def _flags(host: HostState) -> Iterator[Obstacle]:
@@ -132,7 +164,7 @@ def _flags(host: HostState) -> Iterator[Obstacle]:
     valid_flags = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
     if unknown := [f"--{name}" for name in host.next_start.flags if name not in valid_flags]:
         symptom = f"{Layout.UNIT} has {', '.join(unknown)}, which etcd does not know"
-        yield Obstacle(symptom, "run `deploy` to fix the unit", by_deploy=True)
+        yield Obstacle(symptom, "run `deploy` to fix the unit", Basis.CERTAIN, by_deploy=True)
 
 
 def _disk(host: HostState) -> Iterator[Obstacle]:
@@ -149,6 +181,7 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
             "the kernel does that after disk errors, so see `dmesg` and repair the file system first. Then run "
             f"`sudo mount -o remount,rw {shlex.quote(mount)}` on {host.node}{and_start}. If the disk "
             f"is broken, mount a new one there and run {command_for_lost_data(host)}",
+            Basis.CERTAIN,
         )
     if (disk := host.disk) and full(host):
         share = 100 - 100 * disk.free // max(disk.size, 1)
@@ -158,6 +191,7 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
             f"and etcd exits without {size(SEGMENT)} for its log",
             f"{reassurance}free some space{then_start} "
             f"(`sudo du -axh -d 2 {quoted_mount} | sort -h | tail` shows what uses the space)",
+            Basis.CERTAIN,
         )
     if (inodes := host.inodes) and inodes.free < FEWEST_INODES:
         quoted_mount = shlex.quote(inodes.mount)
@@ -165,6 +199,7 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
             f"the disk {inodes.mount} on {host.node} has no inodes left for new files (`df -i {quoted_mount}`)",
             f"{reassurance}delete files that are not etcd's{then_start} "
             f"(`sudo du --inodes -x -d 2 {quoted_mount} | sort -n | tail` shows where they are)",
+            Basis.CERTAIN,
         )
 
 
@@ -185,6 +220,7 @@ def missing_account(host: HostState) -> Iterator[Obstacle]:
         f"the {' and the '.join(f'{kind} {account.name}' for kind, account in reversed(absent))} cannot be found",
         "if accounts come from a directory service, check that. If not, create what is missing: run "
         f"`{' && '.join(create[kind] for kind, _ in absent)}` on {host.node}",
+        Basis.CERTAIN,
     )
 
 
@@ -196,14 +232,14 @@ def _permissions(host: HostState) -> Iterator[Obstacle]:
         return
     symptom = f"the user {user} has no access to {path}"
     if _below(path, config.config) or path == Layout.RELEASES:
-        yield Obstacle(symptom, "run `deploy` to correct its owner and mode", by_deploy=True)
+        yield Obstacle(symptom, "run `deploy` to correct its owner and mode", Basis.SEEN, by_deploy=True)
     elif _below(path, Layout.RELEASES):
-        yield Obstacle(symptom, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}")
+        yield Obstacle(symptom, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}", Basis.SEEN)
     elif host.next_start.in_data:
         fix = f"run `{_access_command(user, path, config.paths)}` on {host.node}"
-        yield Obstacle(symptom, fix, by_deploy=path in config.paths.directories)
+        yield Obstacle(symptom, fix, Basis.SEEN, by_deploy=path in config.paths.directories)
     else:
-        yield Obstacle(symptom, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}")
+        yield Obstacle(symptom, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}", Basis.SEEN)
 
 
 def _access_command(user: str, denied: str, paths: Layout) -> str:
@@ -232,10 +268,21 @@ def _below(path: str, directory: str) -> bool:
 
 
 def _limits(host: HostState) -> Iterator[Obstacle]:
-    for name, (least, resource) in LEAST.items():
-        if (limit := host.next_start.limits.get(name)) and limit.size < least:
-            symptom = f"{limit.file} sets {limit.setting}, and etcd needs more {resource}"
-            yield Obstacle(symptom, _advise_raising_limit(host, limit), by_deploy=limit.file == Layout.UNIT)
+    for name, need in NEEDS.items():
+        limit = host.next_start.limits.get(name)
+        if limit and limit.size < need.usual and not _has_started_with(host, limit):
+            symptom = f"{limit.file} sets {limit.setting}, and etcd needs more {need.resource}"
+            basis = Basis.CERTAIN if limit.size < need.least else Basis.INFERRED
+            yield Obstacle(
+                symptom, _advise_raising_limit(host, limit), basis, by_deploy=limit.file == Layout.UNIT
+            )
+
+
+def _has_started_with(host: HostState, limit: Limit) -> bool:
+    """Whether the member serves, and has started after the limit was set. Its host may have swap, or no such limits."""
+    if not host.health.ok or host.unit.needs_reload or limit.changed is None or host.unit.age is None:
+        return False
+    return limit.changed + 1 <= host.clock - host.unit.age
 
 
 def _advise_raising_limit(host: HostState, limit: Limit) -> str:
@@ -257,7 +304,10 @@ def _files(host: HostState) -> Iterator[Obstacle]:
         yield missing_files(host)
     if files := host.next_start.unusable:
         yield Obstacle(
-            f"etcd cannot load {' and '.join(files)}", "run `deploy` to write it again", by_deploy=True
+            f"etcd cannot load {' and '.join(files)}",
+            "run `deploy` to write it again",
+            Basis.CERTAIN,
+            by_deploy=True,
         )
 
 
@@ -272,13 +322,15 @@ def missing_files(host: HostState) -> Obstacle:
         )
         if wrong_dir.by:
             return Obstacle(
-                symptom, f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}"
+                symptom,
+                f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}",
+                Basis.CERTAIN,
             )
-        return Obstacle(symptom, "run `deploy` to fix the unit", by_deploy=True)
+        return Obstacle(symptom, "run `deploy` to fix the unit", Basis.CERTAIN, by_deploy=True)
     more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
     verb = "is" if len(host.missing) == 1 else "are"
     symptom = f"{', '.join(host.missing[:2])}{more} {verb} missing"
-    return Obstacle(symptom, "run `deploy` to put back what is missing", by_deploy=True)
+    return Obstacle(symptom, "run `deploy` to put back what is missing", Basis.CERTAIN, by_deploy=True)
 
 
 def damaged_database(host: HostState) -> Obstacle | None:
@@ -286,7 +338,7 @@ def damaged_database(host: HostState) -> Obstacle | None:
     if not (host.next_start.damaged and host.installed and host.marker):
         return None
     symptom = f"its database {host.installed.data}/member/snap/db is damaged: the header is overwritten"
-    return Obstacle(symptom, f"give the member new data with {command_for_lost_data(host)}")
+    return Obstacle(symptom, f"give the member new data with {command_for_lost_data(host)}", Basis.CERTAIN)
 
 
 _CHECKS = (_unit, _disk, missing_account, _files, _permissions, _limits)

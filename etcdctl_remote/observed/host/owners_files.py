@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Literal
 
 from ... import scripts
@@ -15,21 +16,41 @@ UNREACHABLE = "/proc/0/"
 _GROUP = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@-]{0,254}")
 
 
-def with_groups(user: str, groups: Iterable[str]) -> str:
-    """Spell a user and the groups that etcd's unit adds, as `scripts/lib/as_user.sh` takes them."""
-    return ":".join((user, *filter(_GROUP.fullmatch, groups)))
+@dataclass(frozen=True)
+class Reader:
+    """Whose rights a read has, and whose view of the files."""
+
+    user: str = "0"
+    """A name or an ID."""
+    groups: tuple[str, ...] = ()
+    """The groups that etcd's unit adds to those of that user."""
+    pid: int = 0
+    """etcd's process, if it runs. Its unit may show it other files than the host has, or let it read all."""
+
+    @property
+    def account(self) -> str:
+        """The user and the groups, as `scripts/lib/as_user.sh` takes them."""
+        return ":".join((self.user, *filter(_GROUP.fullmatch, self.groups)))
+
+    @property
+    def arguments(self) -> tuple[str, str]:
+        """`$user` and `$pid` of `scripts/lib/etcd_view.sh`."""
+        return self.account, str(self.pid)
+
+
+ROOT = Reader()
 
 
 def read_files(
     host: Host,
-    user: str,
+    reader: Reader,
     part: Literal["whole", "certificates", "exists"],
     paths: Sequence[str],
     *,
     secret: bool = False,
 ) -> dict[str, bytes]:
-    """Read files as a user, who may be spelled `with_groups`. Those that are missing or closed to that user are left out."""
-    values = (user, part, *paths)
+    """Read files by their absolute paths. Those that are missing or closed to the reader are left out."""
+    values = (*reader.arguments, part, *paths)
     command = Command(scripts.load("attach/read"), values, "read etcd's files", writes=False, secret=secret)
     contents = map(untrusted.decoded, host.run(command).text.split("\n") if paths else ())
     return {path: content for path, content in zip(paths, contents, strict=False) if content}

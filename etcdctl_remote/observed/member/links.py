@@ -5,7 +5,8 @@
 - It stays 0 for a link that works, if a message from before a short cut fails after both have reconnected.
   Such a link counts once the peer accepts a TLS connection with the member's certificate.
 - It stays 1 for a minute and longer after a firewall begins to drop packets. Such a link stops counting once
-  a plain connection is refused. Certificates are not tried here: `trials/peer_links` does that before a restart.
+  a plain connection fails, also as etcd's user. Certificates are not tried here: `trials/peer_links` does that
+  before a restart.
 
 Where sshd forbids forwarding, or a host gives no clear answer, the metrics are believed.
 """
@@ -24,7 +25,9 @@ from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ..certificates.tls import peer
 from ..certificates.wire import LINK_SECONDS, credential_to_present
-from ..connectivity.attempt import Destination, PortRequest, Reach, try_port
+from ..connectivity.as_etcd import opens_for_etcd
+from ..connectivity.attempt import BLOCKED, Destination, PortRequest, Reach, try_port
+from ..host.owners_files import Reader
 from ..state import ClusterState, HostState, clock
 
 CONNECT_SECONDS = 5.0
@@ -33,8 +36,6 @@ RETRY_SECONDS = 5.0
 """Seconds until a link is tried again: a port that drops packets delays an observation by more than a second."""
 MAX_MEMBERS_FOR_ALL_LINKS = 9
 """The largest cluster in which all reported links are tried. Their number grows with the square; etcd advises seven."""
-ATTEMPTS = 2
-"""Connections that have to time out: a busy host or one lost packet looks like a firewall."""
 
 
 @dataclass(frozen=True)
@@ -48,6 +49,8 @@ class PeerLink:
     """The peer URLs that the link leads to, as the members list them."""
     reported: bool
     """Whether the metrics of `node` say that it is up."""
+    pid: int = 0
+    """The process of the member on `node`."""
 
 
 @dataclass(frozen=True)
@@ -69,7 +72,7 @@ def questionable(state: ClusterState) -> Iterator[PeerLink]:
         had_time = all((end.unit.age or 0) > CONNECT_SECONDS for end in (host, other))
         worth_trying = (len(serving) <= MAX_MEMBERS_FOR_ALL_LINKS) if reported else had_time
         if worth_trying:
-            yield PeerLink(host.node, other.member_id, urls[other.member_id], reported)
+            yield PeerLink(host.node, other.member_id, urls[other.member_id], reported, host.unit.pid)
 
 
 @dataclass(frozen=True)
@@ -106,7 +109,7 @@ class LinkProbe:
 
 def _is_up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
     if link.reported:
-        return not link.urls or not all(_closed(host, url) for url in link.urls)
+        return not link.urls or not all(_closed(host, link.pid, url) for url in link.urls)
     return generation is not None and any(_accepted(host, url, generation) for url in link.urls)
 
 
@@ -119,21 +122,26 @@ def _accepted(host: Host, url: str, generation: Generation) -> bool:
     return _try(host, url, PortRequest(context, seconds=LINK_SECONDS)) is Reach.OK
 
 
-def _closed(host: Host, url: str) -> bool:
-    """Whether it is certain that the host does not reach this address."""
-    for _ in range(ATTEMPTS):
-        if (outcome := _try(host, url)) is not Reach.TIMEOUT:
-            return outcome is Reach.REFUSED
-    return True
+def _closed(host: Host, pid: int, url: str) -> bool:
+    """Whether it is certain that the member does not reach this address.
+
+    The second attempt also keeps a busy host, or one lost packet, from looking like a firewall.
+    """
+    return _try(host, url) in BLOCKED and not opens_for_etcd(
+        host, Reader("nobody", pid=pid), _destination(url)
+    )
 
 
 def _try(host: Host, url: str, request: PortRequest | None = None) -> Reach:
-    parts = urlsplit(url)
-    destination = Destination(parts.hostname or "", parts.port or 2380, LINK_SECONDS, may_relay=False)
     try:
-        return try_port(host, destination, request).outcome
+        return try_port(host, _destination(url), request).outcome
     except Problem:
         return Reach.UNTRIED
+
+
+def _destination(url: str) -> Destination:
+    parts = urlsplit(url)
+    return Destination(parts.hostname or "", parts.port or 2380, LINK_SECONDS, may_relay=False)
 
 
 def _with_link(host: HostState, id: int, *, up: bool) -> HostState:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from ... import scripts
 from ...desired.host.build_host_spec import programs
 from ...desired.inventory import value_checks
-from ...desired.inventory.model import Version
+from ...desired.inventory.model import NodeSpec, Version
 from ...desired.layout import Layout
 from ...engine.installation.discovery import config
 from ...engine.installation.discovery.candidates import HostScan
@@ -28,7 +28,9 @@ from ...engine.installation.discovery.found import FoundEtcd
 from ...engine.installation.discovery.locate import search
 from ...errors import Refused
 from ...etcd_api.denial import DENIAL
+from ...observed.connectivity.setup import MemberSetup, names_in_inventory
 from ...observed.host.answer import BUILD, read_encoded_values, with_answers
+from ...observed.host.owners_files import Reader
 from ...observed.host.unit_state import UnitState
 from ...observed.state import HostState
 from ...remote.host import Command, Host
@@ -87,6 +89,17 @@ class RunningEtcd:
         """Its `wal-dir`, unless that is etcd's default."""
         path = self.flags.get("wal-dir")
         return None if path == Layout(data=self.flags["data-dir"]).log else path
+
+    def setup_as(self, node: NodeSpec) -> MemberSetup:
+        """Describe it for the test of the connections."""
+        return MemberSetup(
+            node.name,
+            self.flags,
+            place=lambda flag: f"--{flag} of {self.unit}",
+            addresses=names_in_inventory(node),
+            runner=Unit(self.unit),
+            reader=Reader(self.user, pid=self.pid),
+        )
 
     @property
     def etcdctl(self) -> tuple[str, ...]:

@@ -116,6 +116,8 @@ def _observe_adoptable(session: Session, root_password: Passphrase) -> tuple[Clu
     refuse_unreachable(state)
     with_old_etcd = [name for name, host in state.hosts.items() if not host.installed or _runs_old(host)]
     surveyed = survey(session.fleet, with_old_etcd, root_password, session.ui.tell)
+    for name, etcd in surveyed.running.items():
+        session.contact.old_setups[name] = etcd.setup_as(session.cluster.node(name))
     begun = [name for name, host in state.hosts.items() if host.token]
     state = _with_old_members(session, state, surveyed.running)
     refuse_forced_start(session.fleet, state, surveyed.running)

@@ -31,6 +31,7 @@ from ...engine.session.session import Session
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
+from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...pki.keyring import Passphrase
 from ...plan.journal import Journal
@@ -38,6 +39,7 @@ from ...plan.journal_entries import Baseline, beside
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
+from ...values.quantities import enumerated
 from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
@@ -377,6 +379,9 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
         yield "; ".join(
             filter(None, (f"{host} is in the inventory, but was not read: {why}", state.hints.get(host)))
         )
+    unasked = {name: host.endpoint_error for name, host in state.hosts.items() if host.may_serve_unasked}
+    for why in dict.fromkeys(unasked.values()) if not describe_split(state) else ():
+        yield f"{enumerated(name for name in unasked if unasked[name] == why)} could not be asked: {why}"
     accounted_for = {word for node in cluster.nodes for word in (node.name, node.advertised)}
     for host, config in state.installed.items():
         if config.fellow_members:

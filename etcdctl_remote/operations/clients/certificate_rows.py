@@ -10,6 +10,7 @@ from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
 from ...observed.certificates import leaf_checks
+from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.report_model import APPLICATION, DISK, Flaw, Row, Survey, Validity, worst_first
 from ...observed.clients.delivered import Delivered
 from ...pki.clients.issued import Issued
@@ -33,7 +34,7 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by="rotate-certs")
             if place in problems:
                 yield replace(row, faults=(Flaw(Validity.NOT_SEEN, problems[place], ""),))
-            elif leaves := leaf_checks.parse_bundle(delivered[place].texts.get(CERTIFICATE)):
+            elif leaves := parse_bundle(delivered[place].texts.get(CERTIFICATE)):
                 leaf = leaves[0]
                 flaws = _flaws(survey, client, delivered[place], leaf, stored.get(client.name))
                 yield replace(row, leaf=leaf, left=leaf.not_after - survey.now, faults=worst_first(flaws))

@@ -7,7 +7,7 @@ Dangers, and what is done about them:
 - Settings that etcd rejects may wait in another tool's unit: they are tried before any member stops.
 - A second unavailable member costs the quorum: the gate is asked before each restart.
 - Without a quorum, one member alone cannot become healthy: the members restart together. If they do not say that they
-  have no quorum, the operator must confirm an outage.
+  have no quorum, the operator must confirm an outage. If one could not be asked, it may serve: that is refused.
 
 Nothing is remembered: after an interrupted run, the next one restarts every member again.
 """
@@ -28,12 +28,14 @@ from ...engine.session.session import Session
 from ...errors import Failed, Refused, unchanged
 from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
+from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.permit import permit
 from ...plan.quorum_gate import Act, Intent, may
 from ...plan.step import Gate, Plan, Stage
+from ...values.codes import Coded
 from .start_refusals import refuse_diverging_start
 
 
@@ -92,6 +94,7 @@ def _one_by_one(installation: Installation, state: ClusterState, due: Sequence[s
 
 def _together(installation: Installation, state: ClusterState, due: Sequence[str]) -> Iterator[Stage]:
     """Restart the members of a cluster in which none serves, and then wait for all of them."""
+    _refuse_unasked(state)
     intents = [Intent(Act.RESTART, name) for name in due]
     verdict = may(intents, state)
     if verdict.refusals:
@@ -107,7 +110,28 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
     )
 
 
+def _refuse_unasked(state: ClusterState) -> None:
+    if split := describe_split(state):
+        raise unchanged(Refused(Coded("several-clusters", split), "`status` shows each side"))
+    if unasked := _unasked(state):
+        message = Coded("quorum-unknown", "some members run, and could not be asked whether they serve")
+        hint = "fix the problem shown for each host, or restart one member after the other by hand"
+        raise unchanged(Refused(message, hint, unasked))
+
+
+def _unasked(state: ClusterState) -> dict[str, str]:
+    """Say why each member that may serve could not be asked. A member that rejects us still has its open connections."""
+    rejecting = {name for name, host in state.hosts.items() if host.wire and host.wire.client.refused}
+    return {
+        name: host.endpoint_error or "it rejects our certificate"
+        for name, host in state.hosts.items()
+        if host.may_serve_unasked or (host.health.uncertain and name in rejecting)
+    }
+
+
 def _none_serves(state: ClusterState) -> str | None:
+    if unasked := _unasked(state):
+        return f"{', '.join(unasked)} may serve, and could not be asked"
     return conditions.no_quorum(state) if state.has_quorum else None
 
 

@@ -13,12 +13,13 @@ from ...observed.connectivity.evidence import Attempt
 from ...observed.connectivity.setup import Port
 from ...observed.diagnosis.member_cause import describe_cause, nodes_with_own_cause
 from ...observed.host.findings import Finding, Grade
-from ...observed.state import ClusterState
+from ...observed.state import AllLinks, ClusterState
 
 
 def check_attached(session: Session) -> tuple[Finding, ...]:
     session.require_a_host()
-    state = session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
+    links = AllLinks(session.fleet.hosts)
+    state = session.observer.examine(observe_stable(session, dials=links, within=SHORT_SETTLE))
     test = follow_connections(session, state, nodes_with_own_cause(session.cluster, state))
     found = [_finding(test, cause) for cause in test.causes]
     explained = {node for cause in test.causes for node in cause.victims}
@@ -28,7 +29,8 @@ def check_attached(session: Session) -> tuple[Finding, ...]:
 
 def _finding(test: Connectivity, cause: ConnectionCause) -> Finding:
     """A fault on the clients' side may be on purpose, unless the member listens and lets nobody in."""
-    grade = Grade.FAIL if cause.side is Port.PEER or cause.shuts_out else Grade.WARN
+    is_fatal = cause.basis.is_decisive and (cause.side is Port.PEER or cause.shuts_out)
+    grade = Grade.FAIL if is_fatal else Grade.WARN
     return _port_finding(cause.node, cause.side, grade, test.by_node([cause])[cause.node])
 
 
@@ -49,6 +51,8 @@ def _member_findings(
             yield Finding(name, "member", Grade.FAIL, f"{name} {cause}")
         elif host.health.ok:
             yield Finding(name, "member", Grade.PASS, "it serves")
+        elif host.may_serve_unasked:
+            yield Finding(name, "member", Grade.FAIL, f"it could not be asked: {host.endpoint_error}")
         elif not host.unit.running:
             yield Finding(name, "member", Grade.FAIL, "etcd does not run: see `status`")
         else:

@@ -86,8 +86,9 @@ def _without_cause(
         return []
     running = sum(host.unit.running for host in state.hosts.values())
     enough = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
-    if state.stalled and enough:
-        return [without_cause(test.evidence, state.stalled)]
+    stalled = [name for name in state.stalled if not state.hosts[name].may_serve_unasked]
+    if stalled and enough:
+        return [without_cause(test.evidence, stalled)]
     if cut := fault_tolerance.broken_links(state):
         ends = sorted({name for link in cut for name in (link.first, link.second)})
         return [Coded("no-peer-link", fault_tolerance.describe(state)), without_cause(test.evidence, ends)]
@@ -113,5 +114,5 @@ def _as_for_etcd(test: Connectivity, attempt: Attempt) -> Reach:
     source = test.evidence.members[path.source]
     now = datetime.fromtimestamp(source.observed.clock, UTC)
     is_verified = verifies(attempt.reply.chain, path.url, source.trusted(Port.PEER), now)
-    is_unverified = attempt.works and path.url.has_tls and not is_verified
+    is_unverified = attempt.works and bool(attempt.reply.chain) and not is_verified
     return Reach.REJECTED if is_unverified or attempt.outcome is Reach.CLOSED else attempt.outcome

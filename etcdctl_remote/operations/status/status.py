@@ -17,8 +17,8 @@ from ...engine.session.client_urls import try_client_urls
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...local.background import start_in_background
-from ...observed.certificates.leaf_checks import parse_bundle
 from ...observed.certificates.on_node import NodeCertificates
+from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.clients.accounts import auth_is_on
 from ...observed.data.copies import CopyRanking
@@ -392,5 +392,5 @@ def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
         for leaf in parse_bundle(file.pem)[:1]
     ]
     expiries = [leaf.not_after for leaf in leaves]
-    expiries += [certificate.leaf.not_after for certificate in on_node.owners if certificate.leaf]
+    expiries += [file.leaf.not_after for file in on_node.owners if file.leaf and file.is_used]
     return (min(expiries) - datetime.now(UTC)).days if expiries else None

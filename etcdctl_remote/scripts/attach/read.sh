@@ -1,12 +1,12 @@
 #!/bin/sh
 # Print files, one line of base64 each; an empty line for one that cannot be read.
-# Arguments: $1 the `USER[:GROUP]...` who reads; $2 `whole`, `certificates` for only those in each file, or `exists` for
-# no content; then the files.
+# Arguments: $1 the `USER[:GROUP]...` who reads; $2 etcd's process id, or 0; $3 `whole`, `certificates` for only those in
+# each file, or `exists` for no content; then the files.
 # Writes: nothing.
 #
 # A member's settings choose the paths, so they are read with its rights. A CA's file may hold the CA's key as well.
 
-. lib/as_user.sh
+. lib/etcd_view.sh
 
 content() {
   case $part in
@@ -17,9 +17,11 @@ content() {
 }
 
 user=$1
-part=$2
-shift 2
+pid=$2
+part=$3
+shift 3
+enter_view 2>/dev/null
 for file; do
-  [ ! -f "$file" ] || content "$file" 2>/dev/null | head -c 1048576 | base64 -w0
+  [ ! -f ".$file" ] || content ".$file" 2>/dev/null | head -c 1048576 | base64 -w0
   echo
 done

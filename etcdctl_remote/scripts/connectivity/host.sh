@@ -4,8 +4,9 @@
 # one that it had before, or nothing; then its certificates and keys.
 # Writes: nothing.
 
-. lib/as_user.sh
+. lib/etcd_view.sh
 . lib/section.sh
+. lib/since_start.sh
 
 # One line for each local port and remote address, with the number of their connections.
 count_connections() {
@@ -35,7 +36,7 @@ describe_unit() {
 
 describe_file() {
   if as_user "$user" test -r "$1"; then
-    echo "readable $(stat -L -c %Y -- "$1")"
+    echo "readable $(stat -L -c %Y -- "$1") $(is_unchanged "$start" "$1" && echo unchanged)"
   elif [ -e "$1" ]; then
     echo denied
   else
@@ -66,7 +67,9 @@ find "$data/member/snap" -name '*.snap' -printf 'yes\n' -quit
 section former-log
 [ -z "$former_data" ] || find "$former_data/member/wal" -name '*.wal' -printf 'yes\n' -quit
 section states
+start=$(print_start "$pid")
+enter_view
 for file; do
-  describe_file "$file"
+  describe_file ".$file"
 done
 exit 0

@@ -1,17 +1,10 @@
 #!/bin/sh
-# Print where names lead on this host, and from which address it connects there.
-# Arguments: the names and addresses.
+# Print where names lead for a member, and from which address its host connects there.
+# Arguments: $1 etcd's `USER[:GROUP]...`; $2 its process id, or 0; then the names and addresses.
 # Writes: nothing.
 
+. lib/etcd_view.sh
 . lib/section.sh
-
-addresses_of() {
-  case $1 in
-    *:*) echo "$1" ;;
-    *[!0-9.]*) timeout 3 getent ahosts -- "$1" | sed 's/ .*//' | uniq ;;
-    *) echo "$1" ;;
-  esac
-}
 
 # One line for each address: the name, the address, and the source. That is `none` without a route.
 describe_routes() {
@@ -21,6 +14,9 @@ describe_routes() {
   done
 }
 
+user=$1
+pid=$2
+shift 2
 section routes
 # All at once: a name server that is down takes seconds for each.
 for name; do
@@ -28,6 +24,6 @@ for name; do
 done | cat
 section hosts
 for name; do
-  grep -niwF -e "$name" /etc/hosts 2>/dev/null
+  find_in_hosts "$name"
 done
 exit 0

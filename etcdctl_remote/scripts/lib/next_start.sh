@@ -37,6 +37,9 @@ limit() {
   case $line in
     Memory* | LimitNOFILE* | TasksMax*) printf '%s\n' "limit=$path|${line%"${line##*[![:blank:]]}"}" ;;
   esac
+  case $line in
+    MemoryMax* | MemoryLimit* | TasksMax*) stat -L -c 'changed=%n|%Z' -- "$path" ;;
+  esac
 }
 
 # The first path that etcd's user may not use. Fails if root cannot become that user, or if the unit grants more groups

@@ -54,7 +54,9 @@ def run(make_deployment, monkeypatch):
                 events.append("changed")
 
         monkeypatch.setattr(module, "with_canary", canary)
-        monkeypatch.setattr(module, "refuse_unreachable_peers", lambda *_: events.append("peers checked"))
+        monkeypatch.setattr(
+            module, "refuse_unreachable_peers", lambda *_, dry_run: events.append("peers checked")
+        )
         consent = Consent(lambda plan: events.append("shown"), NoTerminal(), cluster="demo", **flags)
         assert carry_out(cluster.session(), consent, todo, cluster.world.observe(), change) != consent.dry_run
         return events
@@ -70,8 +72,8 @@ def test_checks_come_before_the_question_and_one_canary_covers_all_changes(run):
     ]
 
 
-def test_a_dry_run_asks_nothing_and_runs_nothing(run):
-    assert run(PLAN, yes=True, confirm="demo", dry_run=True) == []
+def test_a_dry_run_only_checks(run):
+    assert run(PLAN, yes=True, confirm="demo", dry_run=True) == ["peers checked"]
 
 
 @pytest.mark.parametrize("dry_run", [False, True])

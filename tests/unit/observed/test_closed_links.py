@@ -15,6 +15,7 @@ from etcdctl_remote.observed.member.links import (
 )
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.host import Result
 from tests.unit.observed.certificates.tls_servers import OURS
 from tests.unit.plan.clusters import Voter
 
@@ -33,6 +34,7 @@ class Dials:
     name: str
     answers: dict = field(default_factory=dict)
     dialled: list = field(default_factory=list)
+    open_for_etcd: tuple = ()
 
     def dial(self, address, port, timeout):
         self.dialled.append(address)
@@ -40,6 +42,16 @@ class Dials:
         if answer:
             raise answer
         return Tunnel()
+
+    def run(self, command, check):
+        """Repeat a connection as etcd."""
+        _, _, address, port, seconds = command.args
+        try:
+            if address not in self.open_for_etcd:
+                self.dial(address, port, float(seconds))
+        except OSError:
+            return Result(1, b"", b"")
+        return Result(0, b"", b"")
 
 
 def claimed(now):
@@ -65,7 +77,12 @@ def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
     host = Dials("n1", {N2: answer})
     now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({}))
     assert linked(now, "n1") == ({2, 3} if stands else {3})
-    assert sorted(host.dialled) == [N2, N3]
+    assert sorted(host.dialled) == ([N2, N3] if stands else [N2, N2, N3])
+
+
+def test_link_stands_if_only_etcd_may_connect():
+    host = Dials("n1", {N2: ConnectionRefusedError(), N3: ConnectionRefusedError()}, open_for_etcd=(N2,))
+    assert linked(LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({})), "n1") == {2}
 
 
 @dataclass

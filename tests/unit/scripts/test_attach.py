@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.observed.host.answer import parse, read_encoded_values
-from etcdctl_remote.observed.host.owners_files import with_groups
+from etcdctl_remote.observed.host.owners_files import Reader
 from etcdctl_remote.observed.state import EMPTY_DATABASE, Data
 from tests.shells import runs, sh
 
@@ -35,7 +35,7 @@ def program(path, text):
 def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
     (tmp_path / "ca.pem").write_text(f"secret\n{PUBLIC}secret\n")
     lines = printed(
-        "attach/read", os.getuid(), "certificates", tmp_path / "none", tmp_path / "ca.pem"
+        "attach/read", os.getuid(), 0, "certificates", tmp_path / "none", tmp_path / "ca.pem"
     ).splitlines()
     assert [base64.b64decode(line).decode() for line in lines] == ["", PUBLIC]
 
@@ -45,8 +45,8 @@ def test_a_file_is_read_with_the_groups_that_the_unit_adds(tmp_path):
     program(tmp_path / "id", '[ "$1" = -u ] && echo 0 || echo 990 4')
     program(tmp_path / "getent", '[ "$3" = keys ] && echo keys:x:120:ops')
     program(tmp_path / "setpriv", 'echo "$1 $2 $3"')
-    reader = with_groups("etcd", ["keys", "", "77", "deleted", "bad:0"])
-    line = printed("attach/read", reader, "whole", tmp_path / "id", programs=tmp_path)
+    reader = Reader("etcd", ("keys", "", "77", "deleted", "bad:0"))
+    line = printed("attach/read", *reader.arguments, "whole", tmp_path / "id", programs=tmp_path)
     assert base64.b64decode(line) == b"--reuid=etcd --regid=990 --groups=990,4,77,120\n"
 
 

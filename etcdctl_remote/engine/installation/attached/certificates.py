@@ -1,7 +1,4 @@
-"""Read a member's certificates, and borrow one with which to ask the member.
-
-The borrowed key stays in memory. The key of a CA is never read.
-"""
+"""Read the certificates of a member that we do not manage, and say how its owner renews them."""
 
 from __future__ import annotations
 
@@ -9,30 +6,26 @@ import posixpath
 import re
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, replace
 from datetime import UTC, datetime
-from ssl import SSLContext
 
 from cryptography import x509
 
 from .... import scripts
-from ....desired.inventory.model import AttachSpec
 from ....errors import Failed
-from ....observed.certificates import tls
-from ....observed.certificates.leaf_checks import parse_bundle
 from ....observed.certificates.on_node import OwnersCertificate
+from ....observed.certificates.pem_files import parse_bundle, read_certificate_file
 from ....observed.certificates.report_model import CLIENT_CA, PEER_CA
+from ....observed.connectivity.setup import Port, uses_tls_files
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS
-from ....observed.host.owners_files import UNREACHABLE, read_files, with_groups
+from ....observed.host.owners_files import UNREACHABLE, Reader, read_files
 from ....pki import chain
-from ....pki.authority import Credential
-from ....pki.inspect import Leaf, is_ca
+from ....pki.inspect import Leaf
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod
-from ....values.secret import Secret
 from ..discovery.certificate_files import key_names
 from ..discovery.found import FoundEtcd
-from ..discovery.locate import Located
+from .access import is_for_clients, key_paths
 
 MEMBER_FILES = {
     CLIENT_CA: "trusted-ca-file",
@@ -53,91 +46,6 @@ _KUBEADM = {
     "apiserver": "apiserver-etcd-client",
 }
 """The name of each role's certificate in `kubeadm certs renew`."""
-_CLIENTS = ("healthcheck-client", "server-client")
-"""The client certificates that kubeadm, and k3s and RKE2, put beside the CA."""
-
-
-@dataclass(frozen=True)
-class BorrowedFiles:
-    """The paths of a borrowed certificate and its key, and the user who could read them."""
-
-    certificate: str
-    key: str
-    reader: str
-
-
-@dataclass(frozen=True)
-class Access:
-    """What a TLS connection to one member needs."""
-
-    server: bytes = b""
-    """The certificates by which the member is recognised."""
-    client: Credential | None = None
-    lacking: str = ""
-    """Why no connection is possible."""
-    client_files: BorrowedFiles | None = None
-    trusted: bytes = b""
-    """The CAs whose clients the member accepts."""
-
-    def context(self, speaks: str) -> SSLContext:
-        if self.lacking:
-            raise Failed(self.lacking)
-        return tls.pinned_context(self.server, self.client, speaks)
-
-
-def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
-    """Take the client certificate that the inventory names, or else the first that the member would accept."""
-    if member.endpoint.scheme == "http":
-        return Access()
-    flags = member.etcd.flags
-    user = "0" if attach.cert else member.etcd.user
-    reader = with_groups(user, member.etcd.groups)
-    server_path = flags.get(
-        "cert-file", f"{member.data}/fixtures/client/cert.pem"
-    )  # the default of `auto-tls`
-    ca = flags.get("trusted-ca-file", "")
-    pairs = {attach.cert: attach.key} if attach.cert and attach.key else _key_paths(flags)
-    files = {
-        path: parse_bundle(pem)
-        for path, pem in read_files(host, reader, "certificates", [server_path, ca, *pairs]).items()
-    }
-    trusted = chain.pem(leaf.certificate for leaf in files.get(ca, ()))
-    server = chain.pem(leaf.certificate for leaf in files.get(server_path, ())) + trusted
-    if not server or (ca and not trusted):
-        return Access(lacking=f"{ca or server_path} cannot be read, or has no certificate")
-    if not ca:
-        return Access(server)
-    for path, key_path in pairs.items():
-        if files.get(path) and _accepted(files[path], trusted):
-            key = read_files(host, reader, "whole", [key_path], secret=True).get(key_path)
-            if key:
-                client = Credential(chain.pem(leaf.certificate for leaf in files[path]), Secret(key))
-                return Access(
-                    server, client, client_files=BorrowedFiles(path, key_path, user), trusted=trusted
-                )
-    where = "name one as `attach.cert` and `attach.key` in the inventory"
-    return Access(lacking=f"no valid client certificate was found on its host: renew it, or {where}")
-
-
-def _key_paths(flags: Mapping[str, str]) -> dict[str, str]:
-    """Map the path of each certificate that may be borrowed to that of its key. Client certificates come first."""
-    folder = posixpath.dirname(flags.get("trusted-ca-file", ""))
-    clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENTS}
-    from_flags = (
-        (flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-")
-    )
-    return clients | {certificate: key for certificate, key in from_flags if certificate and key}
-
-
-def _accepted(file: tuple[Leaf, ...], trusted: bytes) -> bool:
-    return file[0].not_after > datetime.now(UTC) and _is_for_clients(file, trusted)
-
-
-def _is_for_clients(file: tuple[Leaf, ...], trusted: bytes) -> bool:
-    leaf, *intermediates = file
-    if is_ca(leaf.certificate) or leaf.usages == ("server",):
-        return False
-    return chain.leads_to(leaf.certificate, [each.certificate for each in intermediates], chain.load(trusted))
 
 
 def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, ...]:
@@ -153,29 +61,35 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
     cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
     keys = read_files(host, etcd.reader, "exists", key_names(cas))
 
-    def described(role: str, path: str) -> OwnersCertificate:
-        leaves = parse_bundle(files.get(path))
-        if role in (CLIENT_CA, PEER_CA) or not leaves:
-            return OwnersCertificate(
-                role, path, max(leaves, key=lambda each: each.not_after, default=None), bundle=leaves
-            )
+    def describe(role: str, path: str) -> OwnersCertificate:
+        file = read_certificate_file(files.get(path))
+        is_authority = role in (CLIENT_CA, PEER_CA)
+        leaf = max(
+            file.dated if is_authority else file.dated[:1], key=lambda each: each.not_after, default=None
+        )
+        side = Port.PEER if role in ("peer", PEER_CA) else Port.CLIENT
+        is_used = uses_tls_files(etcd.flags, side)
+        plain = OwnersCertificate(
+            role, path, leaf, bundle=file.leaves, is_unknown=file.is_unknown, is_used=is_used
+        )
+        return plain if is_authority or not file.leaves else with_commands(plain, file.leaves)
+
+    def with_commands(file: OwnersCertificate, leaves: tuple[Leaf, ...]) -> OwnersCertificate:
         issuer = next((ca for ca in cas if _issued_alone(leaves, parse_bundle(files.get(ca)))), "")
         signing_key = next((name for name in key_names([issuer]) if name in keys), "")
-        signing = _Signing(path, _key_paths(etcd.flags).get(path, ""), issuer, signing_key)
-        lacks = _uncertified_addresses(etcd, path, leaves[0])
+        signing = _Signing(file.path, key_paths(etcd.flags).get(file.path, ""), issuer, signing_key)
+        lacks = _uncertified_addresses(etcd, file.path, leaves[0])
         extend = signing.adding(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
-        renew = f"sudo kubeadm certs renew {_KUBEADM[role]}" if kubeadm else signing.renewing()
+        renew = f"sudo kubeadm certs renew {_KUBEADM[file.role]}" if kubeadm else signing.renewing()
         if etcd.platform and etcd.platform.renew:
             renew = etcd.platform.fill_in(etcd.platform.renew, etcd.data)
-        return OwnersCertificate(
-            role, path, leaves[0], renew=renew, lacks=lacks, extend=extend, bundle=leaves
-        )
+        return replace(file, renew=renew, lacks=lacks, extend=extend)
 
-    return tuple(described(role, path) for role, path in paths.items())
+    return tuple(describe(role, path) for role, path in paths.items())
 
 
 def read_other_clients(
-    host: Host, user: str, member_files: Sequence[OwnersCertificate]
+    host: Host, reader: Reader, member_files: Sequence[OwnersCertificate]
 ) -> tuple[OwnersCertificate, ...]:
     """Find the client certificates of the member's CA that lie beside the member's files. Each file's name is its role."""
     authority = next((file.path for file in member_files if file.role == CLIENT_CA), "")
@@ -184,7 +98,10 @@ def read_other_clients(
     member_paths = {file.path for file in member_files}
     folders = sorted(set(map(posixpath.dirname, member_paths)))
     listing = Command(
-        scripts.load("attach/list_certificates"), (user, *folders), "look for certificates", writes=False
+        scripts.load("attach/list_certificates"),
+        (reader.account, *folders),
+        "look for certificates",
+        writes=False,
     )
     try:
         paths = [
@@ -192,14 +109,14 @@ def read_other_clients(
             for path in host.run(listing).text.splitlines()
             if path.isprintable() and path not in member_paths
         ]
-        files = read_files(host, user, "certificates", [authority, *paths]) if paths else {}
+        files = read_files(host, reader, "certificates", [authority, *paths]) if paths else {}
     except Failed:  # the member's own certificates must still be judged
         return ()
-    trusted = chain.pem(leaf.certificate for leaf in parse_bundle(files.pop(authority, None)))
+    trusted = parse_bundle(files.pop(authority, None))
     return tuple(
         OwnersCertificate(posixpath.basename(path), path, leaves[0])
         for path, pem in files.items()
-        if trusted and (leaves := parse_bundle(pem)) and _is_for_clients(leaves, trusted)
+        if trusted and (leaves := parse_bundle(pem)) and is_for_clients(leaves, trusted)
     )
 
 

@@ -24,7 +24,7 @@ from ....values.secret import Login
 from ...session.observer import MetricsListener
 from ..discovery.listeners import metrics_endpoint_of
 from ..discovery.locate import Located
-from .certificates import Access, borrow
+from .access import Access, borrow
 
 
 @dataclass(frozen=True)

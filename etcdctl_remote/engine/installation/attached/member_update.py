@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Sequence
 
 from .... import scripts
-from ....observed.certificates.leaf_checks import parse_bundle
+from ....observed.certificates.pem_files import parse_bundle
 from ....observed.host.addresses import CLIENT_URLS
 from ....remote.host import Command, Host
 from ....values import untrusted

@@ -13,7 +13,7 @@ from ....observed.certificates.wire import LINK_SECONDS
 from ....observed.connectivity.attempt import Destination, try_port
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, launch
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS, AddressFault, addresses_in
-from ....observed.host.owners_files import read_files
+from ....observed.host.owners_files import ROOT, read_files
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState
 from ....remote.host import Host
@@ -137,7 +137,7 @@ def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:
     if isinstance(etcd.runner, StaticPod):
         manifest = KUBEADM_ETCD.stopped_manifest if etcd.runner.stopped else KUBEADM_ETCD.manifest
         return dict.fromkeys(etcd.flags, manifest)
-    texts = read_files(host, "0", "whole", etcd.unit_files, secret=True)
+    texts = read_files(host, ROOT, "whole", etcd.unit_files, secret=True)
     units = [
         StartSource(SourceKind.UNIT, path, text.decode(errors="replace")) for path, text in texts.items()
     ]

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 
 import yaml
 
+from ....observed.basis import Basis
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.diagnosis.next_start import Obstacle
 from ....observed.diagnosis.overrides import NEVER
@@ -28,7 +29,9 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
     if _FORCE in changed and not etcd.config_file:
         forced = not forced  # the next start gets the opposite of what the running process has
     if forced:
-        yield Obstacle(f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {NEVER[_FORCE]}", "remove it there")
+        yield Obstacle(
+            f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {NEVER[_FORCE]}", "remove it there", Basis.CERTAIN
+        )
     fix = "put the old value back there"
     if etcd.missing_files:
         fix += f", or put back the missing {' or '.join(etcd.missing_files)}"
@@ -36,14 +39,19 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
         yield Obstacle(
             f"{etcd.source_of(flag)} has another {flag} than the running etcd, which may start it with other data",
             fix,
+            Basis.CERTAIN,
         )
 
 
 def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Obstacle]:
     """Find certificates with which a member keeps its open connections, but would get no new ones."""
-    paths = {file.path for file in certificates if not file.leaf or file.leaf.not_after < datetime.now(UTC)}
+    now = datetime.now(UTC)
+    used = (file for file in certificates if file.is_used)
+    paths = {file.path for file in used if file.is_unreadable or (file.leaf and file.leaf.not_after < now)}
     if paths:
-        yield Obstacle(f"expired or unreadable: {', '.join(sorted(paths))}", "`certs` says what to do")
+        yield Obstacle(
+            f"expired or unreadable: {', '.join(sorted(paths))}", "`certs` says what to do", Basis.CERTAIN
+        )
 
 
 def plan_trial(host: Host, member: Located) -> TryNextStart:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from functools import partial
-from ssl import SSLContext
+from ssl import SSLContext, SSLError
 
 from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
@@ -199,7 +199,7 @@ class AttachedObserver(Observer):
             if isinstance(etcd.runner, Unit) and etcd.program:
                 ask = Command(
                     scripts.load("attach/version"),
-                    (etcd.reader, etcd.program),
+                    (etcd.reader.account, etcd.program),
                     "read etcd's version",
                     writes=False,
                 )
@@ -237,7 +237,8 @@ class AttachedObserver(Observer):
             lacks_leader = self.connections.lacks_leader(host, *member.place)
             return (replace(observed, endpoint_error=NO_LEADER) if lacks_leader else silence), None
         except ERRORS as error:
-            return replace(observed, endpoint_error=in_full(host.name, error)), None
+            unasked = bool(member.access.lacking) or isinstance(error, SSLError)
+            return replace(observed, endpoint_error=in_full(host.name, error), unasked=unasked), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
         if (
             member.etcd.config_file
@@ -310,8 +311,7 @@ def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
         place=etcd.place_of,
         addresses=names_in_inventory(cluster.node(node)).union(own),
         runner=etcd.runner,
-        user=etcd.reader,
-        pid=etcd.pid,
+        reader=etcd.reader,
         own_network=etcd.own_network,
         former_data=remembered if remembered and remembered != etcd.data else "",
     )

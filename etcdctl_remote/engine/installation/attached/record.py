@@ -20,7 +20,7 @@ from ....desired.inventory.model import ClusterSpec, MemberPlace
 from ....desired.inventory.value_checks import NAME
 from ....desired.layout import Layout
 from ....errors import Refused, gather, split_answers
-from ....observed.host.owners_files import read_files
+from ....observed.host.owners_files import ROOT, read_files
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
@@ -152,7 +152,7 @@ def _read(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:
     runs = {}
     volumes = sorted({"", remembered_data(cluster, host.name)})
     paths = [path_of(cluster, kind, volume) for volume in volumes for kind in get_args(Kind)]
-    for path, content in read_files(host, "0", "whole", paths).items():
+    for path, content in read_files(host, ROOT, "whole", paths).items():
         try:
             runs[path] = TypeAdapter(RestoreRun).validate_json(content)
         except ValidationError:

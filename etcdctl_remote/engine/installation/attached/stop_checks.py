@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from .... import scripts
 from ....errors import NotOurs, Problem, Refused, Unreachable, gather, unchanged
+from ....observed.connectivity.setup import Port, makes_own_certificate
 from ....observed.diagnosis.start_obstacles import describe_masked
 from ....observed.host.answer import read_encoded_values
 from ....observed.state import Data, HostState
@@ -150,6 +151,8 @@ def _needed_files(etcd: FoundEtcd) -> list[str]:
     """List the files in volumes that etcd needs to start. Those of a plain unit are checked by a trial of its next start."""
     if isinstance(etcd.runner, Unit):
         return []
-    return [
-        path for flag, path in etcd.flags.items() if flag.endswith("-file") and not path.startswith("/proc/")
-    ]
+    ignored = {side.flag("trusted-ca-file") for side in Port if makes_own_certificate(etcd.flags, side)}
+    files = {
+        flag: path for flag, path in etcd.flags.items() if flag.endswith("-file") and flag not in ignored
+    }
+    return [path for path in files.values() if not path.startswith("/proc/")]

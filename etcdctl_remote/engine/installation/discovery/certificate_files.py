@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....desired.layout import certificate_flags
-from ....observed.certificates.leaf_checks import parse_bundle
+from ....observed.certificates.pem_files import parse_bundle
 from ....pki import chain
 from ....pki.crl import Port
 from ....pki.inspect import Leaf, is_ca

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from ....observed.host.addresses import Addresses, HostNetwork
-from ....observed.host.owners_files import with_groups
+from ....observed.host.owners_files import Reader
 from ....remote.runners import ContainerUnit, Runner
 from . import config
 from .platforms import KnownPlatform
@@ -71,9 +71,8 @@ class FoundEtcd:
         return self.flags["data-dir"]
 
     @property
-    def reader(self) -> str:
-        """The user and the groups with which its files are read."""
-        return with_groups(self.user, self.groups)
+    def reader(self) -> Reader:
+        return Reader(self.user, self.groups, self.pid)
 
     @property
     def has_volume(self) -> bool:

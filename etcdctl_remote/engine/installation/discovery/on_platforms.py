@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from ....observed.host.owners_files import read_files
+from ....observed.host.owners_files import ROOT, read_files
 from ....remote.host import Host
 from ....remote.runners import Runner, StaticPod, Unit
 from ....values import untrusted
@@ -40,11 +40,11 @@ def _find(
         pod = StaticPod(f"{root}/{platform.manifest}")
         runner = pod
         with suppress(*UNREADABLE):
-            manifest = read_files(host, "0", "whole", [pod.manifest])[pod.manifest]
+            manifest = read_files(host, ROOT, "whole", [pod.manifest])[pod.manifest]
             return read_pod(pod, manifest.decode(), processes)
     data = f"{root}/{platform.data}"
     config_file = f"{root}/{platform.config}"
-    existing = read_files(host, "0", "exists", [config_file, f"{data}/member/snap/db"])
+    existing = read_files(host, ROOT, "exists", [config_file, f"{data}/member/snap/db"])
     if not existing:
         return None
     flags = {"config-file": config_file} if config_file in existing else {"data-dir": data}

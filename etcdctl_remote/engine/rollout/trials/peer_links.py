@@ -12,10 +12,13 @@ from dataclasses import replace
 
 from ....errors import Refused, unchanged
 from ....observed.connectivity.setup import Port
+from ....observed.diagnosis.start_obstacles import doubts
 from ....observed.state import ClusterState
+from ....plan.permit import disturbance
+from ....plan.quorum_gate import Act
 from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
-from ....plan.steps.node import RestartEtcd, WriteFiles
+from ....plan.steps.node import WriteFiles
 from ...session.session import Session
 
 
@@ -32,22 +35,32 @@ def refuse_partitioned(session: Session, state: ClusterState) -> None:
         raise refusal
 
 
-def refuse_unreachable_peers(session: Session, state: ClusterState, plan: Plan) -> None:
-    """Refuse a plan that restarts healthy members if they and their peers could not reconnect.
+def refuse_unreachable_peers(
+    session: Session, state: ClusterState, plan: Plan, *, dry_run: bool = False
+) -> None:
+    """Refuse a plan that stops serving members to start them again, if they and their peers could not reconnect.
 
     If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
     checked the new addresses instead.
     """
     serving = state.serving
-    restarting = {step.host for step in plan.steps if isinstance(step, RestartEtcd) and step.host in serving}
-    if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in plan.steps):
+    intents = filter(None, map(disturbance, plan.steps))
+    restarting = {
+        intent.target for intent in intents if intent.act is Act.RESTART and intent.target in serving
+    }
+    if not restarting or any(isinstance(step, MoveMember) for step in plan.steps):
+        return
+    for name in sorted(restarting):
+        for doubt in doubts(serving[name]):
+            session.ui.warn(f"{name} may not start again: {doubt}")
+    if len(serving) == 1:
         return
     writes = [step for step in plan.steps if isinstance(step, WriteFiles)]
     keeps_certificates = not any(
         path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step)
     )
     healthy = replace(state, hosts=serving)
-    if reasons := broken_connections(session, healthy, restarting, tls=keeps_certificates):
+    if reasons := broken_connections(session, healthy, restarting, tls=keeps_certificates, tell=dry_run):
         raise unchanged(
             Refused(
                 f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
@@ -59,11 +72,12 @@ def refuse_unreachable_peers(session: Session, state: ClusterState, plan: Plan) 
 
 
 def broken_connections(
-    session: Session, state: ClusterState, nodes: Collection[str], *, tls: bool
+    session: Session, state: ClusterState, nodes: Collection[str], *, tls: bool, tell: bool = False
 ) -> dict[str, str]:
     """Say by host what keeps these nodes and their peers apart, and would still do so after their restart.
 
-    Wrong certificates count only with `tls`. Connections that cannot be tested do not count.
+    Wrong certificates count only with `tls`. What is only inferred becomes a warning, and what cannot be tested does not
+    count. With `tell`, the operator also learns of a test that has passed.
     """
     from ...session.connectivity import follow_connections  # noqa: PLC0415 (most changes restart no member)
 
@@ -74,7 +88,13 @@ def broken_connections(
     in_files = [
         cause for cause in test.causes if tls and cause.tls and not (cause.by_restart and cause.node in nodes)
     ]
-    return test.by_node([*in_network, *in_files])
+    causes = [*in_network, *in_files]
+    for warning in test.advice([cause for cause in causes if not cause.basis.is_decisive]):
+        session.ui.warn(warning)
+    reasons = test.by_node([cause for cause in causes if cause.basis.is_decisive])
+    if tell and not reasons and test.evidence.members:
+        session.ui.tell(test.summary)
+    return reasons
 
 
 def _paths(step: WriteFiles) -> list[str]:

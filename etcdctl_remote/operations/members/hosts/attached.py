@@ -35,7 +35,7 @@ from ....errors import Refused, gather, unchanged
 from ....observed.diagnosis.log_patterns import Topic
 from ....observed.diagnosis.remedies import can_rejoin
 from ....observed.diagnosis.split import lists_only_itself, serves_alone
-from ....observed.host.owners_files import read_files
+from ....observed.host.owners_files import Reader, read_files
 from ....observed.member.matching import member_of
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data
@@ -280,7 +280,7 @@ class AttachedHost(MemberHosts):
         owner = self.surroundings.get("owner")
         if owner and owner != self.surroundings.get("user") and (key := etcd.flags.get("peer-key-file")):
             host = self.installation.session.fleet.hosts[self.node]
-            if not read_files(host, owner, "whole", [key], secret=True):
+            if not read_files(host, Reader(owner), "whole", [key], secret=True):
                 data = shlex.quote(self.located.data)
                 yield f"the owner of {data} cannot read {key}: run `sudo chown root {data}`, and change it back afterwards"
 
@@ -312,7 +312,7 @@ class AttachedHost(MemberHosts):
             until=membership.listed_at(urls[0], node, state),
             deadline=membership.CONFIRM_SECONDS,
         )
-        receive = ReceiveData(node, self.located.etcd.reader, data, self._command(members, urls))
+        receive = ReceiveData(node, self.located.etcd.reader.account, data, self._command(members, urls))
         yield Stage(f"Copy the cluster's data to {node}", (receive,), gate=stopped)
         places = Places(
             data, wal="", config="", old_data_stamp=change.old.stamp, superseded_stamp=change.old.stamp

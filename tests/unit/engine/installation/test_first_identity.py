@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdctl_remote.engine.installation.attached.certificates import Access
+from etcdctl_remote.engine.installation.attached.access import Access
 from etcdctl_remote.engine.installation.attached.connections import AttachedMember
 from etcdctl_remote.engine.installation.attached.first_identity import first_identity
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd

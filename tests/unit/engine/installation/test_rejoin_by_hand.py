@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdctl_remote.engine.installation.attached.certificates import Access, BorrowedFiles
+from etcdctl_remote.engine.installation.attached.access import Access, BorrowedFiles
 from etcdctl_remote.engine.installation.attached.connections import AttachedMember
 from etcdctl_remote.engine.installation.attached.rejoin_by_hand import RejoinByHand
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
+import time
+from contextlib import contextmanager
 from dataclasses import replace
 
 import pytest
@@ -22,6 +24,15 @@ from tests.unit.scripts.programs import Programs
 @pytest.fixture
 def host(tmp_path):
     return Programs(tmp_path)
+
+
+@contextmanager
+def started_later():
+    """Start a process well after what was written before, and well before what is written next."""
+    time.sleep(0.5)
+    with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE) as process:
+        time.sleep(0.05)
+        yield process
 
 
 @runs("connectivity/host")
@@ -53,6 +64,80 @@ def test_host_script_shows_listeners_files_and_a_proxy_without_its_password(host
     assert facts.connections[port] == {"127.0.0.1": 1}
 
 
+def rewrite(file):
+    times = file.stat()
+    file.write_text("other")
+    os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))
+
+
+def point_link_elsewhere(file):
+    file.parent.unlink()
+    file.parent.symlink_to("2")
+
+
+def swap_folders(file):
+    file.parent.with_name("1").rename(file.parent.with_name("old"))
+    file.parent.with_name("2").rename(file.parent.with_name("1"))
+
+
+CHANGES = {
+    "nothing": (lambda file: None, True),
+    "another file beside it": (lambda file: file.with_name("other.pem").touch(), True),
+    "content, with the old mtime": (rewrite, False),
+    "mode": (lambda file: file.chmod(0o444), False),
+    "link to its folder": (point_link_elsewhere, False),
+    "folder behind that link": (swap_folders, False),
+}
+
+
+@runs("connectivity/host")
+@pytest.mark.slow
+@pytest.mark.parametrize("what", CHANGES)
+def test_host_script_tells_whether_a_file_is_as_at_the_start(host, tmp_path, what):
+    change, is_same = CHANGES[what]
+    for folder in ("1", "2"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "ca.pem").write_text(folder)
+    (tmp_path / "current").symlink_to("1")
+    file = tmp_path / "current/ca.pem"
+    with started_later() as process:
+        change(file)
+        _, output, _ = host.run("connectivity/host", os.getuid(), process.pid, "", tmp_path, "", file)
+    assert host_facts.parse(output, [str(file)]).files[str(file)].as_at_start == is_same
+
+
+@runs("connectivity/host")
+def test_no_file_is_as_at_the_start_of_a_stopped_member(host, tmp_path):
+    _, output, _ = host.run("connectivity/host", os.getuid(), 0, "", tmp_path, "", "/etc/passwd")
+    assert not host_facts.parse(output, ["/etc/passwd"]).files["/etc/passwd"].as_at_start
+
+
+@runs("connectivity/dial_as_etcd")
+def test_dial_script_exits_with_0_only_if_the_port_is_open(host):
+    def dial(port):
+        return host.run("connectivity/dial_as_etcd", os.getuid(), os.getpid(), "localhost", port, 5)[0]
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+        assert dial(port) == 0
+    assert dial(port) == 1
+
+
+@pytest.mark.parametrize(("opens", "outcome"), [(True, Reach.OK), (False, Reach.REFUSED)])
+def test_a_blocked_connection_to_a_peer_is_repeated_as_etcd(monkeypatch, opens, outcome):
+    cluster = Cluster()
+    cluster.replies |= {("n1", "n2", side): Reach.REFUSED for side in Port}
+    evidence = cluster.evidence()
+    monkeypatch.setattr(gather, "opens_for_etcd", lambda *_: opens)
+    attempts = gather._with_blocked_repeated(Fleet({"n1": None}), evidence, evidence.attempts)
+    tried = {
+        each.path.side: each.outcome
+        for each in attempts
+        if (each.path.source, each.path.target) == ("n1", "n2")
+    }
+    assert tried == {Port.PEER: outcome, Port.CLIENT: Reach.REFUSED}
+
+
 @pytest.mark.parametrize(
     "local", ["*:2380", "0.0.0.0:2380", "[::]:2380", "[::ffff:10.0.0.1]:2380", "10.0.0.1%eth0:2380"]
 )
@@ -71,7 +156,7 @@ def test_routes_script_shows_addresses_sources_and_missing_routes(host):
         '[ "$4" = 10.0.0.2 ] && echo "$4 dev eth0 src 10.0.0.1 uid 0" || echo "RTNETLINK answers: no" >&2',
     )
     names = ["known.test", "unknown.test", "10.9.0.1"]
-    assert routes.parse(host.run("connectivity/routes", *names)[1], names) == {
+    assert routes.parse(host.run("connectivity/routes", os.getuid(), 0, *names)[1], names) == {
         "known.test": (routes.IpRoute(as_address("10.0.0.2"), as_address("10.0.0.1")),),
         "unknown.test": (),
         "10.9.0.1": (routes.IpRoute(as_address("10.9.0.1"), exists=False),),

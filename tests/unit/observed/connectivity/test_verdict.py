@@ -9,6 +9,7 @@ from itertools import permutations
 import pytest
 
 from etcdctl_remote.engine.session.connectivity import Connectivity
+from etcdctl_remote.observed.basis import UNCONFIRMED
 from etcdctl_remote.observed.connectivity import firewall, wording
 from etcdctl_remote.observed.connectivity.attempt import Reach
 from etcdctl_remote.observed.connectivity.evidence import SYSTEM_CAS
@@ -319,7 +320,7 @@ def test_a_server_certificate_that_the_system_trusts_is_no_fault(cluster):
     public = issue("a public CA")
     for node in NAMES:
         cluster.put(node, "/server.pem", issue(node, [address_of(node)], public))
-    only(cluster, "a public CA")
+    assert "eplace" not in only(cluster, "a public CA", UNCONFIRMED)
     for node in NAMES:
         cluster.put(node, SYSTEM_CAS[0], public)
     assert cluster.advice() == []

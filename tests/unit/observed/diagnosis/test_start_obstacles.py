@@ -98,6 +98,23 @@ def test_an_obstacle_is_a_warning_in_status_and_refuses_a_restart(words):
     assert words in refused.value.hosts["n2"]
 
 
+def test_a_limit_that_may_be_enough_only_warns():
+    now = seen(member(2, "limit=/d/a.conf|MemoryMax=24M"))
+    first, *_, last = printed(now).splitlines()
+    assert first.startswith("demo is healthy")
+    assert last.startswith("→ n2 may not start again: /d/a.conf sets MemoryMax=24M")
+    assert restart_stages("n2", now, (), lambda _: None, lambda _: None)[-1].gate(now) is None
+
+
+@pytest.mark.parametrize(
+    ("changed", "needs_reload", "refused"), [(800, False, False), (950, False, True), (800, True, True)]
+)
+def test_a_limit_with_which_the_member_has_started_is_no_obstacle(changed, needs_reload, refused):
+    host = member(2, "limit=/d/a.conf|MemoryMax=8M", f"changed=/d/a.conf|{changed}")
+    host = replace(host, clock=1000.0, unit=replace(host.unit, age=100.0, needs_reload=needs_reload))
+    assert bool(obstacles(host)) == refused
+
+
 def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
     now = seen(member(2, "denied=/etc/etcd/pki/current/peer.key"))
     prepare, restart = restart_stages(

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import AttachSpec
-from etcdctl_remote.engine.installation.attached.certificates import borrow
+from etcdctl_remote.engine.installation.attached.access import borrow
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.engine.session.duties import Duties
@@ -73,8 +73,8 @@ def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
 
     class Host:
         def run(self, command):
-            parts.append(command.args[1])
-            return command_result(f"{base64.b64encode(ca.certificate).decode()}\n" * len(command.args[2:]))
+            parts.append(command.args[2])
+            return command_result(f"{base64.b64encode(ca.certificate).decode()}\n" * len(command.args[3:]))
 
     flags = {"data-dir": "/d", "cert-file": "/ca.crt", "key-file": "/ca.key", "trusted-ca-file": "/ca.crt"}
     member = Located(FoundEtcd(Unit("etcd.service"), flags), urlsplit("https://127.0.0.1:2379"))

@@ -12,7 +12,7 @@ from etcdctl_remote.console.views import attached as view
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.desired.inventory.model import MemberPlace, Version
-from etcdctl_remote.engine.installation.attached.certificates import Access
+from etcdctl_remote.engine.installation.attached.access import Access
 from etcdctl_remote.engine.installation.attached.connections import AttachedMember
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.session.user_interface import UserInterface

@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import CommandFailed, Refused
+from etcdctl_remote.observed.diagnosis.split import without_answers
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState, Data, quorum
 from etcdctl_remote.plan.permit import refuse_closed_gates, risks
 from etcdctl_remote.plan.quorum_gate import Risk
@@ -171,6 +173,26 @@ def test_some_members_that_cannot_be_asked_do_not_restart_together(tmp_path):
     want = desired_cluster(tmp_path)
     with pytest.raises(Refused, match="does not report whether it has a quorum"):
         plan_restart(want, without_quorum(deployed_world(want), "active")(), ("n1", "n2"))
+
+
+def test_the_members_of_a_split_cluster_do_not_restart_together(tmp_path):
+    want = desired_cluster(tmp_path)
+    with pytest.raises(Refused, match="the cluster is split") as refused:
+        plan_restart(want, without_answers(deployed_world(want).observe()), ())
+    assert refused.value.code == "several-clusters"
+
+
+@pytest.mark.parametrize(
+    "why",
+    [{"unasked": True}, {"wire": Wire(Served(b"its certificate"), Served())}],
+    ids=["no key", "rejected"],
+)
+def test_members_do_not_restart_together_if_one_could_not_be_asked(tmp_path, why):
+    want = desired_cluster(tmp_path)
+    now = changed(without_quorum(deployed_world(want), "active")(), "n2", **why)
+    with pytest.raises(Refused, match="could not be asked") as refused:
+        plan_restart(want, now, ())
+    assert list(refused.value.hosts) == ["n2"]
 
 
 def test_members_that_deny_our_login_do_not_restart_together(tmp_path):

@@ -71,7 +71,7 @@ def find(output, files=None, **remembered):
         if command.script == scripts.load("attach/find"):
             return SimpleNamespace(text=output)
         return SimpleNamespace(
-            text="\n".join(encoded((files or {}).get(path, "")) for path in command.args[2:])
+            text="\n".join(encoded((files or {}).get(path, "")) for path in command.args[3:])
         )
 
     inventory = 'cluster: c\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'

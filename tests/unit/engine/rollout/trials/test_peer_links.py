@@ -2,12 +2,29 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
-from etcdctl_remote.engine.rollout.trials.peer_links import closed_port_refusal, refuse_partitioned
+from etcdctl_remote.engine.rollout.trials.peer_links import (
+    closed_port_refusal,
+    refuse_partitioned,
+    refuse_unreachable_peers,
+)
+from etcdctl_remote.engine.session import connectivity
+from etcdctl_remote.engine.session.connectivity import Connectivity
+from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.basis import UNCONFIRMED, Basis
+from etcdctl_remote.observed.connectivity.cause import ConnectionCause
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.adoption import GiveBack, TakeOver
+from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
+from etcdctl_remote.plan.steps.reboot import StopForReboot
+from etcdctl_remote.values.codes import Coded
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
 CLOSED = {
@@ -55,3 +72,40 @@ def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
     for state in (cluster(), cluster(running(pid=0)), cluster(running("deactivating"))):
         refuse_partitioned(fake_session(host), state)
     assert host.asked == []
+
+
+def session_finding(monkeypatch, basis):
+    """Let the test of the connections find one cause, and return a session with the list of its warnings."""
+    symptom = Coded("no-peer-link", "port 2380 of n1 is closed")
+    cause = ConnectionCause("n1", "port", symptom, "open it", basis, victims=frozenset({"n1"}))
+    monkeypatch.setattr(connectivity, "follow_connections", lambda *_, sides: Connectivity(causes=(cause,)))
+    warnings = []
+    return replace(fake_session(CannedHost("n1")), ui=UserInterface(warn=warnings.append)), warnings
+
+
+def plan_of(step):
+    return Plan("change", (Stage("Change n1", (step,)),))
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+@pytest.mark.parametrize(
+    "step",
+    [RestartEtcd("n1"), StopForReboot("n1"), TakeOver("n1", "old.service"), GiveBack("n1", "old.service")],
+    ids=str,
+)
+def test_every_step_that_stops_a_member_to_start_it_again_is_tested(monkeypatch, step, dry_run):
+    session, _ = session_finding(monkeypatch, Basis.SEEN)
+    with pytest.raises(Refused, match="would not be able to reconnect"):
+        refuse_unreachable_peers(session, cluster(), plan_of(step), dry_run=dry_run)
+
+
+def test_a_stop_is_not_tested(monkeypatch):
+    session, warnings = session_finding(monkeypatch, Basis.SEEN)
+    refuse_unreachable_peers(session, cluster(), plan_of(StopEtcd("n1")))
+    assert warnings == []
+
+
+def test_an_inference_warns_and_does_not_refuse(monkeypatch):
+    session, warnings = session_finding(monkeypatch, Basis.INFERRED)
+    refuse_unreachable_peers(session, cluster(), plan_of(RestartEtcd("n1")))
+    assert warnings == [f"port 2380 of n1 is closed. {UNCONFIRMED}. Open it"]

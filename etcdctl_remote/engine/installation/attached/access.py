@@ -1,0 +1,145 @@
+"""Borrow a certificate on a member's host, with which to ask the member.
+
+The borrowed key stays in memory. The key of a CA is never read.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from ssl import SSLContext
+
+from ....desired.inventory.model import AttachSpec
+from ....errors import Failed
+from ....observed.certificates import tls
+from ....observed.certificates.pem_files import CertificateFile, read_certificate_file, read_key
+from ....observed.certificates.verification import anchors
+from ....observed.connectivity.attempt import Reach, connect
+from ....observed.connectivity.setup import Port, makes_own_certificate, urls_in
+from ....observed.host.owners_files import ROOT, Reader, read_files
+from ....pki.authority import Credential
+from ....pki.inspect import Leaf, is_ca
+from ....remote.host import Host
+from ....values.secret import Secret
+from ..discovery.locate import Located
+
+_CLIENTS = ("healthcheck-client", "server-client")
+"""The client certificates that kubeadm, and k3s and RKE2, put beside the CA."""
+_RESTRICTIONS = ("client-cert-allowed-hostname", "client-crl-file")
+"""The settings by which a member may reject a certificate of its own CA."""
+_REJECTIONS = (Reach.REJECTED, Reach.CLOSED)
+
+
+@dataclass(frozen=True)
+class BorrowedFiles:
+    """The paths of a borrowed certificate and its key, and the user who could read them."""
+
+    certificate: str
+    key: str
+    reader: str
+
+
+@dataclass(frozen=True)
+class Access:
+    """What a TLS connection to one member needs."""
+
+    server: bytes = b""
+    """The certificates by which the member is recognised."""
+    client: Credential | None = None
+    lacking: str = ""
+    """Why no connection is possible."""
+    client_files: BorrowedFiles | None = None
+    trusted: bytes = b""
+    """The CAs whose clients the member accepts."""
+
+    def context(self, speaks: str) -> SSLContext:
+        if self.lacking:
+            raise Failed(self.lacking)
+        return tls.pinned_context(self.server, self.client, speaks)
+
+
+def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
+    """Take the client certificate that the inventory names, or else the first that the member accepts."""
+    if member.endpoint.scheme == "http":
+        return Access()
+    flags = {} if makes_own_certificate(member.etcd.flags, Port.CLIENT) else member.etcd.flags
+    reader = replace(member.etcd.reader, user=ROOT.user) if attach.cert else member.etcd.reader
+    server_path = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")
+    ca_path = flags.get("trusted-ca-file", "")
+    pairs = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
+    contents = read_files(host, reader, "certificates", [server_path, ca_path, *pairs])
+    files = {path: read_certificate_file(contents.get(path)) for path in (server_path, ca_path, *pairs)}
+    ca = files[ca_path]
+    server = files[server_path].pem + ca.pem
+    if not server or (ca_path and not ca.pem):
+        return Access(lacking=f"{ca_path or server_path} cannot be read, or has no certificate")
+    if not (ca_path or flags.get("client-cert-auth") == "true"):
+        return Access(server)
+    candidates = [
+        BorrowedFiles(path, key, reader.user) for path, key in pairs.items() if _may_fit(files[path], ca)
+    ]
+    accesses = (
+        Access(server, client, client_files=paths, trusted=ca.pem)
+        for paths in candidates
+        if (client := _with_key(host, reader, files[paths.certificate], paths.key))
+    )
+    is_plain = bool(ca.leaves) and all(files[paths.certificate].leaves for paths in candidates)
+    needs_asking = not is_plain or any(flag in flags for flag in _RESTRICTIONS)
+    chosen = _first_admitted(host, member, accesses) if needs_asking else next(accesses, None)
+    return chosen or Access(lacking=_describe_lack(member, attach))
+
+
+def key_paths(flags: Mapping[str, str]) -> dict[str, str]:
+    """Map the path of each certificate that may be borrowed to that of its key. Client certificates come first."""
+    folder = posixpath.dirname(flags.get("trusted-ca-file", ""))
+    clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENTS}
+    from_flags = (
+        (flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-")
+    )
+    return clients | {certificate: key for certificate, key in from_flags if certificate and key}
+
+
+def is_for_clients(file: Sequence[Leaf], trusted: Sequence[Leaf]) -> bool:
+    """Whether a client may show this chain. If the trusted CAs are unknown, any may have signed it."""
+    leaf = file[0]
+    if is_ca(leaf.certificate) or leaf.usages == ("server",):
+        return False
+    return not trusted or bool(anchors(file, trusted))
+
+
+def _may_fit(file: CertificateFile, ca: CertificateFile) -> bool:
+    """Leave out what certainly does not fit: a rejected connection would leave a warning in etcd's log."""
+    if any(leaf.not_after <= datetime.now(UTC) for leaf in file.dated[:1]):
+        return False
+    if file.is_unknown:  # it may be a CA
+        return all(leaf.subject != leaf.issuer for leaf in file.dated[:1])
+    return bool(file.leaves) and is_for_clients(file.leaves, ca.leaves)
+
+
+def _with_key(host: Host, reader: Reader, file: CertificateFile, path: str) -> Credential | None:
+    key = read_key(Secret(read_files(host, reader, "whole", [path], secret=True).get(path, b"")))
+    return file.with_key(key) if key and file.has_key(key) else None
+
+
+def _first_admitted(host: Host, member: Located, accesses: Iterator[Access]) -> Access | None:
+    """Let the member choose where our reading cannot. If it takes none, the first one will show its reason."""
+    first = None
+    for access in accesses:
+        first = first or access
+        for url in urls_in(member.endpoint.geturl()):
+            if connect(host, Port.CLIENT, url, url.host, access.client).outcome not in _REJECTIONS:
+                return access
+    return first
+
+
+def _describe_lack(member: Located, attach: AttachSpec) -> str:
+    if attach.cert:
+        return (
+            f"{attach.cert} is no valid client certificate with the key {attach.key}: correct `attach.cert`"
+        )
+    ca = member.etcd.flags.get("trusted-ca-file")
+    of_ca = f" of the CA in {ca}" if ca else ""
+    where = "name one as `attach.cert` and `attach.key` in the inventory"
+    return f"no valid client certificate{of_ca} was found on its host: renew it, or {where}"

@@ -1,0 +1,113 @@
+"""Read the certificates and keys on a host as Go does, which accepts more than our libraries. Pure.
+
+What they cannot parse may still be good enough for etcd. It is then unknown, and not broken.
+"""
+
+from __future__ import annotations
+
+import base64
+import re
+import ssl
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+
+from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    NoEncryption,
+    PrivateFormat,
+    load_der_private_key,
+)
+
+from ...pki.authority import Credential
+from ...pki.inspect import Leaf, read_leaf, without_extensions
+from ...values.secret import Secret
+
+_BLOCK = re.compile(rb"-----BEGIN ([A-Z ]+)-----([^-]+)-----END \1-----")
+_UNREADABLE = (
+    ValueError,
+    UnsupportedAlgorithm,
+    x509.DuplicateExtension,
+    x509.InvalidVersion,
+    x509.UnsupportedGeneralNameType,
+)
+"""Everything that parsing a certificate may raise: a host's file can contain anything."""
+
+
+@dataclass(frozen=True)
+class CertificateFile:
+    """The certificates of one file, in its order."""
+
+    pem: bytes = b""
+    """All that can be used in a connection, whether or not we understand them. Empty if the file has none."""
+    leaves: tuple[Leaf, ...] = ()
+    """Empty unless we understand all of them, because a rule must not judge a part."""
+    dated: tuple[Leaf, ...] = ()
+    """Those whose subject and dates we can read. Their names and usages may be missing."""
+
+    @property
+    def is_unknown(self) -> bool:
+        return bool(self.pem) and not self.leaves
+
+    def has_key(self, key: PrivateKeyTypes) -> bool:
+        """Whether a key is that of the first certificate. If that cannot be read, the key gets the benefit of the doubt."""
+        return not self.dated or key.public_key() == self.dated[0].certificate.public_key()
+
+    def with_key(self, key: PrivateKeyTypes) -> Credential:
+        return Credential(
+            self.pem, Secret(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
+        )
+
+
+def read_certificate_file(content: bytes | None) -> CertificateFile:
+    blocks = [block for block in _certificate_blocks(content) if _parse(block) or _is_read_by_openssl(block)]
+    leaves = tuple(filter(None, map(_parse, blocks)))
+    dated = tuple(filter(None, (_parse(block) or _parse_dates(block) for block in blocks)))
+    return CertificateFile(b"".join(blocks), leaves if len(leaves) == len(blocks) else (), dated)
+
+
+def parse_bundle(content: bytes | None) -> tuple[Leaf, ...]:
+    """Read every certificate of a file; unreadable ones are skipped."""
+    return tuple(filter(None, map(_parse, _certificate_blocks(content))))
+
+
+def read_key(content: Secret) -> PrivateKeyTypes | None:
+    """Read the first key of a file, of any type and whatever its label says; None if there is none without a password."""
+    for der in _blocks(content.reveal, b"PRIVATE KEY"):
+        with suppress(ValueError, TypeError, UnsupportedAlgorithm):
+            return load_der_private_key(der, None, unsafe_skip_rsa_key_validation=True)
+    return None
+
+
+def _blocks(content: bytes, kind: bytes) -> Iterator[bytes]:
+    """Decode the blocks of one kind. Like Go, ignore all white space inside them, and skip what is not base64."""
+    for label, text in _BLOCK.findall(content):
+        if label.endswith(kind):
+            with suppress(ValueError):
+                yield base64.b64decode(b"".join(text.split()), validate=True)
+
+
+def _certificate_blocks(content: bytes | None) -> list[bytes]:
+    return [ssl.DER_cert_to_PEM_cert(der).encode() for der in _blocks(content or b"", b"CERTIFICATE")]
+
+
+def _parse(block: bytes) -> Leaf | None:
+    with suppress(*_UNREADABLE):
+        return read_leaf(block)
+    return None
+
+
+def _parse_dates(block: bytes) -> Leaf | None:
+    with suppress(*_UNREADABLE):
+        return without_extensions(x509.load_pem_x509_certificate(block))
+    return None
+
+
+def _is_read_by_openssl(block: bytes) -> bool:
+    with suppress(ssl.SSLError, ValueError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=block.decode())
+        return True
+    return False

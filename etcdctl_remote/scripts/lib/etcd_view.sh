@@ -1,0 +1,36 @@
+#!/bin/sh
+# Functions that look at files and names as a member's process does. `$pid` is that process, or 0. `$user` is its
+# `USER[:GROUP]...`.
+
+. lib/as_user.sh
+
+# Afterwards `.$path` is the file that etcd finds at `$path`: its unit may mount another one there. The paths of a
+# container are the host's already.
+enter_view() {
+  cd / || exit
+  [ ! "/proc/$pid/root/" -ef / ] || cd "/proc/$pid/root/" || return 0
+  ! reads_any_file || user=0
+}
+
+# CAP_DAC_OVERRIDE or CAP_DAC_READ_SEARCH, outside a namespace of users
+reads_any_file() {
+  [ "/proc/$pid/ns/user" -ef /proc/self/ns/user ] && grep -qs '^CapEff:.*[2-7a-f]$' "/proc/$pid/status"
+}
+
+# $1 a name. Prints the lines of etcd's own /etc/hosts that have it, each after its number and a colon.
+find_in_hosts() (
+  cd "/proc/$pid/root/" || cd /
+  as_user "$user" sed 's/#.*//' etc/hosts | grep -niE "[[:space:]]$(printf %s "$1" | sed 's/[.]/[.]/g')([[:space:]]|\$)"
+) 2>/dev/null
+
+# $1 a name or an address
+addresses_of() {
+  case $1 in
+    *:*) echo "$1" ;;
+    *[!0-9.]*)
+      find_in_hosts "$1" | sed -E 's/^[0-9]+:\s*//; s/\s.*//' | grep -E '^[0-9A-Fa-f.:]+$' ||
+        timeout 3 getent ahosts -- "$1" | sed 's/ .*//' | uniq
+      ;;
+    *) echo "$1" ;;
+  esac
+}

@@ -1,0 +1,57 @@
+"""A file that Go reads is never called broken, and one that nothing reads always is."""
+
+from __future__ import annotations
+
+import pytest
+from cryptography.hazmat.primitives import serialization
+
+from etcdctl_remote.observed.certificates.pem_files import read_certificate_file, read_key
+from etcdctl_remote.observed.certificates.tls import unverified_context
+from etcdctl_remote.values.secret import Secret
+from tests.matrix.mistakes.certificates import Certificate, key_pem
+from tests.matrix.unusual.changes import EXPLICIT_CA_FALSE, pkcs8
+
+CA = Certificate("the CA")
+LEAF = Certificate("peer", CA, ("10.0.0.11",))
+SPELLINGS = {
+    "blank lines": lambda pem: pem.replace(b"\n", b"\n\n"),
+    "Windows": lambda pem: pem.replace(b"\n", b"\r\n"),
+    "text around": lambda pem: b"Bag Attributes\n" + pem + b"exported",
+    "no last line end": bytes.rstrip,
+}
+
+
+@pytest.mark.parametrize("spelling", SPELLINGS)
+def test_white_space_and_other_text_are_ignored(spelling):
+    pem = LEAF.pem()
+    file = read_certificate_file(SPELLINGS[spelling](pem))
+    key = read_key(Secret(SPELLINGS[spelling](key_pem(LEAF.key))))
+    assert (file.pem, [leaf.names for leaf in file.leaves]) == (pem, [{"10.0.0.11"}])
+    assert file.with_key(key).key_pem.reveal == pkcs8(LEAF.key)
+
+
+def test_an_extension_that_is_not_der_makes_the_file_unknown_and_leaves_it_usable():
+    file = read_certificate_file(
+        Certificate("peer", CA, key=LEAF.key, extensions=(EXPLICIT_CA_FALSE,)).pem() + CA.pem()
+    )
+    assert (file.is_unknown, file.leaves) == (True, ())
+    assert [leaf.subject for leaf in file.dated] == ["peer", "the CA"]
+    assert (file.has_key(LEAF.key), file.has_key(CA.key)) == (True, False)
+    assert unverified_context(file.with_key(LEAF.key))
+
+
+@pytest.mark.parametrize("cut", [40, 65, 1000], ids=["not base64", "a line less", "no end"])
+def test_a_garbled_file_has_no_certificate(cut):
+    pem = LEAF.pem()
+    file = read_certificate_file(pem[:93] + pem[93 + cut :])
+    assert (file.pem, file.is_unknown) == (b"", False)
+
+
+@pytest.mark.parametrize(
+    "form", [serialization.PrivateFormat.PKCS8, serialization.PrivateFormat.TraditionalOpenSSL]
+)
+def test_an_encrypted_key_is_no_key(form):
+    encrypted = LEAF.key.private_bytes(
+        serialization.Encoding.PEM, form, serialization.BestAvailableEncryption(b"x")
+    )
+    assert read_key(Secret(encrypted)) is None

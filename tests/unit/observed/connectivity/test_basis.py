@@ -1,0 +1,132 @@
+"""What may refuse: a failed attempt or a decisive fact, and nothing that running members have disproved."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.observed.basis import Basis
+from etcdctl_remote.observed.connectivity.attempt import Reach
+from etcdctl_remote.observed.connectivity.host_facts import FileState
+from etcdctl_remote.observed.connectivity.routes import IpRoute
+from etcdctl_remote.observed.connectivity.setup import Port
+from etcdctl_remote.observed.connectivity.sockets import as_address
+from etcdctl_remote.observed.connectivity.verdict import find_causes
+from etcdctl_remote.observed.member.member_state import Served, Wire
+from tests.unit.observed.host_states import LIST, NAMES
+
+from .evidence_builder import CA, Cluster, address_of, issue
+
+
+@pytest.fixture
+def cluster():
+    """All members have started with the files that they have now."""
+    cluster = Cluster()
+    for node, member in cluster.members.items():
+        cluster.on_host(node, files=dict.fromkeys(member.host.files, FileState("readable", as_at_start=True)))
+    return cluster
+
+
+def bases(cluster):
+    return {cause.basis for cause in find_causes(cluster.evidence()) if cause.side is Port.PEER}
+
+
+def touch(cluster, node, path):
+    cluster.on_host(node, files={**cluster.members[node].host.files, path: FileState("readable")})
+
+
+def lose_links(cluster, node):
+    cluster.observe(node, wire=Wire(Served(), Served(), frozenset()))
+
+
+def list_n2_at(cluster, *urls):
+    for node in NAMES:
+        cluster.change(node, stored=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
+
+
+OBJECTIONS = {
+    "another issuer": lambda cluster: cluster.put(
+        "n2", "/peer.pem", issue("n2", ["10.0.0.12"], issue("other"))
+    ),
+    "another address": lambda cluster: cluster.put("n2", "/peer.pem", issue("n2", ["10.0.0.99"], CA)),
+    "another CA": lambda cluster: cluster.put("n2", "/ca.pem", issue("other")),
+}
+DOUBTS = {
+    "its certificate has changed": lambda cluster: touch(cluster, "n2", "/peer.pem"),
+    "a peer's CA has changed": lambda cluster: touch(cluster, "n1", "/ca.pem"),
+    "it has no links": lambda cluster: lose_links(cluster, "n2"),
+    "it does not serve": lambda cluster: cluster.stall("n2"),
+}
+
+
+@pytest.mark.parametrize("doubt", DOUBTS)
+@pytest.mark.parametrize("objection", OBJECTIONS)
+def test_an_objection_is_dropped_only_while_both_sides_are_linked_with_the_same_files(
+    cluster, objection, doubt
+):
+    OBJECTIONS[objection](cluster)
+    assert bases(cluster) == set()
+    DOUBTS[doubt](cluster)
+    assert bases(cluster) == {Basis.CERTAIN}
+
+
+def test_a_key_that_we_cannot_read_counts_only_if_it_has_changed(cluster):
+    cluster.change("n2", key_fits={"peer-key-file": None})
+    assert bases(cluster) == set()
+    touch(cluster, "n2", "/peer.key")
+    assert bases(cluster) == {Basis.CERTAIN}
+
+
+def test_a_certificate_that_has_expired_since_is_still_judged(cluster):
+    cluster.put("n2", "/peer.pem", issue("n2", [address_of("n2")], CA, days=-1))
+    assert bases(cluster) == {Basis.CERTAIN}
+
+
+def test_a_failed_attempt_counts_although_the_members_are_linked(cluster):
+    cluster.replies["n1", "n2", Port.PEER] = Reach.TIMEOUT
+    assert bases(cluster) == {Basis.SEEN}
+
+
+def test_a_changed_file_that_we_cannot_parse_is_not_judged(cluster):
+    for path in ("/peer.pem", "/ca.pem"):
+        cluster.put("n2", path)
+        touch(cluster, "n2", path)
+    assert cluster.advice() == []
+
+
+def test_a_missing_setting_for_the_ca_is_an_inference_until_a_connection_is_rejected(cluster):
+    cluster.set("n2", "peer-trusted-ca-file", None)
+    cluster.set("n2", "peer-client-cert-auth", "true")
+    cluster.put("n2", "/etc/ssl/certs/ca-certificates.crt", issue("a public CA"))
+    assert bases(cluster) == set()
+    touch(cluster, "n2", "/peer.pem")
+    assert bases(cluster) == {Basis.INFERRED}
+    cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
+    assert bases(cluster) == {Basis.SEEN}
+
+
+def test_a_renewed_certificate_for_one_of_two_peer_urls_is_an_inference(cluster):
+    list_n2_at(cluster, "https://10.0.0.12:2380", "https://two.test:2380")
+    cluster.routes |= {(node, "two.test"): IpRoute(as_address("10.0.0.12")) for node in NAMES}
+    touch(cluster, "n2", "/peer.pem")
+    assert bases(cluster) == {Basis.INFERRED}
+
+
+def test_an_address_that_is_not_tried_is_judged_by_the_members_links(cluster):
+    list_n2_at(cluster, "http://two.test:2380")
+    cluster.routes |= {(node, "two.test"): IpRoute(as_address("10.9.9.9")) for node in NAMES}
+    assert bases(cluster) == set()
+    lose_links(cluster, "n2")
+    assert bases(cluster) == {Basis.SEEN}
+    cluster.stall("n2")
+    assert bases(cluster) == {Basis.INFERRED}
+
+
+def test_auto_tls_ignores_a_leftover_ca(cluster):
+    for node in NAMES:
+        cluster.set(node, "peer-cert-file", None)
+        cluster.set(node, "peer-auto-tls", "true")
+        cluster.set(node, "peer-trusted-ca-file", "/gone.pem")
+        cluster.on_host(node, files={"/gone.pem": FileState("missing")})
+    assert cluster.advice() == []
