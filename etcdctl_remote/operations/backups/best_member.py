@@ -12,6 +12,7 @@ from ...salvage.salvage import PARTIAL, nothing_true
 from ...values.codes import Coded
 from .copy_survey import CopySurvey
 from .damaged_members import OtherCopies, SalvageRequest
+from .newer_data import outvoted_members
 from .surviving_logs import Survivor, furthest, keep_agreeing_logs, refuse_unread
 
 
@@ -52,9 +53,13 @@ def _only_the_operator_knows(bests: list[DataCopy], request: SalvageRequest) -> 
 
 
 def agreeing_log(survey: CopySurvey, best: DataCopy) -> Survivor:
-    """Return the log of the `best` member, which is sound. If its keys differ from a majority's, return theirs."""
+    """Return the log of the `best` member, which is sound. If its keys differ from a majority's, return theirs.
+
+    A majority that has lost committed entries has no say.
+    """
     sound = (copy.name for copy in survey.ranking.history_of(best) if copy.is_member and not copy.damaged)
-    logs = {name: survey.logs[name] for name in sound}
+    outvoted = outvoted_members(survey.session.cluster, survey.state, survey.logs)
+    logs = {name: survey.logs[name] for name in sound if name in outvoted or best.name not in outvoted}
     return furthest(keep_agreeing_logs(survey.session, survey.state, logs))
 
 

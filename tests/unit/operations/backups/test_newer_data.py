@@ -119,6 +119,16 @@ def test_a_stopped_cluster_starts_without_the_member(rescuer):
     assert rescuer.world.holds() == [SERVING, SERVING, list(WRITES)]
 
 
+@pytest.mark.parametrize("seen", [True, False], ids=["seen", "unseen"])
+def test_recover_keeps_the_longer_log_although_the_majority_agrees_on_other_keys(rescuer, seen):
+    if seen:
+        rescuer.status()
+    write(rescuer, LATER[:3])
+    rescuer.world.stop_all()
+    assert "loses the writes that only n1 or n2 took" in rescuer.recover().dangers[0]
+    assert rescuer.world.holds() == [list(WRITES)] * 3
+
+
 def test_recover_does_not_choose_a_side_once_the_quorum_is_lost(rescuer):
     rescuer.status()
     write(rescuer)

@@ -33,6 +33,7 @@ LOSSLESS = "No acknowledged write is lost"
 OLDER = STALE_WRITES - 1
 NEWER = STALE_WRITES + 1
 NEWEST = STALE_WRITES + 2
+FEWER_THAN_LOST = len(WRITES) - STALE_WRITES - 1
 BACKUPS = ((0, 0), (OLDER, 0), (NEWER, 0), (0, NEWER), (NEWER, NEWEST), (NEWEST, OLDER))
 """The writes in the stored backup and in the timer's."""
 
@@ -51,10 +52,12 @@ class Disaster:
     """Whether the stored backup was taken without a quorum."""
     writes: int = 0
     """How many keys clients write between any two commands, while there is a quorum."""
+    outage: bool = False
+    """Whether all members stop after the first of those writes, before the operator has obeyed."""
 
     def __str__(self):
         fates = (fate.name.lower() for fate in self.fates)
-        flags = (name for name in ("stopped", "unconfirmed", "writes") if getattr(self, name))
+        flags = (name for name in ("stopped", "unconfirmed", "writes", "outage") if getattr(self, name))
         return "-".join((self.installation, *fates, str(self.stored), str(self.timed), *flags))
 
     @property
@@ -107,6 +110,8 @@ def all_disasters():
             yield replace(possible[0], stored=NEWER, unconfirmed=True)
         if possible:
             yield replace(possible[0], writes=len(WRITES))
+        if possible and not stopped and sum(bool(fate.started_by) for fate in mix) > 1:
+            yield replace(possible[0], writes=FEWER_THAN_LOST, outage=True)
 
 
 QUICK = {
@@ -117,6 +122,7 @@ QUICK = {
     Disaster("attached", (STALE, GONE, GONE)): ["recover"],
     Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, STALE_DAMAGED), stopped=True): ["recover"],
     Disaster("ours", (STALE, CURRENT, DAMAGED)): ["start", "replace-node"],
+    Disaster("ours", (ROLLED_BACK, ROLLED_BACK, CURRENT), writes=FEWER_THAN_LOST, outage=True): ["recover"],
 }
 ALL = list(all_disasters())
 EVERY_SO_MANY = 37
@@ -166,6 +172,10 @@ def rescue(disaster, folder, monkeypatch):
     rescuer = strike(disaster, folder, monkeypatch)
     plans = {}
     written = []
+    if disaster.outage:
+        rescuer.status()
+        write_and_check_health(rescuer, disaster.writes, written)
+        rescuer.world.stop_all()
     while command := rescuer.advised():
         assert command not in plans, "the advice leads in a circle"
         if not disaster.newest and command == "restore --from latest":
