@@ -87,8 +87,8 @@ class DataChoice:
         down = [name for name in self.ahead if name in self.state.hosts and name not in self.state.serving]
         afterwards = ", then ".join(say(Remedy.REPLACE, name) for name in down) or "`status`"
         accept = f"If the serving data is right, run `backup --accept`, then {afterwards}"
-        if away := " and ".join(name for name in self.ahead if name not in self.state.hosts):
-            return f"To get those writes back, make {away} reachable. {accept}"
+        if bring_back := self._advise_return():
+            return f"To get those writes back, {bring_back}. {accept}"
         overlap = self._compare_databases()
         if overlap is Overlap.OTHERS_HAVE_ALL:
             return f"But by now, they have all v3 keys and values of its database. {accept}"
@@ -101,12 +101,20 @@ class DataChoice:
             f"the serving data with `backup` (it exits 1 until you have chosen), then {rebuild}. {accept}"
         )
 
+    def _advise_return(self) -> str:
+        """Say how tasks can read the members that are ahead again; empty if they can."""
+        listed = {node.name for node in self.session.cluster.nodes}
+        if deleted := " and ".join(name for name in self.ahead if name not in listed):
+            return f"put {deleted} back into the inventory"
+        away = " and ".join(name for name in self.ahead if name not in self.state.hosts)
+        return f"make {away} reachable" if away else ""
+
     def _ways_without_quorum(self, members: str) -> str:
         state = self.state
         startable = set(voters_with_data(state)) - self.records.keys()
         if not state.rebuild_advice and len(startable) >= quorum(voter_count(self.session.cluster, state)):
             return f"Run `start`, which leaves {members} out, then choose between the two ways that `status` shows"
-        rebuild = state.rebuild_advice or f"run `recover --node {self.ahead[0]}`"
+        rebuild = self._advise_return() or state.rebuild_advice or f"run `recover --node {self.ahead[0]}`"
         others = [name for name in with_remains(state) if name not in self.records]
         choices = " or ".join(f"`recover --node {name}`" for name in others)
         other_way = f". If the other data is right, run {choices}" if others else ""

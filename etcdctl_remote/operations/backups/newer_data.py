@@ -29,10 +29,11 @@ def newer_members(
     session: Session, state: ClusterState, nodes: Collection[str] | None = None
 ) -> NewerMembers:
     """Return those `nodes` (default: all) that are or were seen with acknowledged writes which the others lack."""
-    nodes = {node.name for node in session.cluster.nodes} if nodes is None else nodes
     if undecided(remembered(session.cluster, state)):
         follow_acceptance(session, state, local_baselines(session.cluster))
-    known = {name: record for name, record in remembered(session.cluster, state).items() if name in nodes}
+    records = remembered(session.cluster, state)
+    nodes = {*state.hosts, *records} if nodes is None else nodes
+    known = {name: record for name, record in records.items() if name in nodes}
     down = {
         name: host
         for name, host in state.hosts.items()

@@ -33,10 +33,8 @@ def read_records(cluster: ClusterSpec) -> NewerMembers:
 
 
 def remembered(cluster: ClusterSpec, state: ClusterState) -> NewerMembers:
-    """Return the records whose data may still be on its host."""
-    names = {node.name for node in cluster.nodes}
-    records = read_records(cluster).items()
-    return {name: record for name, record in records if name in names and _still_applies(record, state)}
+    """Return the records whose data may still be on its host, even if the inventory no longer names that host."""
+    return {name: record for name, record in read_records(cluster).items() if _still_applies(record, state)}
 
 
 def undecided(records: NewerMembers) -> list[str]:

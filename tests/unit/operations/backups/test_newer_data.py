@@ -208,6 +208,18 @@ def test_the_warning_stays_while_the_host_is_unreachable(rescuer):
     assert "To get those writes back, make n3 reachable" in rescuer.status().advice[0]
 
 
+def test_deleting_the_node_from_the_inventory_decides_nothing(rescuer):
+    rescuer.status()
+    write(rescuer)
+    rescuer.deployment.lose("n3")
+    cluster = rescuer.deployment.cluster
+    rescuer.deployment.cluster = replace(cluster, nodes=cluster.nodes[:2])
+    assert "To get those writes back, put n3 back into the inventory" in rescuer.status().advice[0]
+    assert not rescuer.save_backup().manifest.counts
+    assert rescuer.save_backup(accept=True).manifest.counts
+    assert rescuer.advised() == "remove-node --name n3"
+
+
 @pytest.mark.parametrize("other", [{}, {"log_id": "2-2"}, {"member_id": 7}, {"cluster_id": 7}], ids=str)
 def test_a_record_applies_only_to_the_data_that_was_seen(rescuer, other):
     session = rescuer.session()
