@@ -63,6 +63,8 @@ class DataCopy:
     """How many members its own data lists; 0 if unknown."""
     unconfirmed: bool = False
     """Whether it is a backup that was taken without a quorum. Its member may have been far behind."""
+    held_by: tuple[str, ...] = ()
+    """The nodes that had a backup's data when it was taken; empty if unknown."""
     is_latest: bool = False
     """Whether it is the backup that `--from latest` takes."""
 

@@ -118,6 +118,7 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
         written=manifest.taken_at,
         usable=unconfirmed or not (manifest.failed or manifest.objection),
         unconfirmed=unconfirmed,
+        held_by=manifest.agreement.members if manifest.agreement else (),
     )
 
 

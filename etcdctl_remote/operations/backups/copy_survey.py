@@ -67,12 +67,21 @@ class CopySurvey:
 
     @cached_property
     def _backups(self) -> list[DataCopy]:
-        """List the backups. A timer knows of no loss, so those since a loss was seen belong to the other history."""
+        """List the backups. A timer knows of no loss, so those since a loss was seen belong to the other history.
+
+        Those of a member that is ahead do not.
+        """
         backups = list_backups(self.session, self.state)
-        if not (self.anew and undecided(self.newer)):
+        ahead = set(undecided(self.newer))
+        if not (self.anew and ahead):
             return backups
-        seen_at = min(self.newer[name].at for name in undecided(self.newer)).timestamp()
-        return [replace(copy, side=ANEW) if written_at(copy) >= int(seen_at) else copy for copy in backups]
+        seen_at = int(min(self.newer[name].at for name in ahead).timestamp())
+        return [
+            replace(copy, side=ANEW)
+            if written_at(copy) >= seen_at and ahead.isdisjoint(copy.held_by)
+            else copy
+            for copy in backups
+        ]
 
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""

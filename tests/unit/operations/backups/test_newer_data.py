@@ -15,7 +15,7 @@ from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.plan.journal_entries import Baseline, NewerMember, beside
 from etcdctl_remote.values.codes import code_of
 from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
-from tests.simulation.disasters import new_rescuer
+from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
 
 LATER = [f"later{number}" for number in range(6)]
 SERVING = [*WRITES[:STALE_WRITES], *LATER]
@@ -91,6 +91,18 @@ def test_a_timers_backup_of_the_serving_data_is_not_taken_for_the_newer_history(
     write(rescuer)
     rescuer.back_up(len(SERVING), "n1", taken_at=datetime.now(UTC).replace(microsecond=0))
     assert rescuer.advised() == "recover --node n3"
+
+
+@pytest.mark.parametrize("source", ["n1", "n3"])
+def test_a_later_backup_without_a_quorum_competes_in_the_history_of_its_member(rescuer, source):
+    rescuer.status()
+    write(rescuer)
+    agreement = replace(WITHOUT_QUORUM, members=(source,))
+    backup = rescuer.back_up(
+        len(WRITES), agreement=agreement, taken_at=datetime.now(UTC).replace(microsecond=0)
+    )
+    histories = [{copy.name for copy in history.copies} for history in rescuer.status().copies.histories]
+    assert any({source, backup} <= names for names in histories)
 
 
 @both_installations
