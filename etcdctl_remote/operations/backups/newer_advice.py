@@ -16,7 +16,7 @@ from ...errors import Problem, Refused, unchanged
 from ...etcd_files.bbolt import Malformed
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
-from ...observed.diagnosis.data_loss import voter_count, voters_with_data, with_remains
+from ...observed.diagnosis.data_loss import voter_count, voters_with_data, with_data, with_remains
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
 from ...plan.steps.snapshot import fetch_file
@@ -26,6 +26,7 @@ from .newer_records import NewerMembers, undecided
 from .surviving_logs import read_logs
 
 CODE = "newer-data"
+_BOTH_SIDES = "Both sides have writes of their own, and the cluster can keep only one"
 
 
 class Overlap(Enum):
@@ -82,7 +83,8 @@ class DataChoice:
     def _ways(self) -> str:
         members = " and ".join(self.ahead)
         if not self.state.has_quorum:
-            return self._ways_without_quorum(members)
+            ways = self._ways_without_quorum(members)
+            return f"{_BOTH_SIDES}. {ways}" if self._files_differ() else ways
         say = wording_of(self.session.cluster, self.state).say
         down = [name for name in self.ahead if name in self.state.hosts and name not in self.state.serving]
         afterwards = ", then ".join(say(Remedy.REPLACE, name) for name in down) or "`status`"
@@ -97,7 +99,7 @@ class DataChoice:
         if overlap is Overlap.UNPROVEN:
             return f"To get those writes back, {rebuild}. {accept}"
         return (
-            f"Both sides have writes of their own, and the cluster can keep only one. To keep those of {members}, save "
+            f"{_BOTH_SIDES}. To keep those of {members}, save "
             f"the serving data with `backup` (it exits 1 until you have chosen), then {rebuild}. {accept}"
         )
 
@@ -140,6 +142,17 @@ class DataChoice:
                 return Overlap.OTHERS_HAVE_ALL
         has_gone_further = state.endpoints[other].revision > revisions[name] > 0
         return Overlap.BOTH_HAVE_OWN if has_gone_further else Overlap.UNPROVEN
+
+    def _files_differ(self) -> bool:
+        """Whether a member that is ahead and another have different writes at one revision. None needs to run."""
+        readable = self.state.installed.keys() & with_data(self.state)
+        ahead = readable.intersection(self.ahead)
+        others = sorted(readable - self.records.keys())
+        if ahead and others:
+            with suppress(Problem, Malformed), work_folder() as folder:
+                own = self._download(min(ahead), folder)
+                return any(any(differences(own, self._download(other, folder))) for other in others)
+        return False
 
     def _download(self, node: str, folder: Path) -> History:
         host = self.session.fleet.hosts[node]

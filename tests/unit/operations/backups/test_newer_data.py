@@ -76,6 +76,14 @@ def test_status_says_that_both_sides_have_writes_even_below_the_newer_revision(r
     assert "Both sides have writes of their own" in rescuer.status().advice[0]
 
 
+@pytest.mark.parametrize("count", [0, 3, len(LATER)])
+def test_status_says_whether_both_sides_have_writes_after_the_members_have_stopped(rescuer, count):
+    rescuer.status()
+    write(rescuer, LATER[:count])
+    rescuer.world.stop_all()
+    assert ("Both sides have writes of their own" in rescuer.status().advice[0]) == bool(count)
+
+
 @both_installations
 def test_a_plain_backup_decides_nothing_and_the_recovery_names_its_loss(rescuer):
     rescuer.status()
