@@ -7,15 +7,18 @@ or it serves other keys than the rest. So each such member is recorded (`newer_r
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...backups.agreement import Agreement, Confirmation
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
+from ...errors import Problem
 from ...observed.diagnosis.data_loss import voter_count
 from ...observed.member.matching import member_of
+from ...observed.member.member_state import Endpoint
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.journal_entries import Baseline, DataDecision, NewerMember
 from ..patroni import old_keys
@@ -23,6 +26,9 @@ from .baselines import local_baselines, observed_fall, stored_fall_since
 from .newer_records import NewerMembers, remembered, undecided
 from .sightings import record_sighting
 from .surviving_logs import Survivor, read_logs, same_cluster
+
+SMALL_DATABASE = 8 << 20
+"""The most bytes of a database that are read without a sign of a loss. It is downloaded, and every revision is decoded."""
 
 
 def newer_members(
@@ -41,12 +47,14 @@ def newer_members(
     }
     if not (down and state.has_quorum):
         return known
-    databases = (_database_ahead(session, state, host) for host in down.values())
-    return {
-        **known,
-        **_logs_ahead(session, state, down),
-        **{record.host: record for record in databases if record},
-    }
+    logs = read_logs(session, replace(state, hosts=down))
+    by_log = _logs_ahead(session, state, logs.values())
+    by_database = (
+        _database_ahead(session, state, host) or _revision_ahead(session, state, host, logs.get(name))
+        for name, host in down.items()
+        if name not in by_log
+    )
+    return {**known, **by_log, **{record.host: record for record in by_database if record}}
 
 
 def outvoted_members(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> list[str]:
@@ -87,8 +95,7 @@ def follow_acceptance(session: Session, state: ClusterState, baselines: Sequence
             _remember(session, replace(record, decision=DataDecision.GIVEN_UP))
 
 
-def _logs_ahead(session: Session, state: ClusterState, down: Mapping[str, HostState]) -> NewerMembers:
-    logs = read_logs(session, replace(state, hosts=down), tell=False).values()
+def _logs_ahead(session: Session, state: ClusterState, logs: Iterable[Survivor]) -> NewerMembers:
     ahead = [log for log in logs if _is_ahead(state, log)]
     if not ahead:
         return {}
@@ -97,7 +104,7 @@ def _logs_ahead(session: Session, state: ClusterState, down: Mapping[str, HostSt
     records = {log.node: _record_of(session, state, log) for log in ahead}
     for log in ahead:
         # During its first start, a member looks forgotten until it has published its name.
-        if _has_more_entries(later, log) or not down[log.node].unit.running:
+        if _has_more_entries(later, log) or not state.hosts[log.node].unit.running:
             _remember(session, records[log.node])
     return records
 
@@ -142,6 +149,40 @@ def _database_ahead(session: Session, state: ClusterState, host: HostState) -> N
     record = NewerMember(host.node, cluster_id, member.id, "", database.revision or 0, datetime.now(UTC))
     _remember(session, record)
     return record
+
+
+def _revision_ahead(
+    session: Session, state: ClusterState, host: HostState, log: Survivor | None
+) -> NewerMember | None:
+    """Record a member whose log proves nothing, but whose revision is above that of every serving member.
+
+    Elections, leases and test writes raise the cluster's index without a new revision.
+    """
+    statuses = _serving_statuses(state)
+    member_id = log.tail.member if log else host.data_member_id
+    member = next((member for member in state.members if member.id == member_id), None)
+    if not (statuses and member and host.installed) or (log and log.tail.cluster != statuses[0].cluster_id):
+        return None
+    if (log.size if log else statuses[0].db_size) > SMALL_DATABASE:
+        return None
+    revision = 0
+    with suppress(Problem):  # the host of a stopped member may be shutting down
+        revision = old_keys.on_host(session, host.node, host.installed.data).revision or 0
+    if not (_is_above_all(state, revision) and _is_above_all(_observe_caught_up(session), revision)):
+        return None
+    record = NewerMember(
+        host.node, statuses[0].cluster_id, member.id, host.log_id, revision, datetime.now(UTC)
+    )
+    _remember(session, record)
+    return record
+
+
+def _serving_statuses(state: ClusterState) -> list[Endpoint]:
+    return [host.endpoint for host in state.serving.values() if host.endpoint]
+
+
+def _is_above_all(state: ClusterState, revision: int) -> bool:
+    return revision > max((status.revision for status in _serving_statuses(state)), default=revision)
 
 
 def _record_of(session: Session, state: ClusterState, log: Survivor) -> NewerMember:

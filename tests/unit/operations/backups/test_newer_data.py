@@ -9,12 +9,13 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.errors import ConnectionLost, Refused
+from etcdctl_remote.errors import ConnectionLost, Failed, Refused
+from etcdctl_remote.operations.backups import newer_data, surviving_logs
 from etcdctl_remote.operations.backups.newer_records import remembered
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.plan.journal_entries import Baseline, NewerMember, beside
 from etcdctl_remote.values.codes import code_of
-from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
+from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate, WithFiles
 from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
 
 LATER = [f"later{number}" for number in range(6)]
@@ -68,6 +69,47 @@ def test_later_writes_do_not_hide_what_a_task_has_seen(rescuer, seen_by):
     for command in ("start", "recover", "replace-node --name n3"):
         ways = commands(refusal(rescuer, command).hint)
         assert ways == ["backup", "recover --node n3", "backup --accept", "replace-node --name n3"]
+
+
+def raise_index(monkeypatch):
+    """Give the serving members more entries than n3 has, as elections and leases do."""
+    usual = WithFiles._endpoint
+    monkeypatch.setattr(WithFiles, "_endpoint", lambda *given: replace(usual(*given), raft_index=100))
+
+
+def break_logs(monkeypatch):
+    def fail(host, state):
+        raise Failed(f"{host.name}: the log cannot be read")
+
+    monkeypatch.setattr(surviving_logs, "_read_log", fail)
+
+
+@both_installations
+@pytest.mark.parametrize("hide", [raise_index, break_logs])
+def test_a_higher_revision_is_remembered_where_the_log_proves_nothing(rescuer, hide, monkeypatch):
+    hide(monkeypatch)
+    assert rescuer.status().advice[0].code == "newer-data"
+    write(rescuer)
+    for command in ("start", "replace-node --name n3"):
+        assert "recover --node n3" in commands(refusal(rescuer, command).hint)
+
+
+@pytest.mark.parametrize("later", [[], LATER], ids=["idle", "busy"])
+def test_a_member_that_was_only_stopped_is_started(rescuer, later):
+    rescuer.befall(*[Fate.CURRENT] * 3)
+    for name in ("n1", "n2"):
+        rescuer.world.start(name)
+    write(rescuer, later)
+    assert rescuer.advised() == "start"
+    rescuer.start()
+    assert rescuer.world.holds() == [[*WRITES, *later]] * 3
+
+
+def test_a_large_database_is_not_downloaded_without_a_sign_of_a_loss(rescuer, monkeypatch):
+    raise_index(monkeypatch)
+    monkeypatch.setattr(newer_data, "SMALL_DATABASE", 999)  # the simulated hosts report 1000 bytes
+    monkeypatch.setattr(old_keys, "on_host", lambda *given: pytest.fail("it was downloaded"))
+    rescuer.status()
 
 
 def test_status_says_that_both_sides_have_writes_even_below_the_newer_revision(rescuer):
