@@ -86,7 +86,8 @@ class Rescuer(Operator):
         """Store a backup with so many writes, or have the timer of a `node` take it. Return its name."""
         cluster = self.deployment.cluster
         content = Content(1 + writes, 0, writes, 0)
-        backup = replace(manifest(time_of(writes)), cluster_id=self.world.ids("n1")[0], content=content)
+        taken_at = changes.get("taken_at", time_of(writes))
+        backup = replace(manifest(taken_at), cluster_id=self.world.ids("n1")[0], content=content)
         backup = replace(backup, **changes)
         name = f"{node}:{backup.name}" if node else backup.name
         if node:

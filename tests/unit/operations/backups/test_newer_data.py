@@ -279,7 +279,7 @@ def test_deleting_the_node_from_the_inventory_decides_nothing(rescuer):
     assert "To get those writes back, put n3 back into the inventory" in rescuer.status().advice[0]
     assert not rescuer.save_backup().manifest.counts
     assert rescuer.save_backup(accept=True).manifest.counts
-    assert rescuer.advised() == "remove-node --name n3"
+    assert commands(rescuer.status().advice[0]) == ["remove-node --name n3"]
 
 
 @pytest.mark.parametrize("other", [{}, {"log_id": "2-2"}, {"member_id": 7}, {"cluster_id": 7}], ids=str)
