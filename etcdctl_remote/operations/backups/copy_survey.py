@@ -53,7 +53,14 @@ class CopySurvey:
     @cached_property
     def ranking(self) -> CopyRanking:
         copies = [*map(self._member, with_remains(self.state)), *self._backups]
-        return rank([*copies, *self._moved_aside(copies)], self._last_id())
+        copies += list(self._moved_aside(copies))
+        ranking = rank(copies, self._last_id())
+        if ranking.best or not undecided(self.newer):
+            return ranking
+        # The logs do not decide, so the records say which members have lost the history.
+        behind = self.state.hosts.keys() - self.newer.keys()
+        sided = [replace(copy, side=ANEW) if copy.name in behind else copy for copy in copies]
+        return rank(sided, self._last_id())
 
     @cached_property
     def anew(self) -> set[str]:

@@ -123,6 +123,12 @@ QUICK = {
     Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, STALE_DAMAGED), stopped=True): ["recover"],
     Disaster("ours", (STALE, CURRENT, DAMAGED)): ["start", "replace-node"],
     Disaster("ours", (ROLLED_BACK, ROLLED_BACK, CURRENT), writes=FEWER_THAN_LOST, outage=True): ["recover"],
+    Disaster("ours", (RESTORED_BY_HAND, ROLLED_BACK, CURRENT), writes=FEWER_THAN_LOST, outage=True): [
+        "recover"
+    ],
+    Disaster(
+        "ours", (RESTORED_BY_HAND, RESTORED_BY_HAND, WITHOUT_LOG), writes=FEWER_THAN_LOST, outage=True
+    ): ["recover"],
 }
 ALL = list(all_disasters())
 EVERY_SO_MANY = 37
@@ -157,7 +163,7 @@ def obey(rescuer, command, disaster):
     """Run a task. `start` may find afterwards that the members differ, but only where it could not know before."""
     restored = disaster.fates.count(RESTORED_BY_HAND)
     applies_old_log_again = restored == 1
-    differed_before_their_stop = restored and disaster.stopped
+    differed_before_their_stop = restored and (disaster.stopped or disaster.outage)
     try:
         return rescuer.obey(command)
     except Failed as failure:
