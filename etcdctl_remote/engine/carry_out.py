@@ -38,11 +38,7 @@ def carry_out(
     take writes anyway.
     """
     consent.uphold_objection(plan)
-    if refusal := unsafe_start(plan.steps, state):
-        raise unchanged(refusal)
-    refuse_unlinked_log(plan, state)
-    refuse_closed_gates(plan)
-    _refuse_without_room(session, plan)
+    refuse_unfinishable(session, plan, state)
     refuse_unreachable_peers(session, state, plan, dry_run=consent.dry_run)
     if consent.dry_run:
         return False
@@ -57,6 +53,15 @@ def carry_out(
         else:
             confirmed.execute(plan)
     return True
+
+
+def refuse_unfinishable(session: Session, plan: Plan, state: ClusterState) -> None:
+    """Refuse a plan that is unsafe or would stop half-way, also one that the operator is to carry out by hand."""
+    if refusal := unsafe_start(plan.steps, state):
+        raise unchanged(refusal)
+    refuse_unlinked_log(plan, state)
+    refuse_closed_gates(plan)
+    _refuse_without_room(session, plan)
 
 
 def _refuse_without_room(session: Session, plan: Plan) -> None:

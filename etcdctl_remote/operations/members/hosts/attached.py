@@ -21,6 +21,7 @@ from urllib.parse import urlsplit
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.inventory.value_checks import is_local
 from ....desired.layout import Layout
+from ....engine.carry_out import refuse_unfinishable
 from ....engine.installation.attached import member_update, stop_checks
 from ....engine.installation.attached.installation import AttachedInstallation
 from ....engine.installation.attached.rejoin_by_hand import RejoinByHand
@@ -194,7 +195,7 @@ class AttachedHost(MemberHosts):
 
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         if self._has_wal_dir and not self._successor(state, change):
-            permit.refuse_closed_gates(plan)
+            refuse_unfinishable(session, plan, state)
             plan = plan.then(NewerDataPart(session).forecast(plan))  # no part sees a plan that is refused
             raise self._refusal_with_commands(state, change, permit.dangers(plan))
         return plan.with_notes(stop_checks.bound_units(self.node, self.surroundings))
