@@ -44,7 +44,7 @@ from tests.unit.backups.manifests import manifest
 from tests.unit.operations.backups.backup_files import put_backup, snapshot_bytes, with_checksums
 
 WITHOUT_QUORUM = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
-_COMMAND = re.compile(r"`((?:start|recover|restore|replace-node|remove-node)\b[^`]*)`")
+_COMMAND = re.compile(r"`((?:backup --accept|start|recover|restore|replace-node|remove-node)\b[^`]*)`")
 
 
 @dataclass
@@ -144,6 +144,9 @@ class Rescuer(Operator):
 
     def _type(self, command):
         match command.split():
+            case ["backup", "--accept"]:
+                self.save_backup(accept=True)
+                return Plan(command)
             case ["start"]:
                 return self.start()
             case ["stop", *next_task]:

@@ -14,7 +14,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem, Refused, unchanged
 from ...etcd_files.bbolt import Malformed
-from ...observed.data.copies import CopyRanking
+from ...observed.data.copies import ANEW, CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
 from ...observed.diagnosis.data_loss import voter_count, voters_with_data, with_data, with_remains
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -92,11 +92,11 @@ class DataChoice:
         if bring_back := self._advise_return():
             return f"To get those writes back, {bring_back}. {accept}"
         overlap = self._compare_databases()
-        if overlap is Overlap.OTHERS_HAVE_ALL:
+        if overlap is Overlap.OTHERS_HAVE_ALL and not self._is_backup_newer():
             return f"But by now, they have all v3 keys and values of its database. {accept}"
         rebuild = advise_rebuild(self.ranking)
         rebuild = rebuild or f"keep its files, and try `recover --salvage --partial --node {self.ahead[0]}`"
-        if overlap is Overlap.UNPROVEN:
+        if overlap is not Overlap.BOTH_HAVE_OWN:
             return f"To get those writes back, {rebuild}. {accept}"
         return (
             f"{_BOTH_SIDES}. To keep those of {members}, save "
@@ -131,7 +131,7 @@ class DataChoice:
         if not (others and revisions):
             return Overlap.UNPROVEN
         name = max(revisions, key=revisions.__getitem__)
-        other = min(others)
+        other = min(sorted(others), key=lambda node: state.endpoints[node].revision)
         with suppress(Problem, Malformed), work_folder() as folder:
             own = self._download(name, folder)
             theirs = self._download(other, folder)
@@ -142,6 +142,12 @@ class DataChoice:
                 return Overlap.OTHERS_HAVE_ALL
         has_gone_further = state.endpoints[other].revision > revisions[name] > 0
         return Overlap.BOTH_HAVE_OWN if has_gone_further else Overlap.UNPROVEN
+
+    def _is_backup_newer(self) -> bool:
+        """Whether a backup has more of the lost history than the members that are ahead."""
+        usable = [copy for copy in self.ranking.copies if copy.usable and copy.side != ANEW]
+        of_members = max((copy.revision or 0 for copy in usable if copy.name in self.ahead), default=0)
+        return any((copy.revision or 0) > of_members for copy in usable if not copy.is_member)
 
     def _files_differ(self) -> bool:
         """Whether a member that is ahead and another have different writes at one revision. None needs to run."""
