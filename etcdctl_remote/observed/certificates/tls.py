@@ -28,6 +28,8 @@ from ...remote.host import Tunnel
 
 CURVE = "prime256v1"
 """A key exchange group that etcd supports too. If OpenSSL 3.0 may choose, a handshake takes 7 ms longer."""
+_AS_WEAK_AS_GO = "DEFAULT:@SECLEVEL=1"
+"""Python's default rejects RSA keys of 1024 bits, with which another tool's etcd may run."""
 _NO_CHECK_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which the ssl module has no name."""
 ANSWER = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
@@ -128,6 +130,7 @@ def unverified_context(own: Credential | None, protocol: str = HTTP1) -> ssl.SSL
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
+    context.set_ciphers(_AS_WEAK_AS_GO)
     context.set_alpn_protocols([protocol])
     if own:
         _load_credential(context, own)
@@ -140,6 +143,7 @@ def pinned_context(server: bytes, own: Credential | None, speaks: str) -> ssl.SS
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN | _NO_CHECK_TIME
+    context.set_ciphers(_AS_WEAK_AS_GO)
     context.load_verify_locations(cadata=server.decode())
     context.set_alpn_protocols([speaks])
     if own:

@@ -212,6 +212,8 @@ def _try(
     own = peer if path.side is Port.PEER else target.setup.client
     limits = TimeLimits() if target.observed.health.ok else TO_UNHEALTHY
     reply = connect(host, path.side, path.url, str(route.address), own, limits=limits)
+    if reply.outcome is Reach.CLOSED and path.side is Port.PEER and source.setup.chooses_source_address:
+        reply = Reply(Reach.UNTRIED, "etcd connects from another address than we can")
     return Attempt(path, route, reply, anonymous=path.url.has_tls and own is None)
 
 

@@ -155,6 +155,12 @@ class MemberSetup:
         return uses_tls_files(self.flags, side)
 
     @property
+    def chooses_source_address(self) -> bool:
+        """Whether it connects to its peers from its own peer address, instead of the one that the route gives."""
+        gates = self.flags.get("feature-gates", "").lower()
+        return "setmemberlocaladdr=true" in gates or self.is_on("experimental-set-member-localaddr")
+
+    @property
     def founders(self) -> dict[str, set[Url]]:
         """The peer URLs of each name in `initial-cluster`."""
         return founders_in(self.flags.get("initial-cluster", ""))

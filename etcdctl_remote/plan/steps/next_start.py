@@ -29,8 +29,9 @@ NOT_TRIED = 84
 NOT_LOADED = 85
 """Exit code of the script if the files pass, but systemd would use an earlier state of them."""
 
-_ISOLATION = """\
+_ISOLATION = f"""\
 PrivateNetwork=yes
+BindPaths={Layout.TRIAL}
 ReadWritePaths=
 StateDirectory=
 PIDFile=

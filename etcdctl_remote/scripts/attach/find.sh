@@ -74,7 +74,7 @@ print_engine_lines() {
 print_edited_settings() {
   is_about_etcd "$1" && is_edited "$1" || return 0
   print_unit_files "$1" | one_setting_a_line "$1" |
-    grep -E '^(User|Group|SupplementaryGroups|WorkingDirectory|Environment(File)?|ExecStart(Pre)?|ExecStop(Post)?)=' |
+    grep -E '^(User|Group|SupplementaryGroups|(Working|State|Configuration)Directory|Environment(File)?|ExecStart(Pre)?|ExecStop(Post)?)=' |
     sed "s/%%/%_/g; s/%H/$(uname -n)/g; s/%m/$(cat /etc/machine-id)/g; s/%_/%%/g" |
     sed -E -e "s/($secret=|-token[= ]|-secret-key[= ])(\"[^\"]*\"|'[^']*')/\\1/g" -e "s/('[A-Z0-9_]*$secret=)[^']*'/\\1' /g"
 }
@@ -84,10 +84,18 @@ list_variable_files() {
   printf '%s\n' "$edited" | sed -n 's/^EnvironmentFile=-\?//p'
 }
 
-# systemd reads an `EnvironmentFile=` as root, too.
+# $1 an `EnvironmentFile=`, which may be a pattern. systemd reads it as root, too.
+describe_variable_file() (
+  pattern=$1
+  IFS=
+  # shellcheck disable=SC2086 # a pattern
+  set -- $pattern
+  [ ! -f "$1" ] || timeout 5 sed -e '' -- "$@" | without_secret_lines | say "file $pattern"
+)
+
 describe_variable_files() {
   list_variable_files | while IFS= read -r file; do
-    [ ! -f "$file" ] || timeout 5 cat -- "$file" | without_secret_lines | say "file $file"
+    describe_variable_file "$file"
   done
   printf '%s\n' "$shown" "$engine_lines" "$edited" | grep -oE -e '--env-file[= ]/[^ ]+' | sed 's/^--env-file.//' | while IFS= read -r file; do
     as_user "${unit_user:-0}" grep '^ETCD_' -- "$file" | without_secret_lines | say "env-file $file"
@@ -105,7 +113,7 @@ is_about_etcd() {
 describe_service() {
   shown=$(systemctl show -p Id -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
     -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost \
-    -p Group -p SupplementaryGroups -p Names -p NeedDaemonReload -- "$1") || return 0
+    -p Group -p SupplementaryGroups -p Names -p NeedDaemonReload -p StateDirectory -p ConfigurationDirectory -- "$1") || return 0
   unit_user=$(word_after User=)
   engine_lines=$(print_engine_lines "$(word_after 'ExecStart={ path=')")
   if ! is_about_etcd "$1"; then

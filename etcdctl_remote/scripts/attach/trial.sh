@@ -72,6 +72,17 @@ print_trial_command() {
     s#\\n(${folder}etcd([ \"']|\$))#/bin/sh $trial/play $trial \\1#p"
 }
 
+# $1 the output of a trial that has failed. The copy runs no `ExecStartPre`, and has other credentials than the member.
+# Prints the file that it has missed, if the member has got that file in one of these ways.
+print_prepared_file() {
+  missed=$(printf '%s\n' "$1" | sed -nE 's/.*open (\/[^ :]+): (no such file|permission denied).*/\1/p' | head -n 1)
+  [ -n "$missed" ] && [ -e "/proc/$(property MainPID)/root$missed" ] || return 0
+  case $missed in
+    "/run/credentials/$service"/*) [ -z "$has_credentials" ] || echo "$missed" ;;
+    *) [ -e "$missed" ] || [ -z "$(property ExecStartPre)" ] || echo "$missed" ;;
+  esac
+}
+
 trial=$1
 trial_unit=$2
 service=$3
@@ -99,8 +110,11 @@ print_trial_command | grep . >>"$trial/last" || end_trial 84 "its command does m
 print_addresses >"$trial/addresses"
 account=$(sed -n 's/^User=//p' "$trial/unit" | tail -n 1)
 chown -- "${account:-root}" "$trial/config" "$trial/addresses" || end_trial 1 "its user $account does not exist"
+has_credentials=$(grep -E '^(Load|Set|Import)Credential\w*=.' "$trial/unit" | cut -d = -f 1)
 output=$(sh -c "$(cat install/trial.sh)" sh "$trial" "$trial_unit" "" 2>&1)
 result=$?
+prepared=$(print_prepared_file "$output")
+[ "$result" = 0 ] || [ -z "$prepared" ] || end_trial 84 "only a real start provides $prepared"
 # Of the journal, only the lines of this start count.
 [ "$result" = 0 ] || end_trial "$result" "$(printf '%s\n' "$output" | tac | sed '/^Starting /,$d' | tac)"
 [ "$outdated" != yes ] || exit 85

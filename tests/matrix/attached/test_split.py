@@ -35,6 +35,8 @@ def recover_every_key(lab, etcdctl):
     assert status["advice_codes"] == ["several-clusters"]
     assert drive.run(lab, "health").code == 1
     assert "is split" in drive.run(lab, "recover", "--confirm", lab.name).err
+    restart = drive.run(lab, "restart", "--confirm", lab.name)
+    assert (restart.code, "is split" in restart.err) == (4, True), restart
 
     said = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
     print(said)

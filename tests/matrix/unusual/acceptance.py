@@ -7,21 +7,32 @@ from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes import oracle
 
+from .changes import behind_nat
 
-def assert_accepted(cluster, change, *, version=NEWEST, style="variables", attach=None):
+BY_SYSTEMD = 'timeout 60 systemctl "$1" etcd || { journalctl -u etcd -o cat | tail -n 12 >&2; exit 1; }'
+
+
+def assert_accepted(cluster, change, *, version=NEWEST, style="variables"):
     """Give every member the setup that `change` makes of the usual one, and run the tasks."""
-    attach_working(cluster, change, version=version, style=style, attach=attach)
+    attach_working(cluster, change, version=version, style=style)
     assert_tasks_pass(cluster)
 
 
-def attach_working(cluster, change, *, version=NEWEST, style="variables", attach=None):
-    """A restart by systemd decides whether the set-up works. `attach` has more keys for the inventory."""
-    cluster.create_working(version, style, {name: change(setup) for name, setup in cluster.working.items()})
-    execute(cluster.lab.node("n2"), "timeout 40 systemctl restart etcd")
-    cluster.await_working()
+def attach_working(cluster, change, *, version=NEWEST, style="variables"):
+    """A restart by systemd decides whether the set-up works."""
+    cluster.create(version, style, {name: change(setup) for name, setup in cluster.working.items()})
+    for verb in ("start", "restart"):
+        execute(cluster.lab.node("n2"), BY_SYSTEMD, verb)
+        cluster.await_working()
+    oracle.write_key(cluster)
+    cluster.has_key = True
     print(adopting.attach(cluster.lab))
-    if attach:
-        adopting.edit(cluster.lab, attach=attach)
+
+
+def attach_behind_nat(cluster):
+    """The inventory has the hosts' own addresses, and not the names by which the members know each other."""
+    attach_working(cluster, lambda setup: behind_nat(setup, cluster))
+    adopting.edit(cluster.lab, nodes={node.name: node.address for node in cluster.lab.nodes})
 
 
 def assert_tasks_pass(cluster):

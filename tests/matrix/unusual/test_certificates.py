@@ -9,7 +9,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 
 from tests.cluster import adopting, attached
-from tests.matrix.mistakes.certificates import CLIENT, PAST, SERVER, Certificate
+from tests.matrix.mistakes.certificates import CLIENT, PAST, SERVER, Certificate, key_pem
 from tests.matrix.mistakes.setups import CA, PKI, USER, File, key_of
 
 from .acceptance import assert_accepted, assert_tasks_pass, attach_working
@@ -112,8 +112,10 @@ def test_one_self_signed_peer_certificate_for_all(cluster):
     addresses = tuple(setup.host.address for setup in cluster.working.values())
     shared = Certificate("peers", addresses=addresses, extensions=(x509.BasicConstraints(False, None),))
 
+    files = {PEER_FILE: File(shared.pem()), key_of(PEER_FILE): File(key_pem(shared.key), 0o600, USER)}
+
     def share(setup):
-        return with_leaf(setup, PEER_FILE, shared).with_settings({"peer-trusted-ca-file": PEER_FILE})
+        return setup.with_files(files).with_settings({"peer-trusted-ca-file": PEER_FILE})
 
     assert_accepted(cluster, share)
 

@@ -8,9 +8,8 @@ import pytest
 
 from tests.matrix.mistakes.setups import File
 
-from .acceptance import assert_accepted
+from .acceptance import assert_accepted, assert_tasks_pass, attach_behind_nat
 from .changes import (
-    behind_nat,
     hosts_lines,
     hosts_of,
     only_etcd_reaches_peers,
@@ -37,7 +36,8 @@ def test_peer_names_that_only_etcds_own_hosts_file_has(cluster):
 
 
 def test_peer_names_behind_nat(cluster):
-    assert_accepted(cluster, lambda setup: behind_nat(setup, cluster))
+    attach_behind_nat(cluster)
+    assert_tasks_pass(cluster)
 
 
 def test_peer_port_that_is_forwarded(cluster):

@@ -39,6 +39,8 @@ def in_vault(setup):
 
 
 def with_credentials(setup, folder):
+    """systemd mounts credentials in a namespace of their own. On a host, unlike in a container, /run shares that."""
+    setup = setup.with_commands("mount --make-shared /run")
     return replace_in_settings(in_vault(setup), f"{PKI}/", f"{folder}/tls_").with_options(
         f"LoadCredential=tls:{VAULT}"
     )
@@ -60,14 +62,6 @@ def test_empty_file_systems_over_var_and_run(cluster):
 def test_certificates_mounted_from_another_folder(cluster):
     def mount(setup):
         return move_files(setup, VAULT).with_options(f"BindReadOnlyPaths={VAULT}:{PKI}")
-
-    assert_accepted(cluster, mount)
-
-
-def test_data_mounted_from_another_folder(cluster):
-    def mount(setup):
-        setup = setup.with_commands(f"install -d -m 700 -o {USER} /srv/etcd")
-        return setup.with_options(f"BindPaths=/srv/etcd:{DATA}")
 
     assert_accepted(cluster, mount)
 

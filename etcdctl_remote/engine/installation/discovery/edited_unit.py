@@ -7,7 +7,15 @@ from collections.abc import Iterator
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, option
 
 _COMMANDS = ("ExecStartPre", "ExecStart", "ExecStop", "ExecStopPost")
-_PLAIN = ("User", "Group", "SupplementaryGroups", "WorkingDirectory", "Environment")
+_PLAIN = (
+    "User",
+    "Group",
+    "SupplementaryGroups",
+    "WorkingDirectory",
+    "StateDirectory",
+    "ConfigurationDirectory",
+    "Environment",
+)
 _FROM_FILES = (*_COMMANDS, *_PLAIN, "EnvironmentFiles")
 
 

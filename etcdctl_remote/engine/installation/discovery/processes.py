@@ -35,6 +35,11 @@ class EtcdProcess:
         return untrusted.clean(self.facts.get("database", "").rpartition("/member/")[0])
 
     @property
+    def program(self) -> str:
+        """The first word of its command line. A script that has started etcd is not there."""
+        return self.facts["words"].partition("\0")[0]
+
+    @property
     def ours(self) -> bool:
         return OUR_VARIABLE in self.facts.get("environment", "")
 

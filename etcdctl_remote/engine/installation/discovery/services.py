@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from ....observed.diagnosis.start_sources import Launch, SourceKind, StartSource, launch
+from ....observed.diagnosis.start_sources import Launch, SourceKind, StartSource, launch, option
 from ....remote.runners import Unit
 from ....values import untrusted
 from . import config
@@ -18,6 +18,10 @@ from .processes import OUR_VARIABLE, EtcdProcess, Facts
 
 _OTHER_ENGINES = ("nerdctl", "ctr", "rkt", "systemd-nspawn")
 """Programs under which etcd's paths are not the host's."""
+_DIRECTORIES = {
+    "STATE_DIRECTORY": ("StateDirectory", "/var/lib"),
+    "CONFIGURATION_DIRECTORY": ("ConfigurationDirectory", "/etc"),
+}
 
 
 @dataclass(frozen=True)
@@ -74,7 +78,18 @@ class FoundService:
             StartSource(SourceKind.VARIABLES, text=text, named=key.removeprefix("file "))
             for key, text in self.facts.items()
         ]
-        return launch([self._loaded], files)
+        return launch(
+            [self._loaded], [StartSource(SourceKind.MANAGER, text=self._directory_variables), *files]
+        )
+
+    @property
+    def _directory_variables(self) -> str:
+        """The variables by which systemd tells the unit its directories."""
+        variables = {"CREDENTIALS_DIRECTORY": f"/run/credentials/{self.name}"}
+        for variable, (key, parent) in _DIRECTORIES.items():
+            names = (name for line in option([self._loaded], key) for name in line.value.split())
+            variables[variable] = ":".join(f"{parent}/{name}" for name in names)
+        return " ".join(f"{variable}={path}" for variable, path in variables.items())
 
     @property
     def platform(self) -> KnownPlatform | None:
@@ -89,8 +104,9 @@ class FoundService:
 def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
     """Return the etcd that a unit runs or would start."""
     declared = _declared(service)
-    next_flags = declared.flags if service.start.runs_etcd else {}
     process = next(filter(service.runs, processes), None)
+    has_other_name = process is not None and service.start.words[:1] == (process.program,)
+    next_flags = declared.flags if service.start.runs_etcd or has_other_name else {}
     if process is None:
         return declared if next_flags else None
     return replace(

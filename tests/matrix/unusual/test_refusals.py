@@ -1,0 +1,73 @@
+"""What has changed since the members started is still judged, however unusual their set-up is."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import attached, drive
+from tests.matrix.mistakes.certificates import PAST, Certificate
+from tests.matrix.mistakes.setups import CA, File, key_of
+
+from .acceptance import assert_restart_refused, attach_behind_nat, attach_working
+from .changes import EXPLICIT_CA_FALSE, PEER_FILE, only_etcd_reaches_peers, reissue
+
+pytestmark = pytest.mark.cluster
+
+
+def test_files_that_have_changed_since_the_start_are_judged(cluster):
+    attach_working(cluster, lambda setup: setup)
+    assert (
+        "tested for a restart: 6 of 6 new peer connections work"
+        in attached.run(cluster.lab, "restart -n").err
+    )
+    usual = cluster.setups["n3"]
+    key = key_of(PEER_FILE)
+    changes = {
+        "has another CA": usual.with_files({CA: File(Certificate("other CA").pem())}),
+        f"lacks {usual.host.address}": reissue(usual, [PEER_FILE], addresses=(usual.host.second,)),
+        "cannot be read by etcd's user": usual.with_files({key: replace(usual.files[key], owner="root")}),
+        "expired or unreadable": reissue(usual, [PEER_FILE], days=PAST, extensions=(EXPLICIT_CA_FALSE,)),
+    }
+    for words, changed in changes.items():
+        cluster.edit({"n3": changed})
+        assert_restart_refused(cluster, "n3", words)
+
+
+def test_a_certificate_that_we_cannot_parse_is_judged_by_the_peers(cluster):
+    attach_working(cluster, lambda setup: reissue(setup, extensions=(EXPLICIT_CA_FALSE,)))
+    cluster.edit({"n3": reissue(cluster.setups["n3"], [PEER_FILE], issuer=Certificate("other CA"))})
+    assert_restart_refused(cluster, "rejects a connection with n3's peer certificate")
+
+
+def test_a_firewall_that_also_blocks_etcds_user_is_refused(cluster):
+    attach_working(cluster, only_etcd_reaches_peers)
+    execute(cluster.lab.node("n3"), "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT")
+    assert_restart_refused(cluster, "cannot be reached from n3", "firewall")
+
+
+def test_a_translation_that_has_ended_is_refused(cluster):
+    attach_behind_nat(cluster)
+    unused = cluster.working["n1"].host.unused
+    execute(
+        cluster.lab.node("n3"),
+        'iptables -w -t nat -I OUTPUT -d "$1" -m comment --comment unusual -j ACCEPT',
+        unused,
+    )
+    assert_restart_refused(cluster, f"n1.etcd.test resolves to {unused} on n3")
+
+
+@pytest.mark.preinstalled
+def test_reboot_refuses_a_member_that_restart_refuses(lab3):
+    drive.must(lab3, "deploy", "-y")
+    before = attached.processes(lab3)
+    execute(lab3.node("n3"), "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT")
+    for task in ("restart", "reboot"):
+        for flag in ("--dry-run", "-y"):
+            done = drive.run(lab3, task, "--node", "n3", flag)
+            assert (done.code, "would not be able to reconnect" in " ".join(done.err.split())) == (4, True), (
+                done
+            )
+    assert attached.processes(lab3) == before
