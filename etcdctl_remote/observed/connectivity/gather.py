@@ -35,7 +35,7 @@ from .sockets import as_address
 from .tls_files import key_flags, peer_client_flag, tls_flags
 
 LOG_LINES = 400
-TO_UNHEALTHY = TimeLimits(DIAL_SECONDS, DIAL_SECONDS)
+TO_UNHEALTHY = TimeLimits(dial=1.2, answer=DIAL_SECONDS)
 """A member that is not ready never answers a client. A healthy one gets longer, because a doubt refuses its restart."""
 
 
@@ -58,8 +58,7 @@ def gather(
     untested = {name: message_without_host(name, problem) for name, problem in failed.items()}
     evidence = ConnectionEvidence(facts, outsiders=outside, untested=untested)
     paths = [path for path in _sampled(evidence) if path.side in sides]
-    attempts = _with_relayed_checked(fleet, _try_all(fleet, evidence, readings, paths))
-    attempts = _with_blocked_repeated(fleet, evidence, attempts)
+    attempts = _with_relayed_checked(fleet, evidence, _try_all(fleet, evidence, readings, paths))
     attempts = _without_exited(fleet, evidence, attempts)
     blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
     ends = [end for path in blocked for end in (path.source, path.target)]
@@ -189,7 +188,8 @@ def _try_all(
             known = looking_up[path.source].result()
         except Problem as problem:
             return Attempt(path, None, Reply(Reach.UNTRIED, message_without_host(path.source, problem)))
-        return _try(fleet.hosts[path.source], evidence, path, known, readings[path.source].peer)
+        attempt = _try(fleet.hosts[path.source], evidence, path, known, readings[path.source].peer)
+        return _repeat_if_blocked(fleet, evidence, attempt)
 
     answers = fleet.spread({str(number): path for number, path in enumerate(paths)}, try_one, HOSTS)
     attempts, _ = split_answers(answers, "test the connections")
@@ -210,11 +210,26 @@ def _try(
     if not _leads_to(evidence, path, route):
         return Attempt(path, route, Reply(Reach.UNTRIED, f"{route.address} is no address of {path.target}"))
     own = peer if path.side is Port.PEER else target.setup.client
-    limits = TimeLimits() if target.observed.health.ok else TO_UNHEALTHY
-    reply = connect(host, path.side, path.url, str(route.address), own, limits=limits)
+    reply = connect(host, path.side, path.url, str(route.address), own, limits=_limits_for(target))
     if reply.outcome is Reach.CLOSED and path.side is Port.PEER and source.setup.chooses_source_address:
         reply = Reply(Reach.UNTRIED, "etcd connects from another address than we can")
     return Attempt(path, route, reply, anonymous=path.url.has_tls and own is None)
+
+
+def _limits_for(target: MemberFacts) -> TimeLimits:
+    return TimeLimits() if target.observed.health.ok else TO_UNHEALTHY
+
+
+def _repeat_if_blocked(fleet: Fleet, evidence: ConnectionEvidence, attempt: Attempt) -> Attempt:
+    """Repeat a blocked connection to a peer as etcd. Open links prove nothing here, because they outlive a new rule."""
+    path = attempt.path
+    if not (attempt.is_blocked and path.side is Port.PEER):
+        return attempt
+    seconds = min(DIAL_SECONDS, _limits_for(evidence.members[path.target]).dial)
+    destination = Destination(str(attempt.address), path.url.port, seconds)
+    if opens_for_etcd(fleet.hosts[path.source], evidence.members[path.source].setup.reader, destination):
+        return replace(attempt, reply=Reply(Reach.OK, "as etcd's user, without TLS"))
+    return attempt
 
 
 def _route_to(target: MemberFacts, choices: Sequence[IpRoute]) -> IpRoute | None:
@@ -233,7 +248,9 @@ def _leads_to(evidence: ConnectionEvidence, path: Path, route: IpRoute) -> bool:
     return route.address in target.host.addresses or (in_inventory and not evidence.owner_of(route.address))
 
 
-def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[Attempt, ...]:
+def _with_relayed_checked(
+    fleet: Fleet, evidence: ConnectionEvidence, attempts: Sequence[Attempt]
+) -> tuple[Attempt, ...]:
     """Have the hosts repeat the relayed connections that got no answer. Only they can tell whether there was one."""
     unclear = (each for each in attempts if each.reply.relayed and not (each.works or each.reply.certificate))
     repeated = {each.path: _connection(each) for each in unclear}
@@ -244,28 +261,10 @@ def _with_relayed_checked(fleet: Fleet, attempts: Sequence[Attempt]) -> tuple[At
         if connection := repeated.get(attempt.path):
             trial = bash_dial.trial_from_bash(connection, results.get(connection))
             if outcome := {"refused": Reach.REFUSED, "lost": Reach.TIMEOUT}.get(trial.outcome):
-                return replace(attempt, reply=Reply(outcome))
+                return _repeat_if_blocked(fleet, evidence, replace(attempt, reply=Reply(outcome)))
         return attempt
 
     return tuple(map(corrected, attempts))
-
-
-def _with_blocked_repeated(
-    fleet: Fleet, evidence: ConnectionEvidence, attempts: Sequence[Attempt]
-) -> tuple[Attempt, ...]:
-    """Repeat the blocked connections to peers as etcd. Open links prove nothing here, because they outlive a new rule."""
-
-    def opens(attempt: Attempt) -> bool:
-        source = evidence.members[attempt.path.source]
-        destination = Destination(str(attempt.address), attempt.path.url.port, DIAL_SECONDS)
-        return opens_for_etcd(fleet.hosts[source.node], source.setup.reader, destination)
-
-    blocked = {str(each.path): each for each in attempts if each.is_blocked and each.path.side is Port.PEER}
-    answers = fleet.spread(blocked, opens, HOSTS)
-    opened = Reply(Reach.OK, "only for etcd's user, so TLS was not tried")
-    return tuple(
-        replace(each, reply=opened) if answers.get(str(each.path)) is True else each for each in attempts
-    )
 
 
 def _without_exited(

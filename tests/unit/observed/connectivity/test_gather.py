@@ -129,7 +129,7 @@ def test_a_blocked_connection_to_a_peer_is_repeated_as_etcd(monkeypatch, opens, 
     cluster.replies |= {("n1", "n2", side): Reach.REFUSED for side in Port}
     evidence = cluster.evidence()
     monkeypatch.setattr(gather, "opens_for_etcd", lambda *_: opens)
-    attempts = gather._with_blocked_repeated(Fleet({"n1": None}), evidence, evidence.attempts)
+    attempts = [gather._repeat_if_blocked(Fleet({"n1": None}), evidence, each) for each in evidence.attempts]
     tried = {
         each.path.side: each.outcome
         for each in attempts
