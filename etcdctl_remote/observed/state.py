@@ -135,7 +135,7 @@ class HostState:
     endpoint: Endpoint | None = None
     endpoint_error: str = ""
     unasked: bool = False
-    """Whether it has no answer here for a reason of ours: we lack a certificate that it accepts, or it is in a split."""
+    """Whether it has no answer here although it may have one: our connection has failed, or it is in a split."""
     members: tuple[Member, ...] | None = None
     """The member list by a linearizable read through this member; None if that read failed."""
     members_error: str = ""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from ...pki.inspect import Leaf
@@ -68,11 +68,18 @@ class MemberFacts:
     def runs(self) -> bool:
         return self.observed.unit.running and not (self.exits or self.observed.unit.frozen)
 
+    def has_started_with(self, paths: Iterable[str]) -> bool:
+        """Whether its settings, and those of these files that etcd loads, are as they were at its start."""
+        states = (self.host.files.get(path) for path in (self.setup.config_file, *paths))
+        return all(state.as_at_start for state in states if state)
+
     @property
-    def has_files_of_its_start(self) -> bool:
-        """Whether the certificates, keys and CAs for its peers are those with which it has started."""
-        paths = {path for flag, path in self.setup.flags.items() if flag.startswith("peer-")}
-        return all(file.as_at_start for path, file in self.host.files.items() if path in paths)
+    def peer_files(self) -> list[str]:
+        """The files that decide about TLS with its peers."""
+        paths = [path for flag, path in self.setup.flags.items() if flag.startswith("peer-")]
+        if "peer-trusted-ca-file" not in self.setup.flags:
+            paths += (path for path in SYSTEM_CAS if path in self.bundles)
+        return paths
 
     def is_linked_to(self, other: MemberFacts) -> bool:
         """Whether both members are healthy, and neither is known to miss the other."""
@@ -85,7 +92,9 @@ class MemberFacts:
 
     def is_proven_with(self, other: MemberFacts) -> bool:
         """Whether both have linked with the files that they have now. That outranks what we make of those files."""
-        return self.is_linked_to(other) and self.has_files_of_its_start and other.has_files_of_its_start
+        return self.is_linked_to(other) and all(
+            each.has_started_with(each.peer_files) for each in (self, other)
+        )
 
     def certificates(self, flag: str) -> tuple[Leaf, ...]:
         return self.bundles.get(self.setup.flags.get(flag, ""), ())

@@ -86,7 +86,9 @@ def _read(subject: Subject) -> _Reading:
     }
     key_paths = {flag: paths[flag] for flag in key_flags(setup).values() if flag in paths}
     bundle_paths = {path for flag, path in paths.items() if flag not in key_paths}
-    asking = start_in_background(host_facts.ask, host, setup, sorted(set(paths.values())))
+    system_cas = SYSTEM_CAS if "peer-trusted-ca-file" not in paths and setup.uses_tls_files(Port.PEER) else ()
+    watched = filter(None, {*paths.values(), *system_cas, setup.config_file})
+    asking = start_in_background(host_facts.ask, host, setup, sorted(watched))
     reading_log = start_in_background(_read_complaints, host, setup, observed)
     reading_keys = start_in_background(_read_keys, host, setup, key_paths)
     files = _read_certificates(host, setup, bundle_paths)

@@ -130,6 +130,8 @@ class MemberSetup:
     """The names and addresses that the inventory has for its host, and those that the host is known to have."""
     runner: Runner = OUR_UNIT
     reader: Reader = ROOT
+    config_file: str = ""
+    """The file from which `flags` were read. It may have been edited since the member started."""
     own_network: bool = False
     """Whether it runs in a container that has other addresses and names than its host."""
     former_data: str = ""

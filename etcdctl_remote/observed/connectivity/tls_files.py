@@ -63,8 +63,7 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
         return "cannot be read by etcd's user", "give that user access to the file and to its folders"
     if certificate is None:
         return None if path in member.bundles else ("holds no valid certificate", "put the right file back")
-    pair = (state, member.host.files.get(setup.flags.get(certificate, "")))
-    if member.observed.health.ok and all(file and file.as_at_start for file in pair):
+    if member.observed.health.ok and member.has_started_with((path, setup.flags.get(certificate, ""))):
         return None  # etcd has loaded this key
     if member.key_fits.get(flag, True) is None:
         return "holds no key that etcd can use without a password", "put the right file back"

@@ -99,6 +99,7 @@ class RunningEtcd:
             addresses=names_in_inventory(node),
             runner=Unit(self.unit),
             reader=Reader(self.user, pid=self.pid),
+            config_file=self.config_file,
         )
 
     @property

@@ -22,6 +22,7 @@ part=$3
 shift 3
 enter_view 2>/dev/null
 for file; do
-  [ ! -f ".$file" ] || content ".$file" 2>/dev/null | head -c 1048576 | base64 -w0
+  find_file "$file"
+  [ ! -f "$found" ] || content "$found" 2>/dev/null | head -c 1048576 | base64 -w0
   echo
 done

@@ -70,6 +70,7 @@ section states
 start=$(print_start "$pid")
 enter_view
 for file; do
-  describe_file ".$file"
+  find_file "$file"
+  describe_file "$found"
 done
 exit 0

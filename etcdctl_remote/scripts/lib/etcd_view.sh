@@ -3,9 +3,9 @@
 # `USER[:GROUP]...`.
 
 . lib/as_user.sh
+. lib/since_start.sh
 
-# Afterwards `.$path` is the file that etcd finds at `$path`: its unit may mount another one there. The paths of a
-# container are the host's already.
+# Call this before `find_file`. The paths of a container are the host's already.
 enter_view() {
   cd / || exit
   [ ! "/proc/$pid/root/" -ef / ] || cd "/proc/$pid/root/" || return 0
@@ -17,9 +17,24 @@ reads_any_file() {
   [ "/proc/$pid/ns/user" -ef /proc/self/ns/user ] && grep -qs '^CapEff:.*[2-7a-f]$' "/proc/$pid/status"
 }
 
+# $1 a path in etcd's settings. Sets `found` to the file that etcd finds there: its unit may mount another one.
+# If a mounted file is replaced, the process keeps the old one, and only its next start gets the new one.
+find_file() {
+  found=.$1
+  if grep -qsF -e " $1 " "/proc/$pid/mountinfo"; then
+    [ ! -s "$1" ] && [ "$(stat -c %h -- "$found")" != 0 ] || found=$1
+  fi
+}
+
+# A container gets a new copy of the host's /etc/hosts at each start.
+has_outdated_hosts() {
+  [ ! "/proc/$pid/root/" -ef / ] && ! is_unchanged "$(print_start "$pid")" /etc/hosts
+}
+
 # $1 a name. Prints the lines of etcd's own /etc/hosts that have it, each after its number and a colon.
 find_in_hosts() (
-  cd "/proc/$pid/root/" || cd /
+  cd / || exit
+  has_outdated_hosts || cd "/proc/$pid/root/" || exit
   as_user "$user" sed 's/#.*//' etc/hosts | grep -niE "[[:space:]]$(printf %s "$1" | sed 's/[.]/[.]/g')([[:space:]]|\$)"
 ) 2>/dev/null
 

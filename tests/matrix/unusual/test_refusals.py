@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import attached, drive
+from tests.cluster import adopting, attached, drive
+from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes.certificates import PAST, Certificate
 from tests.matrix.mistakes.setups import CA, File, key_of
 
@@ -34,6 +35,35 @@ def test_files_that_have_changed_since_the_start_are_judged(cluster):
     for words, changed in changes.items():
         cluster.edit({"n3": changed})
         assert_restart_refused(cluster, "n3", words)
+
+
+def test_a_config_file_that_now_names_an_older_and_wrong_ca_is_judged(cluster):
+    other = "/etc/etcd/other-ca.pem"
+    attach_working(
+        cluster, lambda setup: setup.with_files({other: File(Certificate("other CA").pem())}), style="file"
+    )
+    cluster.edit({"n3": cluster.setups["n3"].with_settings({"peer-trusted-ca-file": other})})
+    assert_restart_refused(cluster, "n3 has another CA", other)
+
+
+def test_members_whose_client_port_is_closed_to_us_do_not_restart_together(cluster):
+    attach_working(cluster, lambda setup: setup)
+    before = attached.processes(cluster.lab)
+    for target in ("DROP", "REJECT"):
+        for node in cluster.lab.nodes:
+            execute(node, 'iptables -w -I OUTPUT -p tcp --syn --dport 2379 -j "$1"', target)
+        assert (
+            "could not be asked" in attached.run(cluster.lab, f"restart --confirm {cluster.lab.name}", 4).err
+        )
+    assert attached.processes(cluster.lab) == before
+
+
+def test_adopt_refuses_members_that_could_not_reconnect(cluster):
+    cluster.create_working(NEWEST, "variables")
+    adopting.written(cluster.lab)
+    execute(cluster.lab.node("n3"), "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT")
+    done = drive.run(cluster.lab, "adopt", "--dry-run")
+    assert (done.code, "cannot be reached from n3" in " ".join(done.err.split())) == (4, True), done
 
 
 def test_a_certificate_that_we_cannot_parse_is_judged_by_the_peers(cluster):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from ssl import SSLContext
 
@@ -65,11 +65,13 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     if member.endpoint.scheme == "http":
         return Access()
     flags = {} if makes_own_certificate(member.etcd.flags, Port.CLIENT) else member.etcd.flags
-    reader = replace(member.etcd.reader, user=ROOT.user) if attach.cert else member.etcd.reader
+    reader = ROOT if attach.cert else member.etcd.reader
     server_path = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")
     ca_path = flags.get("trusted-ca-file", "")
     pairs = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
     contents = read_files(host, reader, "certificates", [server_path, ca_path, *pairs])
+    if attach.cert and not contents.keys() >= {server_path, ca_path} - {""}:  # its unit may mount them
+        contents |= read_files(host, member.etcd.reader, "certificates", [server_path, ca_path])
     files = {path: read_certificate_file(contents.get(path)) for path in (server_path, ca_path, *pairs)}
     ca = files[ca_path]
     server = files[server_path].pem + ca.pem

@@ -59,7 +59,7 @@ def plan_trial(host: Host, member: Located) -> TryNextStart:
     etcd = member.etcd
     config = ""
     if path := etcd.config_file:
-        config = one_setting_a_line(read_files(host, etcd.reader, "whole", [path]).get(path, b""))
+        config = one_setting_a_line(read_files(host, etcd.config_reader, "whole", [path]).get(path, b""))
     return TryNextStart(
         host.name,
         unit=str(etcd.runner),

@@ -14,7 +14,7 @@ from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
 from ....errors import NotOurs, Problem, TimedOut, in_full, message_without_host, split_answers
-from ....etcd_api.gateway import ERRORS, MemberApi
+from ....etcd_api.gateway import ERRORS, Closing, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.tls import HTTP2
@@ -25,6 +25,7 @@ from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.diagnosis.split import without_split
+from ....observed.diagnosis.start_obstacles import RETRY
 from ....observed.host.addresses import AddressFault
 from ....observed.host.answer import parse
 from ....observed.host.file_state import Marker
@@ -45,6 +46,8 @@ from .new_address import AddressCheck
 from .next_start import bad_certificates, overrides
 from .owners_only import owners_only
 
+_NOT_ASKED = (Problem, SSLError, EOFError, Closing, ConnectionResetError)
+"""The errors of our connection. The others are etcd's answer."""
 Opened = tuple[HostState, MemberApi | None]
 """A host, with a connection to its member if that has answered."""
 
@@ -232,12 +235,13 @@ class AttachedObserver(Observer):
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
             answer = answers.ask_status_and_members(etcd, quorum=False)
         except ConnectionRefusedError:
-            return silence, None
+            return replace(silence, unasked=(observed.unit.age or 0) > RETRY), None
         except TimeoutError:
-            lacks_leader = self.connections.lacks_leader(host, *member.place)
-            return (replace(observed, endpoint_error=NO_LEADER) if lacks_leader else silence), None
+            if self.connections.lacks_leader(host, *member.place):
+                return replace(observed, endpoint_error=NO_LEADER), None
+            return replace(silence, unasked=observed.health.uncertain and _is_blocked(host, member)), None
         except ERRORS as error:
-            unasked = bool(member.access.lacking) or isinstance(error, SSLError)
+            unasked = isinstance(error, _NOT_ASKED)
             return replace(observed, endpoint_error=in_full(host.name, error), unasked=unasked), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
         if (
@@ -302,6 +306,10 @@ class AttachedObserver(Observer):
             return replace(observed, members_error=in_full(observed.node, error))
 
 
+def _is_blocked(host: Host, member: AttachedMember) -> bool:
+    return not try_port(host, Destination(*member.place, LINK_SECONDS)).connected
+
+
 def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
     remembered = cluster.attach.members.get(node, MemberPlace()).data_dir
     own = (str(interface.ip) for interface in etcd.host_network.interfaces if not interface.ip.is_loopback)
@@ -312,6 +320,7 @@ def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
         addresses=names_in_inventory(cluster.node(node)).union(own),
         runner=etcd.runner,
         reader=etcd.reader,
+        config_file=etcd.config_file,
         own_network=etcd.own_network,
         former_data=remembered if remembered and remembered != etcd.data else "",
     )

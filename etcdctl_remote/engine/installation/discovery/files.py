@@ -19,7 +19,7 @@ def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
     if path.startswith(UNREACHABLE):
         flags = {}
     elif path:
-        text = read_files(host, etcd.reader, "whole", [path]).get(path, b"")
+        text = read_files(host, etcd.config_reader, "whole", [path]).get(path, b"")
         try:
             flags = config.from_file(text.decode("utf-8", "replace"))
         except ValueError as error:

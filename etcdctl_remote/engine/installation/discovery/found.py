@@ -75,6 +75,11 @@ class FoundEtcd:
         return Reader(self.user, self.groups, self.pid)
 
     @property
+    def config_reader(self) -> Reader:
+        """The config file decides about the data, so it is read on the host. The process may see an outdated copy."""
+        return Reader(self.user, self.groups)
+
+    @property
     def has_volume(self) -> bool:
         """Whether the host can reach its data without its process."""
         return not self.data.startswith("/proc/")

@@ -85,7 +85,7 @@ class FoundService:
     @property
     def _directory_variables(self) -> str:
         """The variables by which systemd tells the unit its directories."""
-        variables = {"CREDENTIALS_DIRECTORY": f"/run/credentials/{self.name}"}
+        variables = {}
         for variable, (key, parent) in _DIRECTORIES.items():
             names = (name for line in option([self._loaded], key) for name in line.value.split())
             variables[variable] = ":".join(f"{parent}/{name}" for name in names)

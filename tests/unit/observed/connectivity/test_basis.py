@@ -36,6 +36,11 @@ def touch(cluster, node, path):
     cluster.on_host(node, files={**cluster.members[node].host.files, path: FileState("readable")})
 
 
+def edit_config(cluster):
+    cluster.change("n2", setup=replace(cluster.members["n2"].setup, config_file="/etcd.yaml"))
+    touch(cluster, "n2", "/etcd.yaml")
+
+
 def lose_links(cluster, node):
     cluster.observe(node, wire=Wire(Served(), Served(), frozenset()))
 
@@ -55,6 +60,7 @@ OBJECTIONS = {
 DOUBTS = {
     "its certificate has changed": lambda cluster: touch(cluster, "n2", "/peer.pem"),
     "a peer's CA has changed": lambda cluster: touch(cluster, "n1", "/ca.pem"),
+    "its config file has changed": edit_config,
     "it has no links": lambda cluster: lose_links(cluster, "n2"),
     "it does not serve": lambda cluster: cluster.stall("n2"),
 }
@@ -100,7 +106,7 @@ def test_a_missing_setting_for_the_ca_is_an_inference_until_a_connection_is_reje
     cluster.set("n2", "peer-client-cert-auth", "true")
     cluster.put("n2", "/etc/ssl/certs/ca-certificates.crt", issue("a public CA"))
     assert bases(cluster) == set()
-    touch(cluster, "n2", "/peer.pem")
+    touch(cluster, "n2", "/etc/ssl/certs/ca-certificates.crt")
     assert bases(cluster) == {Basis.INFERRED}
     cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
     assert bases(cluster) == {Basis.SEEN}
