@@ -35,9 +35,13 @@ def attach_behind_nat(cluster):
     adopting.edit(cluster.lab, nodes={node.name: node.address for node in cluster.lab.nodes})
 
 
+def main_processes(lab):
+    return [execute(node, "systemctl show -P MainPID etcd") for node in lab.nodes]
+
+
 def assert_tasks_pass(cluster):
     """Run all tasks before any is judged, so that a failure shows them all."""
-    before = attached.processes(cluster.lab)
+    before = main_processes(cluster.lab)
     commands = ("status -o json", "check", "restart -y", "backup")
     runs = {command: drive.run(cluster.lab, *command.split()) for command in commands}
     for command, done in runs.items():
@@ -45,14 +49,14 @@ def assert_tasks_pass(cluster):
     assert {command: done.code for command, done in runs.items()} == dict.fromkeys(commands, 0)
     status = runs["status -o json"].json()
     assert (status["state"], status["advice"]) == ("healthy", [])
-    assert not any(old == new for old, new in zip(before, attached.processes(cluster.lab), strict=True))
+    assert not any(old == new for old, new in zip(before, main_processes(cluster.lab), strict=True))
     assert oracle.ask(cluster, seconds=5).unusable == {}
 
 
 def assert_restart_refused(cluster, *words):
     """A dry run and a real one refuse with all these words, and stop no member."""
-    before = attached.processes(cluster.lab)
+    before = main_processes(cluster.lab)
     for flag in ("--dry-run", "-y"):
         done = attached.run(cluster.lab, f"restart {flag}", 4)
         assert [word for word in words if word not in " ".join(done.err.split())] == []
-    assert attached.processes(cluster.lab) == before
+    assert main_processes(cluster.lab) == before

@@ -59,7 +59,9 @@ def test_members_whose_client_port_is_closed_to_us_do_not_restart_together(clust
 
 
 def test_adopt_refuses_members_that_could_not_reconnect(cluster):
-    cluster.create_working(NEWEST, "variables")
+    same_ca = {CA: File(cluster.ca.pem())}
+    setups = {name: setup.with_files(same_ca) for name, setup in cluster.working.items()}
+    cluster.create_working(NEWEST, "variables", setups)
     adopting.written(cluster.lab)
     execute(cluster.lab.node("n3"), "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT")
     done = drive.run(cluster.lab, "adopt", "--dry-run")

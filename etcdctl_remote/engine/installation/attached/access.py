@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from ssl import SSLContext
 
@@ -65,32 +65,36 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     if member.endpoint.scheme == "http":
         return Access()
     flags = {} if makes_own_certificate(member.etcd.flags, Port.CLIENT) else member.etcd.flags
-    reader = ROOT if attach.cert else member.etcd.reader
     server_path = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")
     ca_path = flags.get("trusted-ca-file", "")
     pairs = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
-    contents = read_files(host, reader, "certificates", [server_path, ca_path, *pairs])
-    if attach.cert and not contents.keys() >= {server_path, ca_path} - {""}:  # its unit may mount them
-        contents |= read_files(host, member.etcd.reader, "certificates", [server_path, ca_path])
-    files = {path: read_certificate_file(contents.get(path)) for path in (server_path, ca_path, *pairs)}
+    reader = ROOT if attach.cert else member.etcd.reader
+    files = _read(host, reader, [server_path, ca_path, *pairs])
+    if attach.cert and (unseen := [path for path in (server_path, ca_path) if path and not files[path].pem]):
+        files |= _read(host, member.etcd.reader, unseen)  # its unit may mount them
     ca = files[ca_path]
     server = files[server_path].pem + ca.pem
     if not server or (ca_path and not ca.pem):
         return Access(lacking=f"{ca_path or server_path} cannot be read, or has no certificate")
     if not (ca_path or flags.get("client-cert-auth") == "true"):
         return Access(server)
-    candidates = [
-        BorrowedFiles(path, key, reader.user) for path, key in pairs.items() if _may_fit(files[path], ca)
-    ]
-    accesses = (
-        Access(server, client, client_files=paths, trusted=ca.pem)
-        for paths in candidates
-        if (client := _with_key(host, reader, files[paths.certificate], paths.key))
-    )
-    is_plain = bool(ca.leaves) and all(files[paths.certificate].leaves for paths in candidates)
-    needs_asking = not is_plain or any(flag in flags for flag in _RESTRICTIONS)
-    chosen = _first_admitted(host, member, accesses) if needs_asking else next(accesses, None)
+    candidates = {
+        BorrowedFiles(path, key, reader.user): files[path]
+        for path, key in pairs.items()
+        if _may_fit(files[path], ca)
+    }
+    accesses = _with_keys(host, reader, Access(server, trusted=ca.pem), candidates)
+    is_understood = all(file.leaves for file in (ca, *candidates.values()))
+    if is_understood and flags.keys().isdisjoint(_RESTRICTIONS):
+        chosen = next(accesses, None)
+    else:
+        chosen = _first_admitted(host, member, accesses)
     return chosen or Access(lacking=_describe_lack(member, attach))
+
+
+def _read(host: Host, reader: Reader, paths: Sequence[str]) -> dict[str, CertificateFile]:
+    contents = read_files(host, reader, "certificates", paths)
+    return {path: read_certificate_file(contents.get(path)) for path in paths}
 
 
 def key_paths(flags: Mapping[str, str]) -> dict[str, str]:
@@ -115,14 +119,20 @@ def _may_fit(file: CertificateFile, ca: CertificateFile) -> bool:
     """Leave out what certainly does not fit: a rejected connection would leave a warning in etcd's log."""
     if any(leaf.not_after <= datetime.now(UTC) for leaf in file.dated[:1]):
         return False
-    if file.is_unknown:  # it may be a CA
+    if file.is_unknown:  # one that has signed itself may be a CA
         return all(leaf.subject != leaf.issuer for leaf in file.dated[:1])
     return bool(file.leaves) and is_for_clients(file.leaves, ca.leaves)
 
 
-def _with_key(host: Host, reader: Reader, file: CertificateFile, path: str) -> Credential | None:
-    key = read_key(Secret(read_files(host, reader, "whole", [path], secret=True).get(path, b"")))
-    return file.with_key(key) if key and file.has_key(key) else None
+def _with_keys(
+    host: Host, reader: Reader, access: Access, candidates: Mapping[BorrowedFiles, CertificateFile]
+) -> Iterator[Access]:
+    """Complete the access with one candidate after the other. A key is read only when its turn comes."""
+    for paths, file in candidates.items():
+        content = read_files(host, reader, "whole", [paths.key], secret=True).get(paths.key, b"")
+        key = read_key(Secret(content))
+        if key and file.has_key(key):
+            yield replace(access, client=file.with_key(key), client_files=paths)
 
 
 def _first_admitted(host: Host, member: Located, accesses: Iterator[Access]) -> Access | None:

@@ -40,10 +40,12 @@ def refuse_unreachable_peers(
 ) -> None:
     """Refuse a plan that stops serving members to start them again, if they and their peers could not reconnect.
 
-    If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
-    checked the new addresses instead.
+    A member that could not be asked may serve. If the plan changes certificates, problems with the present ones are
+    ignored. If it moves members, the task has checked the new addresses instead.
     """
-    serving = state.serving
+    serving = {
+        name: host for name, host in state.hosts.items() if name in state.serving or host.may_serve_unasked
+    }
     intents = filter(None, map(disturbance, plan.steps))
     restarting = {
         intent.target for intent in intents if intent.act is Act.RESTART and intent.target in serving

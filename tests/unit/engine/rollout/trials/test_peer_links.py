@@ -99,6 +99,15 @@ def test_every_step_that_stops_a_member_to_start_it_again_is_tested(monkeypatch,
         refuse_unreachable_peers(session, cluster(), plan_of(step), dry_run=dry_run)
 
 
+def test_a_member_that_could_not_be_asked_is_tested_too(monkeypatch):
+    session, _ = session_finding(monkeypatch, Basis.CERTAIN)
+    refuse_unreachable_peers(session, cluster(running()), plan_of(RestartEtcd("n1")))
+    with pytest.raises(Refused, match="would not be able to reconnect"):
+        refuse_unreachable_peers(
+            session, cluster(replace(running(), unasked=True)), plan_of(RestartEtcd("n1"))
+        )
+
+
 def test_a_stop_is_not_tested(monkeypatch):
     session, warnings = session_finding(monkeypatch, Basis.SEEN)
     refuse_unreachable_peers(session, cluster(), plan_of(StopEtcd("n1")))
