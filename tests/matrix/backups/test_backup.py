@@ -264,7 +264,7 @@ def killed(lab: Lab, cut: Cut, *words: str) -> None:
 
 
 @pytest.mark.timeout(900)
-def test_killed_backup_restore_and_recover_are_finished_by_a_rerun(lab3: Lab) -> None:
+def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
     drive.put(first, "before", "kept")
@@ -305,6 +305,12 @@ def test_killed_backup_restore_and_recover_are_finished_by_a_rerun(lab3: Lab) ->
     at_each(list(each_one.values()), check)
     _undo_killed(lab3, words)
     _ended_by_a_start(lab3, words)
+
+
+@pytest.mark.timeout(900)
+def test_killed_recover_is_finished_by_a_rerun(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    drive.put(lab3.nodes[0], "after", "the backup")
     _recovery_killed(lab3)
 
 
