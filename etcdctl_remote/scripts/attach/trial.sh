@@ -110,7 +110,7 @@ print_trial_command | grep . >>"$trial/last" || end_trial 84 "its command does m
 print_addresses >"$trial/addresses"
 account=$(sed -n 's/^User=//p' "$trial/unit" | tail -n 1)
 chown -- "${account:-root}" "$trial/config" "$trial/addresses" || end_trial 1 "its user $account does not exist"
-has_credentials=$(grep -E '^(Load|Set|Import)Credential\w*=.' "$trial/unit" | cut -d = -f 1)
+has_credentials=$(grep -lE '^(Load|Set|Import)Credential\w*=.' "$trial/unit")
 output=$(sh -c "$(cat install/trial.sh)" sh "$trial" "$trial_unit" "" 2>&1)
 result=$?
 prepared=$(print_prepared_file "$output")

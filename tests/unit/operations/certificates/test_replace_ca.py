@@ -304,7 +304,7 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
 def test_replacement_is_refused_if_peers_could_not_reconnect(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def cut_off(session, state, nodes, *, tls):
+    def cut_off(session, state, nodes, *, tls, tell):
         assert (set(nodes), tls) == ({"n1", "n2", "n3"}, False)
         raise Refused("would not be able to reconnect to each other after a restart")
 

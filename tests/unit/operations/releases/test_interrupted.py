@@ -389,7 +389,7 @@ def test_cancelling_a_downgrade_needs_no_peer_link_check(
     asked: list[frozenset[str]] = []
     monkeypatch.setattr(
         "etcdctl_remote.engine.rollout.trials.peer_links.broken_connections",
-        lambda session, state, nodes, tls: asked.append(frozenset(nodes)),
+        lambda session, state, nodes, tls, tell: asked.append(frozenset(nodes)),
     )
     deployment = deploy_release("3.6.18")
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
