@@ -32,7 +32,6 @@ from ...observed.member.member_state import Endpoint
 from ...plan.journal_entries import Baseline, beside, entries, read_lines
 from ...values.codes import Coded
 from ...values.untrusted import HEX
-from .sightings import record_sighting
 
 if TYPE_CHECKING:
     from ...engine.session.session import Session
@@ -120,6 +119,8 @@ def remember_fall(session: Session, task: str, baselines: Sequence[Baseline], fa
 
     The members are asked again first. Their first answers may be older than a baseline, or from before they caught up.
     """
+    from .sightings import record_sighting  # noqa: PLC0415 (`health` needs this only after a loss)
+
     confirmed = observed_fall(baselines, session.observe()) if fall.sighting else None
     if confirmed and confirmed.sighting:
         record_sighting(session, task, confirmed.sighting, confirmed.advice(session.cluster.name))

@@ -22,7 +22,6 @@ from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, remember_fall, reported_fall
 from ..backups.newer_records import read_records
-from ..compare.revisions import find_gap
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
@@ -86,6 +85,10 @@ def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
 def _differing_members(
     session: Session, replies: Mapping[str, HealthAnswer], statuses: Mapping[str, Endpoint]
 ) -> dict[str, Coded]:
+    if len({status.revision for status in statuses.values()}) < 2:
+        return {}
+    from ..compare.revisions import find_gap  # noqa: PLC0415 (equal revisions need no second read)
+
     clients = {name: session.cluster.paths.argv(read.asked_at) for name, (read, _) in replies.items()}
     gap = find_gap(session.fleet, statuses, clients)
     return dict.fromkeys(gap.minority, gap.advice) if gap else {}
