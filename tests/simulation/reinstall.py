@@ -6,12 +6,15 @@ The world stands in for the search on the hosts. The copies of their files are r
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 
 from etcdctl_remote import scripts
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.host.foreign import Foreign
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.deploy import other_units
+from etcdctl_remote.operations.backups.surviving_logs import FIRST_FILE, Survivor
+from etcdctl_remote.operations.deploy import empty_members, other_units
 from etcdctl_remote.operations.deploy.other_units import OtherEtcd
 from etcdctl_remote.plan.steps.adoption import RetireUnit
 from etcdctl_remote.plan.steps.data import MoveAside
@@ -99,6 +102,13 @@ class ReinstallWorld(SiteWorld):
         return replace(seen, data=Data.MEMBER, foreign=(Foreign(DATA, old.running, unit=OLD_UNIT.name),))
 
 
+def first_logs(state):
+    """Return the logs that our members write at their first start. They begin with no snapshot."""
+    tail = Tail(1, 3, HardState(1, 0, 3), 100, 0, 1)
+    names = (name for name in state.installed if state.hosts[name].data is Data.MEMBER)
+    return {name: Survivor(name, tail, FIRST_FILE, datetime.now(UTC), 1000) for name in names}
+
+
 def failed_site(folder, monkeypatch) -> Terminal:
     """Three members that have never had a leader, and an inventory of ours for their hosts."""
     numbers = (1, 2, 3)
@@ -108,5 +118,6 @@ def failed_site(folder, monkeypatch) -> Terminal:
     )
     terminal = open_terminal(world, folder / "work", monkeypatch)
     monkeypatch.setattr(other_units, "read_others", lambda host: host.world.others_on(host.name))
+    monkeypatch.setattr(empty_members, "read_logs", lambda session, state, tell: first_logs(state))
     (terminal.folder / "inventory.yaml").write_text(INVENTORY)
     return terminal
