@@ -194,9 +194,13 @@ def _best_first(copies: Sequence[DataCopy]) -> tuple[DataCopy, ...]:
     return tuple(sorted(by_revision, key=lambda copy: copy is not best))
 
 
-def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, bool, str]:
-    """Rank by the end of the log. Among equals a member wins, then a sound one, then one that proves its own end."""
-    return copy.position, copy.is_member, not copy.damaged, copy.complete, copy.name if copy.is_member else ""
+def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, bool, int, str]:
+    """Rank by the end of the log. Among equals a member wins, then a sound one, then one that proves its own end.
+
+    A member that was restored by hand has the log of an empty one, so its revision counts next.
+    """
+    revision, name = (copy.revision or 0, copy.name) if copy.is_member else (0, "")
+    return copy.position, copy.is_member, not copy.damaged, copy.complete, revision, name
 
 
 def _revision_order(copy: DataCopy) -> tuple[bool, int, int, bool, float]:
