@@ -41,8 +41,8 @@ class ChangeRun:
     parts: Sequence[Part]
     asked: bool = False
     """Whether a plan was shown for confirmation. It had the forecasts of all parts that were still to run."""
-    has_incomplete_part: bool = False
-    """Whether a part that has run has left something to do."""
+    holds_rebuild_open: bool = False
+    """Set by a part that has left something to do, unless a host that is away is the only reason."""
     _forecasts: dict[Part, Plan] = field(default_factory=dict)
 
     def run(self, operation: Operation) -> Plan:
@@ -53,7 +53,6 @@ class ChangeRun:
             while waiting:
                 part = waiting.pop(0)
                 result = self.forecast(part, plan) if self.consent.dry_run else part.finish(self, plan)
-                self.has_incomplete_part |= result.incomplete
                 plan = plan.then(result)
         except BaseException as error:
             for part in waiting:

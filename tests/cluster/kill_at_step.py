@@ -5,7 +5,7 @@ order of the plan. WHEN is `before` (the step is announced and in the journal, n
 reached the host), a number (that many seconds into it), `halfway` (half of its bytes are sent), or `after` (it is
 done). With HOST `any` the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step (`*`
 is any text) or `STAGE: STEP`, and WHEN is `after`: all hosts of its stage have done it. `held` is the same, but no host
-goes on meanwhile.
+goes on meanwhile. With `all-but-n3` and `STAGE: STEP`, n3 does not begin that stage.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def cut(host: str, number: int, when: str) -> None:
     Journal.__call__ = listen  # type: ignore[method-assign, assignment]
 
 
-def cut_once_all_did(title: str, *, held: bool) -> None:
+def cut_once_all_did(title: str, *, held: bool, but: str = "") -> None:
     """Patch the journal to kill the process when a stage's last host has done the step. With `held`, no host continues."""
     record = Journal.__call__
     missing: set[str] = set()
@@ -67,7 +67,9 @@ def cut_once_all_did(title: str, *, held: bool) -> None:
         if isinstance(event, StageStarted):
             stage = event.title
             missing.clear()
-            missing.update(event.hosts)
+            missing.update({*event.hosts} - {but})
+        if isinstance(event, StepStarted) and event.host == but and title.startswith(f"{stage}: "):
+            threading.Event().wait()
         if isinstance(event, StepDone) and fnmatchcase(event.step, title.removeprefix(f"{stage}: ")):
             missing.discard(event.host)
             if not missing:
@@ -80,8 +82,8 @@ def cut_once_all_did(title: str, *, held: bool) -> None:
 
 if __name__ == "__main__":
     _, target, step, moment, *words = sys.argv
-    if target == "all":
-        cut_once_all_did(step, held=moment == "held")
+    if target == "all" or target.startswith("all-but-"):
+        cut_once_all_did(step, held=moment == "held", but=target.partition("-but-")[2])
     else:
         cut(target, int(step), moment)
     sys.argv = ["etcdctl-remote", *words]

@@ -10,6 +10,7 @@ from etcdctl_remote.errors import TimedOut
 from etcdctl_remote.lab.hosts import await_boot, execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.lab.scripts import script
+from tests.waiting import until
 
 BALLAST = "lab-ballast"
 
@@ -74,6 +75,13 @@ def power_on(node: LabNode) -> None:
     """Start a node that is off, and wait until it is up."""
     node.handle().start()
     await_boot(node)
+
+
+def power_on_with_stuck_etcd(node: LabNode) -> None:
+    """Start a node whose etcd finds no quorum, so that systemd never finishes the boot."""
+    node.handle().start()
+    awaited = 'systemctl is-active -q ssh && [ "$(systemctl show -P MainPID etcd)" != 0 ]'
+    until(lambda: node.handle().exec_run(["sh", "-c", awaited]).exit_code == 0, pause=0.2)
 
 
 def shut_down(node: LabNode) -> None:

@@ -9,7 +9,7 @@ from etcdctl_remote.engine.installation.attached import observer, session
 from etcdctl_remote.engine.installation.attached.connections import AttachedConnections
 from etcdctl_remote.engine.installation.attached.observer import AttachedObserver
 from etcdctl_remote.observed.diagnosis.split import without_split
-from etcdctl_remote.observed.state import ClusterState, clock
+from etcdctl_remote.observed.state import clock
 from tests.simulation.accounts import EtcdConnection
 from tests.simulation.attached import AttachedHost, found_member
 from tests.simulation.endings import node_line
@@ -63,7 +63,7 @@ def _connect_members(terminal, patch):
         seen = terminal.world.observe(None, dials).hosts
         hosts = {name: seen[name] for name in looking.fleet.hosts}
         looking.contact.listening.update(hosts)
-        return without_split(ClusterState(hosts, {}, clock()))
+        return without_split(looking._cluster_state(hosts, {}, clock()))
 
     patch(session, "locate", lambda cluster, host: found_member(host.machine))
     patch(session, "with_access", lambda cluster, host, member: member)

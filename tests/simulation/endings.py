@@ -21,6 +21,7 @@ from tests.simulation.accounts import accounts_in, keys_in
 from tests.simulation.machine import Machine, is_trusted
 from tests.simulation.rebuilds import read_simulated_data
 from tests.simulation.site import ClientHost, SiteWorld, common_name, has_timer
+from tests.simulation.snapshots import SnapshotWorld
 from tests.simulation.terminal import TYPED, Moment, Terminal, open_terminal
 
 INVENTORY = """\
@@ -52,7 +53,7 @@ def deployed_site(kind, folder: Path, monkeypatch, *, size=3, version="3.6.14", 
     terminal.must("deploy")
     terminal.must("backup.schedule")
     world.write("first")
-    if hasattr(world, "list_founders"):
+    if hasattr(world, "list_founders") and not isinstance(world, SnapshotWorld):
         world.list_founders()
         world.machines[spare.name] = spare
     return terminal
@@ -137,6 +138,11 @@ def tells_of_unfinished(line: str) -> bool:
     return "unfinished" in line or "has not finished" in line
 
 
+def tells_of_record(line: str) -> bool:
+    """Whether a line tells of an unfinished change, other than an old password that waits for a client's host."""
+    return tells_of_unfinished(line) and "old password" not in line
+
+
 @dataclass
 class Change:
     """One change, its kill points, and the outcomes that it may have."""
@@ -145,10 +151,17 @@ class Change:
     command: str
     outcomes: list[dict] = field(default_factory=list)
     """The first is the outcome before the change, and the last is that of an uninterrupted run."""
+    plans_nothing: list[bool] = field(default_factory=list)
+    """For each outcome, whether `plan` is empty. Before a change, the inventory may already ask for it."""
     usual_advice: set[str] = field(default_factory=set)
     """What `status` says in these two states."""
     written_to: tuple[str, ...] | None = None
     """The keys that the cluster had when a client wrote after the kill; None if it took no writes."""
+
+    was_unfinished: bool = False
+    """Whether `status` told of an unfinished change at the time of that write."""
+    has_ended: bool = False
+    """Whether that write came after a command had ended the change. Then no command may discard it."""
 
     def __post_init__(self) -> None:
         self.first_ca = next(iter(self.terminal.world.machines.values())).file("ca.crt")
@@ -164,8 +177,9 @@ class Change:
     def advice(self) -> list[str]:
         return advice_of_status(self.terminal)
 
-    def write_meanwhile(self) -> None:
+    def write_meanwhile(self, *, was_unfinished: bool) -> None:
         """Let a client write after the kill, if the cluster takes writes."""
+        self.was_unfinished = was_unfinished
         world = self.terminal.world
         self.written_to = keys_in(world.acknowledged) if world.has_quorum() else None
         if self.written_to is not None:
@@ -178,6 +192,7 @@ class Change:
     def _note_outcome(self) -> list[str]:
         """Record the current state as an allowed outcome, and return its advice."""
         self.outcomes.append(self.outcome())
+        self.plans_nothing.append(self.terminal.run("plan").code == 0)
         advice = self.advice()
         self.usual_advice |= {line for line in advice if not tells_of_unfinished(line)}
         return advice
@@ -189,9 +204,9 @@ class Change:
             self.terminal.return_to(moment)
             self.terminal.transcript = []
             mishap(self.terminal)
-            self.write_meanwhile()
+            self.write_meanwhile(was_unfinished=any(map(tells_of_unfinished, self.advice())))
             try:
-                self._follow_status([], also=[self.command])
+                self.follow_status([], also=[self.command])
             except AssertionError as failure:
                 failures.append(
                     "\n".join([f"=== killed {moment.title}: {failure}", *self.terminal.transcript])
@@ -202,16 +217,21 @@ class Change:
         if failures:
             pytest.fail("\n".join([*titles, "", failures[0]]), pytrace=False)
 
-    def _follow_status(self, done: list[str], also: Collection[str] = ()) -> None:
+    def follow_status(self, done: list[str], also: Collection[str] = (), put_off: Sequence[str] = ()) -> None:
+        """Try each advised command, and `also` these. When `status` is content, run those that were `put_off`."""
         terminal = self.terminal
         advice = [line for line in self.advice() if line not in self.usual_advice]
+        assert not (self.has_ended and any(map(tells_of_record, advice))), "the change is open again"
         commands = commands_in(advice)
+        if put_off and not commands:
+            self.follow_status([*done, self._run_or_follow_refusal(put_off[0])], put_off=put_off[1:])
+            return
         if not commands:
             assert not advice, "the advice names no command"
             self.judge(done)
             for command in also:  # with nothing left to do, it may be refused
                 terminal.run(command)
-                self._follow_status([*done, command])
+                self.follow_status([*done, command])
             return
         assert len(done) < MOST_COMMANDS, f"the advice does not end: {done}"
         here = terminal.save()
@@ -219,7 +239,7 @@ class Change:
         for command in dict.fromkeys([*commands, *also]):
             terminal.return_to(here)
             terminal.transcript = list(transcript)
-            self._follow_status([*done, self._run_or_follow_refusal(command)])
+            self.follow_status([*done, self._run_or_follow_refusal(command)], put_off=put_off)
 
     def _run_or_follow_refusal(self, command: str) -> str:
         """Run a command. If it is refused, run the first one that the refusal names. Return the one that ran."""
@@ -236,7 +256,8 @@ class Change:
     def judge(self, done: list[str]) -> None:
         seen = self.outcome()
         lacking = [name for name, keys in seen["data"].items() if MEANWHILE not in keys]
-        if lacking and self.written_to is not None and not self.may_lose_write(done):
+        may_lose_write = not self.has_ended and self.may_lose_write(done)
+        if lacking and self.written_to is not None and not may_lose_write:
             raise AssertionError(f"after {done}, {lacking} lack the write that came after the kill")
         seen["data"] = {
             name: tuple(key for key in keys if key != MEANWHILE) for name, keys in seen["data"].items()
@@ -250,13 +271,11 @@ class Change:
                 f"{list(before)} differ from before, and {list(after)} from after\n{before}\n{after}"
             )
             raise AssertionError(f"nothing is advised after {done}, but {differences}")
+        if self.terminal.world.returned and self.plans_nothing[self.outcomes.index(seen)]:
+            self.terminal.must("plan")
 
 
 class Rebuild(Change):
-    def write_meanwhile(self):
-        self.was_unfinished = any(map(tells_of_unfinished, advice_of_status(self.terminal)))
-        super().write_meanwhile()
-
     def may_lose_write(self, done):
         """A write to the new data of an unfinished run is lost only by an undo. Any loss must be confirmed."""
         is_in_new_data = self.written_to in self.outcomes[-1]["data"].values()

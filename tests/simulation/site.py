@@ -61,6 +61,22 @@ class SiteWorld(ClusterWorld):
     manifests: dict[str, str] = field(default_factory=dict)
     """The manifest of each node's last scheduled backup."""
 
+    away: set[str] = field(default_factory=set)
+    """The hosts that have no power."""
+    returned: set[str] = field(default_factory=set)
+
+    def take_away(self, name: str) -> None:
+        self.away.add(name)
+        if name in self.machines:
+            self.stop(name)
+
+    def bring_back(self, name: str) -> None:
+        """Boot a host. systemd starts etcd if it has a unit."""
+        self.away.remove(name)
+        self.returned.add(name)
+        if name in self.machines and self.machines[name].unit and self.machines[name].releases:
+            self.start(name)
+
     def host(self, name: str) -> SiteHost:
         return SiteHost(name, self)
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
+from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
@@ -104,7 +105,8 @@ class SnapshotWorld(ClusterWorld):
                 key = step.host, places.old_data_stamp
                 key = (step.host, places.superseded_stamp) if key in self.kept else key
                 self._swap(machine, key, self.restored.pop(step.host))
-                machine.paths |= {IDENTITY: PathState("file", text=text), MARKER: LINK}
+                self._write(machine, [FileSpec(IDENTITY, text.encode())])
+                machine.paths[MARKER] = LINK
             case PutBack(places=places) if (step.host, places.old_data_stamp) in self.kept:
                 mark = self._forget(machine, places.old_data_stamp)
                 self._swap(

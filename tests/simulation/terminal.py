@@ -30,12 +30,13 @@ from etcdctl_remote.console.terminal.ask import TerminalAsker
 from etcdctl_remote.engine.rollout import apply, canary
 from etcdctl_remote.engine.rollout.trials import new_certificates
 from etcdctl_remote.engine.session.observer import Observer
-from etcdctl_remote.errors import Problem
+from etcdctl_remote.errors import Problem, Unreachable
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member import log_events
 from etcdctl_remote.observed.member.answers import MemberConnections
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.connect import git_secrets, other_owners
+from etcdctl_remote.pki import reading
 from etcdctl_remote.plan import execute, steps
 from etcdctl_remote.preflight import checks
 from etcdctl_remote.releases.acquire import Archive
@@ -170,14 +171,33 @@ def open_terminal(world: SiteWorld, folder: Path, monkeypatch: pytest.MonkeyPatc
     skip_settling(monkeypatch)
     monkeypatch.setenv(ENVIRONMENT, str(folder / "inventory.yaml"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(folder.parent / "cache"))
+    _remember_certificates(monkeypatch.setattr)
     for connect in (_connect_hosts, _connect_steps, _connect_etcd, _connect_checks, _answer_questions):
         connect(terminal, monkeypatch.setattr)
     return terminal
 
 
+def _remember_certificates(patch) -> None:
+    """Read the nodes' certificates of a generation once, because a task loads the store dozens of times."""
+    read_pairs = reading._read_pairs
+    known = {}
+
+    def remembered(directory: Path):
+        key = directory, (directory / reading.META).stat().st_mtime_ns
+        if key not in known:
+            known[key] = list(read_pairs(directory))
+        return known[key]
+
+    patch(reading, "_read_pairs", remembered)
+
+
 def _connect_hosts(terminal: Terminal, patch) -> None:
     def connect(cluster, **options):
-        return SerialFleet({node.name: terminal.world.host(node.name) for node in cluster.nodes}), {}
+        names = [node.name for node in cluster.nodes]
+        away = {
+            name: Unreachable(f"{name}: no route to host") for name in names if name in terminal.world.away
+        }
+        return SerialFleet({name: terminal.world.host(name) for name in names if name not in away}), away
 
     def observe(observer, paths=None, dials=()):
         state = terminal.world.observe(paths or {}, dials)

@@ -20,11 +20,11 @@ from yaml.nodes import MappingNode, ScalarNode
 
 from ... import errors
 from ...local import durable
-from . import reader, value_checks, yaml_edits
+from . import client_hosts, reader, value_checks, yaml_edits
 from .encoding import Encoding, decoded
 from .init import quoted
 from .model import Version
-from .yaml_edits import MapEntry, TextEdit
+from .yaml_edits import MapEntry, TextEdit, find_entry
 
 Data = dict[str, Any]
 
@@ -52,16 +52,16 @@ class Document:
 
     def top(self, key: str) -> MapEntry | None:
         """Find a top-level key."""
-        return _find_entry(self.root, key)
+        return find_entry(self.root, key)
 
     def listed(self, name: str) -> MapEntry | None:
         """Find a node's entry under `nodes`, which may be a map or a list; None if the node is not written there."""
         nodes = self.top("nodes")
         if nodes is None or _map_of(nodes):
-            return _find_entry(_map_of(nodes), name)
+            return find_entry(_map_of(nodes), name)
         for item in yaml_edits.items(self.text, nodes.value):
-            named = _find_entry(_map_of(item), "name")  # as in `- {name: n1, ip: …}`
-            short = _find_entry(_map_of(item), name)  # as in `- n1: …`
+            named = find_entry(_map_of(item), "name")  # as in `- {name: n1, ip: …}`
+            short = find_entry(_map_of(item), name)  # as in `- n1: …`
             if named and named.value.value == name:
                 return item
             if short and not named:
@@ -110,7 +110,7 @@ def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
             del data["settings"]
 
     parent = document.root if is_only_setting else _map_of(document.top("settings"))
-    entry = _find_entry(parent, "settings" if is_only_setting else setting)
+    entry = find_entry(parent, "settings" if is_only_setting else setting)
     text_edits = [yaml_edits.dropped(document.text, parent, entry)] if parent and entry else []
     return Edit(
         change_data,
@@ -139,22 +139,31 @@ def _new_value(document: Document, key: str, value: str) -> Edit:
 
 
 def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
-    """Remove a node; return whether it was there.
+    """Remove a node; return whether it was there. A client that runs on its host keeps the address and the login.
 
     Comments on its lines are removed too. A `trial` writes nothing, and fails where the edit would.
     """
     document = read_document(path)
     if name not in document.data["nodes"]:
         return False
+    for_clients = client_hosts.without_node(document.data, name)
 
     def change_data(data: Data) -> None:
         del data["nodes"][name]
+        for client, host in for_clients.items():
+            data["clients"][client]["hosts"][name] = host
 
-    place = document.node(name)
     nodes = document.top("nodes")
     entry = document.listed(name)
     text_edits = [yaml_edits.dropped(document.text, nodes.value, entry)] if nodes and entry else []
-    return _write(document, Edit(change_data, text_edits, place, f"`nodes` without `{name}`"), trial=trial)
+    text_edits += client_hosts.text_edits(document.root, name, for_clients)
+    by_hand = [f"`nodes` without `{name}`"]
+    by_hand += (
+        f"`{client_hosts.spelled(name, host)}` in `clients.{client}.hosts`"
+        for client, host in for_clients.items()
+    )
+    edit = Edit(change_data, text_edits, document.node(name), ", and ".join(by_hand))
+    return _write(document, edit, trial=trial)
 
 
 def set_address(
@@ -207,11 +216,11 @@ def _address_edits(
             if names
             else _value_edits(place, address)
         )
-    address_entry = _find_entry(node_map, "address") or _find_entry(node_map, "ip")
-    names_entry = _find_entry(node_map, "names")
+    address_entry = find_entry(node_map, "address") or find_entry(node_map, "ip")
+    names_entry = find_entry(node_map, "names")
     text_edits = _value_edits(address_entry, address)
-    if address_entry is None and _find_entry(node_map, "interface") is None:
-        address_entry = _find_entry(node_map, "host")
+    if address_entry is None and find_entry(node_map, "interface") is None:
+        address_entry = find_entry(node_map, "host")
         if address_entry:
             text_edits = [yaml_edits.inserted(text, node_map, address_entry, f"address: {quoted(address)}")]
     if names is None or address_entry is None:
@@ -241,12 +250,6 @@ def line_of(path: Path, name: str) -> str:
     except (OSError, errors.UsageError):
         place = None
     return f"{path.name}:{place.key.start_mark.line + 1}" if place else path.name
-
-
-def _find_entry(node: MappingNode | None, key: str) -> MapEntry | None:
-    """Find a key of a map; None if it is missing."""
-    entries = yaml_edits.entries(node) if node else []
-    return next((entry for entry in entries if entry.key.value == key), None)
 
 
 def _map_of(entry: MapEntry | None) -> MappingNode | None:

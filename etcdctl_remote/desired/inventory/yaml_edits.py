@@ -52,6 +52,12 @@ def entries(node: MappingNode) -> list[MapEntry]:
     ]
 
 
+def find_entry(node: Node | None, key: str) -> MapEntry | None:
+    """Find a key of a map; None if it is missing, or the node is no map."""
+    written = entries(node) if isinstance(node, MappingNode) else []
+    return next((entry for entry in written if entry.key.value == key), None)
+
+
 def items(text: str, node: Node) -> list[MapEntry]:
     """List the maps in a list, each under its first key. In block style, an item starts at its dash."""
     flow = getattr(node, "flow_style", False)
@@ -78,6 +84,11 @@ def reworded(scalar: ScalarNode, word: str) -> TextEdit:
     mark = scalar.style if scalar.style in ("'", '"') else ""
     new = f"{mark}{word}{mark}" if mark else quoted(word)
     return TextEdit(scalar.start_mark.index, scalar.end_mark.index, new)
+
+
+def replaced(node: Node, text: str) -> TextEdit:
+    """Replace a whole value."""
+    return TextEdit(node.start_mark.index, _end(node), text)
 
 
 def dropped(text: str, node: Node, entry: MapEntry) -> TextEdit:

@@ -138,7 +138,12 @@ class Installation(ABC):
     def write_note(self, note: RestoreNote, title: str) -> Stage: ...
 
     @abstractmethod
-    def delete_note(self, note: RestoreNote, title: str) -> Stage: ...
+    def end_note(self, note: RestoreNote, title: str) -> Stage:
+        """Plan to record that nothing of a run is left to finish or to undo."""
+
+    @abstractmethod
+    def steps_for_returned_hosts(self) -> Iterable[Step]:
+        """Plan to record the end of the last run on the hosts that were away then."""
 
     @abstractmethod
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
@@ -162,5 +167,5 @@ class Installation(ABC):
         """Plan to record that a run has ended with all its parts."""
         title = "Record that the task has finished"
         if note.is_undo:
-            return self.delete_note(replace(note, serving=False), title)
+            return self.end_note(replace(note, serving=False), title)
         return self.write_note(replace(note, done=True, serving=False), title)

@@ -12,12 +12,13 @@ from ...observed.state import ClusterState, Data
 from ...pki.renewal import refuse_other_nodes
 from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
-from ...plan.steps.node import CreateUser, InstallUnit, Remove, WriteFiles
+from ...plan.steps.node import CreateUser, InstallUnit, WriteFiles
 from ...values.secret import Login
 from .. import tokens
 from ..rollout import apply, restore_state
 from ..rollout.checks.safety import refuse_non_members, refuse_unrestorable
 from ..rollout.desired_state import DesiredState
+from ..rollout.host_notes import HostNote, missed_endings
 from ..rollout.install import installing
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
@@ -120,12 +121,19 @@ class OurInstallation(Installation):
             tuple(WriteFiles(node, f"record in {path} {subject}", (file,)) for node in note.hosts),
         )
 
-    def delete_note(self, note: RestoreNote, title: str) -> Stage:
-        path = self.cluster.paths.restore_note
-        return Stage(title, tuple(Remove(node, f"remove {path}", (path,)) for node in note.hosts))
+    def end_note(self, note: RestoreNote, title: str) -> Stage:
+        return Stage(title, tuple(self._ending_step(node, HostNote.ended(note.stamp)) for node in note.hosts))
+
+    def steps_for_returned_hosts(self) -> Iterator[Step]:
+        for node, note in missed_endings(restore_state.notes_at_login(self.session)).items():
+            yield self._ending_step(node, note)
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
         return restore_state.read_moved_aside(self.cluster, note, self.session.observe)
+
+    def _ending_step(self, node: str, note: HostNote) -> Step:
+        path = self.cluster.paths.restore_note
+        return WriteFiles(node, f"record in {path} that the task has ended", (FileSpec(path, note.encode()),))
 
     def _install_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
         host = state.hosts[node]

@@ -4,7 +4,11 @@
    that changes hosts is refused, except the one that wrote the note and those with `Duties.during_restore`.
 2. *Serving.* The data is in place and has had a quorum. Repairs may run again, but the run still owes its ending: the
    verification, auth, the clients' files and Patroni (`recovery/ending.py`).
-3. *Done.* The note only serves an undo. An undo has the same phases, but deletes the note at its end.
+3. *Done.* The note only serves an undo. An undo has the same phases up to here.
+4. *Ended.* The run was undone or given up, so nothing is left to finish or to undo.
+
+A run begins only with all hosts, but may end without some. So the hosts that have come furthest decide, and a host
+that returns cannot open the run again.
 
 The note is written only once the new data is prepared, so the previous restore can still be undone if the preparation
 fails. Until then a run only marks the previous note, so that an undo knows which of the two the operator means.
@@ -19,8 +23,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
-from itertools import chain
+from datetime import datetime
 from urllib.parse import quote, unquote
 
 from ...desired.host.identity import Identity
@@ -37,6 +40,7 @@ from ...values.codes import Coded
 from ...values.quantities import age
 from ..session.duties import Duties
 from ..session.session import Session
+from .host_notes import HostNote, Phase, newest_notes, time_of
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
 """The tasks that rebuild a cluster, and their names in messages."""
@@ -46,7 +50,6 @@ _UNDONE = re.compile("undone=([0-9a-f]{1,16})")
 _FROM = re.compile(f"from=(?P<source>{NAME.pattern}):(?P<id>[0-9a-f]{{1,16}})")
 _BACKUP = re.compile("backup=(.+)")
 _NEXT_RUN = "next-run-began"
-_STAMP = "%Y%m%dT%H%M%S"
 
 Observe = Callable[[Mapping[str, Sequence[str]]], ClusterState]
 """Looks at all hosts, and at these paths there."""
@@ -99,7 +102,7 @@ class RestoreNote:
     @property
     def began(self) -> datetime:
         """When the run started."""
-        return datetime.strptime(self.stamp, _STAMP).replace(tzinfo=UTC)
+        return time_of(self.stamp)
 
     @property
     def aside(self) -> str:
@@ -108,7 +111,7 @@ class RestoreNote:
 
     def encode(self) -> bytes:
         """Write the note as our own hosts keep it. Every release skips the words that it does not know."""
-        words = [self.stamp, self.task]
+        words = [self.task]
         if self.source:
             words.append(f"from={self.source}:{self.cluster_id:x}")
         if self.backup:
@@ -123,7 +126,7 @@ class RestoreNote:
             words.append("serving")
         if self.next_run_began:
             words.append(_NEXT_RUN)
-        return f"{' '.join(words)}\n".encode()
+        return HostNote(self.stamp, tuple(words)).encode()
 
 
 def describe_run(note: RestoreNote, now: datetime) -> str:
@@ -157,9 +160,11 @@ def marked_back(note: RestoreNote, state: ClusterState) -> bool:
 
 
 def read_note(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
-    """Return the newest note; None if no host has one. Needs `Layout.restore_note` observed."""
+    """Return the newest note; None if there is none, or if its run has ended. Needs `Layout.restore_note` observed."""
     files = {name: host.paths.get(cluster.paths.restore_note) for name, host in state.hosts.items()}
-    return _newest({name: file.text or "" for name, file in files.items() if file})
+    texts = {name: file.text or "" for name, file in files.items() if file}
+    members = [name for name, host in state.hosts.items() if host.marker]
+    return _merged(newest_notes(texts, members, len(cluster.nodes)))
 
 
 def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
@@ -168,58 +173,29 @@ def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
     return None if note is None or note.done else note
 
 
-def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
-    """Merge the notes that have the newest stamp. `texts` has the content of each host's file."""
-    notes = {name: words for name, text in texts.items() if (words := _words(text))}
-    stamp = max((stamp for stamp, *_ in notes.values()), default="")
-    newest = {name: words for name, (own_stamp, *words) in notes.items() if own_stamp == stamp}
-    if not newest:
+def _merged(notes: Mapping[str, HostNote]) -> RestoreNote | None:
+    """Merge the notes of one run, from the hosts on which it has come furthest."""
+    phase = max((note.phase for note in notes.values()), default=Phase.ENDED)
+    if phase is Phase.ENDED:
         return None
-    words = list(chain(*newest.values()))
+    furthest = [note for note in notes.values() if note.phase is phase]
+    words = [word for note in furthest for word in note.words]
     origin = next(filter(None, map(_FROM.fullmatch, words)), None)
     undone_ids = [int(match[1], 16) for match in map(_UNDONE.fullmatch, words) if match]
     backup = next(filter(None, map(_BACKUP.fullmatch, words)), None)
-    # A host that an undo has not reached yet still says how far the run itself had come.
-    furthest = [own_words for own_words in newest.values() if _tells_of_undo(own_words)] or newest.values()
     return RestoreNote(
-        stamp,
-        tuple(newest),
-        done="done" in words,
-        renaming_back="renaming-back" in words and "done" not in words,
+        furthest[0].stamp,
+        tuple(notes),
+        done=phase is Phase.DONE,
+        renaming_back="renaming-back" in words,
         task=next((word for word in words if word in TASKS), "restore"),
         undone=max(undone_ids, default=0),
         source=origin["source"] if origin else "",
         cluster_id=int(origin["id"], 16) if origin else 0,
-        serving="serving" in chain(*furthest) and "done" not in words,
+        serving=phase is Phase.SERVING,
         backup=untrusted.line(unquote(backup[1]), 100) if backup else "",
         next_run_began=_NEXT_RUN in words,
     )
-
-
-def _tells_of_undo(words: Sequence[str]) -> bool:
-    return "renaming-back" in words or any(map(_UNDONE.fullmatch, words))
-
-
-def _words(text: str) -> list[str]:
-    """Split a note into words. An invalid stamp voids the note."""
-    words = text.split()
-    try:
-        check_stamp(words[0])
-    except (IndexError, ValueError):
-        return []
-    return words
-
-
-def check_stamp(text: str) -> str:
-    """Raise ValueError unless a host's text is a stamp: it becomes part of a path."""
-    if text != stamp_of(datetime.strptime(text, _STAMP).replace(tzinfo=UTC)):
-        raise ValueError(text)
-    return text
-
-
-def stamp_of(at: datetime) -> str:
-    """Format a time as the stamp in the name of the old data."""
-    return f"{at:{_STAMP}}"
 
 
 # -- what a restore has moved ----------------------------------------------------------------
@@ -271,9 +247,16 @@ def _read_cluster_id(node: str, path: str, identity: PathState | None) -> int:
 # -- while the note is not done --------------------------------------------------------------
 
 
+def notes_at_login(session: Session) -> dict[str, HostNote]:
+    """Return the notes of the newest run that our own hosts had when the session began, without silent hosts."""
+    hosts = session.records.hosts
+    texts = {name: host.restore_note for name, host in hosts.items() if host.restore_note}
+    members = [name for name, host in hosts.items() if host.directory]
+    return newest_notes(texts, members, len(session.cluster.nodes))
+
+
 def note_at_login(session: Session) -> RestoreNote | None:
-    """Return the note that our own hosts had when the session began. Hosts that did not answer are ignored."""
-    return _newest({name: host.restore_note for name, host in session.records.hosts.items()})
+    return _merged(notes_at_login(session))
 
 
 def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, duties: Duties) -> None:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TypeVar
 
+from ...observed.diagnosis.other_clusters import describe_other_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ..session.session import Session
 
@@ -72,7 +73,7 @@ def observe_stable(
 def _why_unstable(state: ClusterState, node_count: int) -> str:
     """Say which leader, log, answer or new process may appear at any moment; empty if none.
 
-    A member that lacks files is not waited for. Right after the others fail, the last member may still report its old
+    A member that lacks files, or has another cluster's data, is not waited for. Right after the others fail, the last member may still report its old
     leader.
     """
     if changing := [name for name, host in state.hosts.items() if _starts_or_stops(host, state)]:
@@ -83,6 +84,7 @@ def _why_unstable(state: ClusterState, node_count: int) -> str:
         if running >= quorum(node_count):
             return "enough members run, but they have no quorum yet"
         awaited = [name for name in awaited if name in state.uncertain and state.hosts[name].marker]
+    awaited = [name for name in awaited if not describe_other_data(state, state.hosts[name])]
     return f"etcd runs on {', '.join(awaited)}, but does not serve yet" if awaited else ""
 
 

@@ -35,6 +35,8 @@ class StoreAccess:
     """The parts of the store that another folder has changed: see `team/store_check.py`."""
     ignored: bool = False
     """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""
+    still_connects: bool = False
+    """Whether the members accept the certificates of an ignored store, so that a task may ask them with those."""
     root_password: Passphrase | None = None
     """The password of etcd's user root in an attached cluster with auth."""
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from ...etcd_api.gateway import AUTHENTICATE, Denied, Disabled, MemberApi, decoded
 from ...values.secret import Login
+from ..member.auth import user_names
 
 MARK = "etcdctl-remote"
 """A role without permissions, which marks the users that we created. Like the users, it is part of every backup."""
@@ -60,11 +61,7 @@ class Accounts:
 
 def read(etcd: MemberApi, logins: Collection[Login] = ()) -> Accounts:
     """Read the users and roles, and try these logins. Needs the role root while auth is on; raises `gateway.ERRORS`."""
-    users = {
-        name: frozenset(etcd.ask("/v3/auth/user/get", {"name": name}).get("roles", ()))
-        for name in etcd.ask("/v3/auth/user/list", {}).get("users", ())
-        if "\ufffd" not in name
-    }
+    users = {name: _roles_of(etcd, name) for name in user_names(etcd)}
     roles = {
         name: _permissions(etcd, name) if name.startswith(ROLE_PREFIX) else frozenset()
         for name in etcd.ask("/v3/auth/role/list", {}).get("roles", ())
@@ -72,6 +69,15 @@ def read(etcd: MemberApi, logins: Collection[Login] = ()) -> Accounts:
     enabled = auth_is_on(etcd)
     working = frozenset(login for login in logins if enabled and login.user in users and _works(etcd, login))
     return Accounts(enabled, users, roles, working)
+
+
+def is_ours(etcd: MemberApi, user: str) -> bool:
+    """Ask whether we have created a user; raises `gateway.ERRORS`."""
+    return MARK in _roles_of(etcd, user)
+
+
+def _roles_of(etcd: MemberApi, user: str) -> frozenset[str]:
+    return frozenset(etcd.ask("/v3/auth/user/get", {"name": user}).get("roles", ()))
 
 
 def _permissions(etcd: MemberApi, role: str) -> frozenset[Permission]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from ...etcd_api.gateway import MemberApi
 from ...pki.profiles import common_name
 
 if TYPE_CHECKING:
@@ -54,3 +55,14 @@ def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
 def denials(state: ClusterState) -> str:
     """Describe the denials on all nodes; empty if there are none."""
     return "; ".join(f"{node}: {denial(node, state.hosts[node])}" for node in state.denied)
+
+
+def user_names(etcd: MemberApi) -> list[str]:
+    """List etcd's users. Needs the role root while auth is on; raises `gateway.ERRORS`."""
+    names = etcd.ask("/v3/auth/user/list", {}).get("users", ())
+    return [name for name in names if isinstance(name, str) and "\ufffd" not in name]
+
+
+def client_of(user: str) -> str:
+    """Return the name of the client that a user such as `NAME@2` belongs to."""
+    return user.partition("@")[0]

@@ -69,6 +69,8 @@ def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
     host = session.contact.listening.get(node)
     if host and host.installed and host.installed.connect:
         return host.installed.connect(session.fleet.hosts[node], SECONDS)
+    if session.access.still_connects:
+        session = replace(session, access=replace(session.access, ignored=False))
     return connect(session, node, _node_caller(require_certificates(session), node), limit=limit)
 
 

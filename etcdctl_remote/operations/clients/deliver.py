@@ -10,7 +10,7 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import NoReturn, cast
@@ -19,6 +19,7 @@ from ...engine.session.duties import Job
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError
+from ...observed.state import ClusterState
 from ...pki.clients import client_certificates
 from ...pki.clients.issued import read_register
 from ...plan.step import Fact, Plan
@@ -54,10 +55,8 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
         logins.append(own_login)
     observed = state.observe(session, logins)
     nodes = [node for node in cluster.nodes if node.name != job.leaving]
-    member_urls = {
-        member.name: member.client_urls[0] for member in observed.cluster_state.voters if member.started
-    }
     inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
+    member_urls = _voter_urls(observed.cluster_state, inventory_urls)
     urls = inventory_urls if ahead or not member_urls else member_urls
     configurations = (
         [cluster] if ahead and job.sets_auth else [session.observer.running(node.name) for node in nodes]
@@ -74,6 +73,15 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
         new_ca=ahead and job.new_ca,
     )
     return with_logins(desired, observed.accounts, renew=job.new_passwords), observed
+
+
+def _voter_urls(cluster_state: ClusterState, inventory_urls: Mapping[str, str]) -> dict[str, str]:
+    """Return the client URL of each voter. One that has been down since a rebuild has a name, but has published no URL."""
+    return {
+        voter.name: voter.client_urls[0] if voter.started else inventory_urls[voter.name]
+        for voter in cluster_state.voters
+        if voter.started or voter.name in inventory_urls
+    }
 
 
 def forecast(session: Session, desired: DesiredClients, observed: ClientState) -> Plan:

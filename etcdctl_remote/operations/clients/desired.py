@@ -13,6 +13,7 @@ from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ...engine.session.duties import Job
 from ...engine.session.session import Session
 from ...observed.clients.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
+from ...observed.member.auth import client_of
 from ...pki import shared_secrets
 from ...pki.clients import client_certificates, passwords
 from ...pki.clients.issued import Issued
@@ -154,11 +155,6 @@ def superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
     """Whether this user has been replaced by a change of passwords: its client has a later user, whose login works."""
     login = desired.logins.get(client_of(user)) if desired.cluster.auth else None
     return login is not None and login in accounts.logins and _number(user) < _number(login.user)
-
-
-def client_of(user: str) -> str:
-    """Return the name of the client that a user such as `NAME@2` belongs to."""
-    return user.partition("@")[0]
 
 
 def _number(user: str) -> int:

@@ -12,13 +12,14 @@ from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.clients.connections import is_this_computer, read_client_addresses
 from ...observed.clients.delivered import Delivered
 from ...observed.member import auth
+from ...observed.member.auth import client_of
 from ...observed.member.ports import ports_of
 from ...plan.step import Fact, LossNote, Plan
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.codes import Coded
 from ..auth.changes import ROOT
-from .desired import DesiredClients, client_of
+from .desired import DesiredClients
 from .planner import Deliveries
 from .state import ClientState, Place, places_of
 

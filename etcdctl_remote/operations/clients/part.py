@@ -16,7 +16,7 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
 from .deliver import STEPS, deliver, departed, forecast, survey
-from .state import Place
+from .state import Place, is_absent, observe_directories
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
 
@@ -56,9 +56,15 @@ class ClientsPart(Part):
         announced_steps = STEPS if change.asked else ()
         has_work = _has_clients_or_auth(self._session) if change.asked else bool(shown)
         if not has_work:
+            change.holds_rebuild_open |= shown.incomplete and not self._lacks_only_absent_hosts(shown)
             return shown
         behind = _finish(allow_announced(change.confirm(self, plan), *announced_steps), self._job)
+        change.holds_rebuild_open |= not all(map(is_absent, behind.values()))
         return _with_result(_without_served(shown, behind), behind, self._job)
+
+    def _lacks_only_absent_hosts(self, shown: Plan) -> bool:
+        _, problems = observe_directories(self._session) if shown.left_out else ({}, {})
+        return bool(problems) and all(map(is_absent, problems.values()))
 
 
 def change_passwords(session: Session, consent: Consent) -> Plan:

@@ -18,7 +18,7 @@ from ...pki.generation import State
 from ...plan.step import Stage, Step
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ..auth.changes import DISABLE, ENABLE, Change, plan_deletions, plan_grants, plan_password_end
-from .desired import DesiredClients, client_of, needs_password, superseded
+from .desired import DesiredClients, needs_password, superseded
 from .state import ClientState, Place, places_of
 
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
@@ -73,7 +73,7 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
         return [*password_ends, *plan_deletions(_obsolete_users(desired, observed, waiting), accounts)]
     if desired.auth is False:
         return list(plan_deletions(accounts.ours, accounts, kept_roles=()))
-    removable = {user for user in accounts.ours if client_of(user) not in waiting}
+    removable = {user for user in accounts.ours if auth.client_of(user) not in waiting}
     users = {account.user for account in desired.accounts}
     roles = {account.role for account in desired.accounts}
     unwanted = removable - users - set(_logins_in_use(desired, observed))
@@ -98,7 +98,7 @@ def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Col
     with_old_passwords = [
         user
         for user in accounts.ours
-        if client_of(user) not in waiting and superseded(desired, accounts, user)
+        if auth.client_of(user) not in waiting and superseded(desired, accounts, user)
     ]
     return [*of_former_nodes, *with_old_passwords]
 

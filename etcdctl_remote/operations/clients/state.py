@@ -12,11 +12,12 @@ from ...engine import tokens
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
-from ...errors import Problem, Refused, message_without_host, split_answers
+from ...errors import Problem, Refused, Unreachable, message_without_host, split_answers
 from ...observed.clients import delivered
 from ...observed.clients.accounts import Accounts
 from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState
+from ...values.codes import Coded, code_of
 from ...values.secret import Login
 from ..auth import admin
 from ..auth.admin import Admin, NoRootAccess
@@ -97,7 +98,13 @@ def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[
 
 def describe_problem(place: Place, problem: Problem) -> str:
     """Put a problem and its hint into one line."""
-    return "; ".join(filter(None, (message_without_host(place.host, problem), problem.hint)))
+    line = "; ".join(filter(None, (message_without_host(place.host, problem), problem.hint)))
+    return Coded("unreachable", line) if isinstance(problem, Unreachable) else line
+
+
+def is_absent(reason: str) -> bool:
+    """Whether a place is left out only because its host cannot be reached."""
+    return code_of(reason) == Unreachable.code
 
 
 def _refuse_others_files(cluster: ClusterSpec, client: ClientSpec, directory: Delivered) -> None:

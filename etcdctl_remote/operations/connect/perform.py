@@ -54,8 +54,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
             yield ClusterIdPart()
         yield PatroniPart(session, revives=new_data or duties.task == "start")
         if duties.ends_rebuild:
-            has_clients = bool(cluster.clients) or cluster.auth is not None
-            yield ClosingPart(session, unfinished, is_outdated=managed and has_clients and not duties.clients)
+            yield ClosingPart(session, unfinished, serves_clients=duties.clients is not None)
         if duties.changes_members:
             yield MemberNotesPart()
         if not new_data:  # a rebuild compares the members' hashes

@@ -59,8 +59,8 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
         origin = f"the data on {', '.join(swapped)} is from {original_run}"
     else:
         # Data that an undo has put back may have older users than the clients have, so it needs the ending too.
-        title = f"Delete the record of {original_run}"
-        end = installation.mark_serving(note) if note.is_undo else installation.delete_note(note, title)
+        title = f"Give up {original_run}"
+        end = installation.mark_serving(note) if note.is_undo else installation.end_note(note, title)
         origin = f"the data is from before {original_run}"
     outsider_notes = [
         f"{name} is not in the running cluster: {require_runner(state.hosts[name]).advise_stop(name)}, then "

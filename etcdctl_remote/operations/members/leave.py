@@ -203,6 +203,12 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
     if node is None:
         return
     yield f"afterwards, {node.name} is removed from {leaver.cluster.source.name}"
+    for client in leaver.cluster.clients:
+        if any(host.name == node.name for host in client.hosts):
+            yield (
+                f"{node.name} stays a host of {client.name}, with its address and login. If {client.name} no longer "
+                f"runs there, take it out of `clients.{client.name}.hosts`"
+            )
     issued = leaver.generation.leaves if leaver.generation else {}
     if leaves := [leaf for (owner, _), leaf in issued.items() if owner == node.name]:
         last_expiry = max(leaf.not_after for leaf in leaves)

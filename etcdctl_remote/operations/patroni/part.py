@@ -40,7 +40,9 @@ class PatroniPart(Part):
             for note in with_resume_notes(self._session, Plan("")).notes:
                 self._session.ui.tell(note)
         if expected or self._revives:
-            return pause.then(_resume(self._session, expected=expected))
+            resumed = _resume(self._session, expected=expected)
+            change.holds_rebuild_open |= resumed.incomplete and not _lacks_client_host(self._session)
+            return pause.then(resumed)
         resume_led(self._session)
         return pause
 
@@ -52,6 +54,12 @@ class PatroniPart(Part):
         if (isinstance(error, Problem) and paused) or (isinstance(error, Failed) and self._revives):
             for warning in _resume(self._session, expected=paused).notes:
                 self._session.ui.warn(warning)
+
+
+def _lacks_client_host(session: Session) -> bool:
+    """Whether the pause may only wait for a host that is away. Its record in etcd then reminds the operator."""
+    _, unreachable = session.client_hosts()
+    return bool(unreachable)
 
 
 def _resume(session: Session, *, expected: bool) -> Plan:

@@ -5,6 +5,7 @@ The clients, the schedule and Patroni lie between `VerificationPart` and `Closin
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 
 from ...engine.change import ChangeRun, Part
@@ -13,10 +14,15 @@ from ...engine.installation.interface import EndOfSwitch
 from ...engine.rollout.restore_state import RestoreNote
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import Session
-from ...errors import Failed
-from ...plan.step import Fact, Plan
+from ...errors import Failed, Problem
+from ...plan.step import Fact, Plan, ignore_progress
 from ...plan.steps.restore import replaces_data
+from .outdated_folder import advise_catching_up
 from .verify_members import verify_members
+
+DO_NOT_REPEAT = (
+    "the restore itself has finished. Do not repeat it: a second restore would lose the writes since"
+)
 
 
 def _owing_its_ending(plan: Plan, unfinished: RestoreNote | None) -> RestoreNote | None:
@@ -47,6 +53,7 @@ class VerificationPart(Part):
         try:
             verify_members(confirmed, observe_stable(confirmed), None, ())
         except Failed as problem:  # auth and the clients must not wait for the repair of a member
+            change.holds_rebuild_open = True
             hosts = (f"{name}: {message}" for name, message in problem.hosts.items())
             return Plan("", notes=(problem.what, *hosts, problem.hint), incomplete=True)
         return change.forecast(self, plan)
@@ -66,13 +73,13 @@ class ClusterIdPart(Part):
 
 @dataclass(eq=False)
 class ClosingPart(Part):
-    """Record that the rebuild has finished, unless an earlier part has left something to do."""
+    """Record that the rebuild has finished, unless a part holds it open. Tell the hosts that were away at its end."""
 
     session: Session
     unfinished: RestoreNote | None
     """The run that was unfinished when this task began."""
-    is_outdated: bool
-    """Whether the clients' part was left out, because this folder has no current certificates or inventory."""
+    serves_clients: bool
+    """False if the clients' part was left out, because this folder has no current certificates or inventory."""
 
     forecasts_again = True
 
@@ -80,17 +87,26 @@ class ClosingPart(Part):
         note = _owing_its_ending(plan, self.unfinished)
         if note is None:
             return Plan("")
-        if self.is_outdated:
-            why = (
-                "auth and the clients' files may not fit the data, and this folder lacks the current certificates or "
-                "inventory. Run `start` in the folder that has both"
-            )
+        if not self.serves_clients and (advice := advise_catching_up(self.session)):
+            why = f"auth and the clients' files may not fit the data, and {advice}. Only after that, run `start`"
             return Plan("", notes=(why,), left_out=("the clients",), incomplete=True)
         return Plan("", (installation_of(self.session).close(note),)).as_outline()
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        if change.has_incomplete_part:
+        note = _owing_its_ending(plan, self.unfinished)
+        if note is None:
+            self._update_returned_hosts()
+        if note is None or change.holds_rebuild_open:
             return Plan("")
-        if closing := change.forecast(self, plan):
-            change.confirm(self, plan).execute(closing)
-        return closing
+        closing = change.forecast(self, plan)
+        if not closing:
+            return closing
+        change.confirm(self, plan).execute(closing)
+        is_restore = note.task == "restore" and not note.is_undo
+        return closing.with_notes([DO_NOT_REPEAT] if is_restore and plan.incomplete else [])
+
+    def _update_returned_hosts(self) -> None:
+        """This is no step of the plan: the other hosts' records outrank these already, so a failure does no harm."""
+        with suppress(Problem):
+            for step in installation_of(self.session).steps_for_returned_hosts():
+                step.run(self.session.fleet.hosts[step.host], ignore_progress)

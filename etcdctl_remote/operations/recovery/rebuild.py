@@ -22,9 +22,10 @@ from ...engine.carry_out import take_back
 from ...engine.installation.interface import Installation, MemberSettings
 from ...engine.rollout import pending_change
 from ...engine.rollout.checks.left_behind import v2_dangers
+from ...engine.rollout.host_notes import stamp_of
 from ...engine.rollout.old_units import replace_old_unit, with_our_units
 from ...engine.rollout.restart_member import require_runner, start_steps, stop_all_stages
-from ...engine.rollout.restore_state import RestoreNote, stamp_of
+from ...engine.rollout.restore_state import RestoreNote
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import Session
 from ...errors import Problem

@@ -31,13 +31,13 @@ from ...engine.carry_out import carry_out
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.release import member_versions
+from ...engine.rollout.host_notes import stamp_of
 from ...engine.rollout.restore_state import (
     MovedAside,
     RestoreNote,
     describe_run,
     is_back,
     marked_back,
-    stamp_of,
 )
 from ...engine.session.cache import spool_dir
 from ...engine.session.consent import Consent

@@ -12,6 +12,7 @@ from ...engine.carry_out import allow_announced, carry_out
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout import restore_state
+from ...engine.rollout.host_notes import stamp_of
 from ...engine.rollout.restore_state import MovedAside, RestoreNote
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
@@ -22,7 +23,7 @@ from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.api_server import StartApiServer
 from ...plan.steps.data import ASIDE
-from ...plan.steps.node import Remove, StartEtcd
+from ...plan.steps.node import Remove, StartEtcd, WriteFiles
 from ...plan.steps.restore import Places, PutBack
 from ...values.codes import Coded
 from ..backups.host_copies import read_moved_folders, recency
@@ -62,7 +63,7 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
 
 
 def _execute(session: Session, undo_plan: Plan, why: str) -> None:
-    """Rename, and start the members if they can form a quorum. Otherwise delete the note, which would block a recovery."""
+    """Rename, and start the members if they can form a quorum. Otherwise end the note, which would block a recovery."""
     *renames, mark_serving = undo_plan.stages
     if renames:
         session.execute(replace(undo_plan, stages=tuple(renames)))
@@ -77,8 +78,8 @@ def _execute(session: Session, undo_plan: Plan, why: str) -> None:
         session.execute(replace(undo_plan, stages=(mark_serving,)))
         return
     if note := installation.read_note(state):
-        deletion = installation.delete_note(note.without_undo(), f"Delete the record of {note}")
-        allow_announced(session, Remove).execute(replace(undo_plan, stages=(deletion,)))
+        ending = installation.end_note(note.without_undo(), f"Give up {note}")
+        allow_announced(session, WriteFiles, Remove).execute(replace(undo_plan, stages=(ending,)))
     raise Failed(
         f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
         f"{session.cluster.name}",
@@ -150,7 +151,7 @@ def _advise_redo(session: Session, state: ClusterState) -> str:
 
 
 def _undone_stamp(at: datetime) -> str:
-    return f"{restore_state.stamp_of(at)}{_UNDONE}"
+    return f"{stamp_of(at)}{_UNDONE}"
 
 
 def _refuse_without_old_data(

@@ -20,7 +20,6 @@ from ...local.background import start_in_background
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.unloadable_files import with_unusable
-from ...observed.clients.accounts import auth_is_on
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
 from ...observed.diagnosis.data_loss import never_deployed
@@ -42,10 +41,11 @@ from ..compare.revisions import RevisionGap, observed_gap
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
-from ..unfinished.in_etcd import ask_first_member, has_our_pause
+from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
+from .auth_faults import auth_faults, unchecked
 from .connection_faults import ConnectionFaults, Known, connection_faults
-from .during_restore import AUTH_OFF, advise_during_restore
+from .during_restore import advise_during_restore
 from .rejected_clients import rejected_clients
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
@@ -69,7 +69,7 @@ class _Findings:
     write_faults: Sequence[WriteFault]
     fall: Fall | None
     gap: RevisionGap | None
-    auth_is_missing: bool
+    auth_faults: Sequence[Coded]
 
     @property
     def state(self) -> ClusterState:
@@ -109,7 +109,7 @@ def _look(session: Session) -> _Findings:
     dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
     reading_certificates = start_in_background(session.observer.certificates)
     reading_pause = start_in_background(has_our_pause, session)
-    asking_auth = start_in_background(_auth_is_missing, session)
+    asking_auth = start_in_background(auth_faults, session)
     reading_baselines = start_in_background(local_baselines, cluster)
     trying_urls = start_in_background(try_client_urls, session)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
@@ -143,7 +143,7 @@ def _look(session: Session) -> _Findings:
         write_faults=trying_writes.result(),
         fall=fall,
         gap=comparing.result(),
-        auth_is_missing=state.has_quorum and asking_auth.result(),
+        auth_faults=asking_auth.result() if state.has_quorum else (),
     )
 
 
@@ -166,6 +166,8 @@ def _all_advice(session: Session, found: _Findings, on_members: tuple[Coded, ...
         advice = (*causes, *advice, *network.last_advice)
     if member_changes:
         advice = tuple(line for line in advice if line.code not in IN_PASSING)
+    if state.has_quorum:
+        advice += tuple(unchecked(session, restoring=_is_restoring(found.unfinished)))
     if network.advice or network.files:
         return advice  # a member's own certificate may be the rejected one
     return (*advice, *rejected_clients(session, state, found.logs))
@@ -175,8 +177,10 @@ def _with_open_changes(
     cluster: ClusterSpec, found: _Findings, advice: tuple[Coded, ...]
 ) -> tuple[Coded, ...]:
     state = found.state
-    if found.auth_is_missing:
-        advice += (Coded("auth-off", f"{AUTH_OFF}: run `deploy`"),)
+    advice += (
+        *found.auth_faults,
+        *(change for change in found.unfinished if change.code == "restore-leftovers"),
+    )
     if _is_restoring(found.unfinished):
         advice = advise_during_restore(cluster, state, advice)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
@@ -206,11 +210,6 @@ def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -
     from .doubtful_data import judge_data  # noqa: PLC0415 (a healthy cluster needs none of this)
 
     return judge_data(session, state, revision_fell=revision_fell)
-
-
-def _auth_is_missing(session: Session) -> bool:
-    """Whether a member says that auth is off, although the inventory wants it on."""
-    return bool(session.cluster.auth) and ask_first_member(session, lambda etcd: not auth_is_on(etcd))
 
 
 def _with_connection_faults(result: Status, state: ClusterState, network: ConnectionFaults) -> Status:

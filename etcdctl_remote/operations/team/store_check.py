@@ -70,8 +70,9 @@ def check_store(session: Session, duties: Duties, records: Records) -> Session:
     if _forbids(duties, session.access.behind) and not duties.outdated:
         raise unchanged(Refused(describe(session), advise(session, duties)))
     if session.access.behind and duties.store is StoreUse.OPTIONAL:
-        access = replace(session.access, ignored=True)
-        contact = replace(session.contact, connections=None)
+        still_connects = _connects(session.access.behind)
+        access = replace(session.access, ignored=True, still_connects=still_connects)
+        contact = session.contact if still_connects else replace(session.contact, connections=None)
         return replace(session, access=access, contact=contact)
     return replace(session, found_unfinished=session.found_unfinished or _awaits_lockout(session))
 
@@ -89,8 +90,13 @@ def _forbids(duties: Duties, behind: Behind) -> bool:
     if duties.store is StoreUse.IMPORTS_REVOCATIONS:
         return bool(behind.keys() - {REVOCATIONS})
     if duties.store is StoreUse.CONNECTS:
-        return bool(behind.keys() & {CAS, SECRETS})
+        return not _connects(behind)
     return duties.installs and bool(behind)
+
+
+def _connects(behind: Behind) -> bool:
+    """Whether the members accept a store that is behind in these parts."""
+    return behind.keys().isdisjoint({CAS, SECRETS})
 
 
 def token_of(generation: Generation) -> str:

@@ -13,6 +13,7 @@ from ...desired.inventory.abilities import allows, has_store
 from ...engine.installation.attached.record import read_restores
 from ...engine.rollout import pending_change, restore_state
 from ...engine.rollout.checks.identity import CONTINUE, describe_adoption
+from ...engine.rollout.restore_state import RestoreNote
 from ...engine.session.session import Session
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
@@ -20,9 +21,11 @@ from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, coded
 from ..patroni.resume import still_paused
+from ..recovery.outdated_folder import advise_catching_up
 from ..team.ca_keys import pending_lockout
 from ..team.inventory_check import version_was_changed_elsewhere
 from .in_store import ca_replacement
+from .passwords import password_changes
 from .traces import has_left_inventory_version, versions_on_hosts
 
 
@@ -34,6 +37,7 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
         *_adoption(state),
         *_member_changes(session, state),
         *_version_change(session, state),
+        *password_changes(session),
         *ca_replacement(session.certs.readable()),
         *pending_lockout(session),
     ]
@@ -43,10 +47,29 @@ def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
     if has_store(session.cluster):
         note = restore_state.read_note(session.cluster, state)
     else:
-        note = read_restores(session).note(state.hosts)
+        restores = read_restores(session)
+        note = restores.note(state.hosts)
+        for name in restores.returned_hosts:
+            yield Coded(
+                "restore-leftovers",
+                f"{name} has missed the last steps of a restore: run `start`, which starts whatever is still stopped "
+                "there, and removes the working files",
+            )
     if note and not note.done:
-        advice = restore_state.advice(note)
-        yield Coded("restore-unfinished", f"{note} has not finished: {advice}")
+        yield Coded("restore-unfinished", f"{note} has not finished: {_advise_ending(session, note)}")
+
+
+def _advise_ending(session: Session, note: RestoreNote) -> str:
+    """Name the commands that end a run. An outdated folder can start the members, but cannot do the last steps."""
+    advice = restore_state.advice(note)
+    catching_up = advise_catching_up(session)
+    if not catching_up:
+        return advice
+    if note.serving:
+        return (
+            f"its data is in place, but {catching_up}. Only after that, run `start`, which keeps all writes"
+        )
+    return f"{advice}. Its last steps have to wait, because {catching_up}"
 
 
 def _adoption(state: ClusterState) -> Iterator[Coded]:

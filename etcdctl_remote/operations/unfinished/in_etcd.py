@@ -1,22 +1,31 @@
-"""The traces that are in etcd, and not on the hosts: a Patroni that a task has paused, and a learner."""
+"""The traces that are in etcd, and not on the hosts: a pause of Patroni, a learner, a client with two users."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import closing, suppress
+from typing import TypeVar
 
 from ...desired.layout import PAUSE_RECORD
 from ...engine.session.session import Session
 from ...etcd_api.gateway import ERRORS, MemberApi, encoded
 from ...observed.member.answers import MEMBERS, TIMEOUT
+from ...observed.member.auth import client_of, user_names
+
+Answer = TypeVar("Answer")
 
 
 def has_our_pause(session: Session) -> bool:
-    return ask_first_member(session, _has_pause_record)
+    return bool(ask_first_member(session, _has_pause_record))
 
 
 def has_trace_in_etcd(session: Session) -> bool:
-    return ask_first_member(session, lambda etcd: _has_pause_record(etcd) or _has_learner(etcd))
+    has_passwords = bool(session.cluster.auth and session.cluster.clients)
+
+    def has_trace(etcd: MemberApi) -> bool:
+        return _has_pause_record(etcd) or _has_learner(etcd) or (has_passwords and _has_second_user(etcd))
+
+    return bool(ask_first_member(session, has_trace))
 
 
 def _has_pause_record(etcd: MemberApi) -> bool:
@@ -35,14 +44,20 @@ def _has_learner(etcd: MemberApi) -> bool:
     return False
 
 
-def ask_first_member(session: Session, question: Callable[[MemberApi], bool]) -> bool:
-    """Return the answer of the first member that gives one, or False. It needs no observation, so both can run at once."""
+def _has_second_user(etcd: MemberApi) -> bool:
+    clients = [client_of(user) for user in user_names(etcd)]
+    return len(set(clients)) < len(clients)
+
+
+def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) -> Answer | None:
+    """Return the answer of the first member that gives one, or None. It needs no observation, so both can run at once."""
     connections = session.contact.connections
     if connections is None:
-        return False
-    for name, host in session.fleet.hosts.items():
+        return None
+    serving = session.observer.last_seen.serving
+    for name, host in sorted(session.fleet.hosts.items(), key=lambda item: item[0] not in serving):
         with suppress(*ERRORS):
             address = session.cluster.node(name).bind
             with closing(connections.connect(host, address, session.cluster.ports.client, TIMEOUT)) as etcd:
                 return question(etcd)
-    return False
+    return None

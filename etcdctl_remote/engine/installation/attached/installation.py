@@ -176,19 +176,23 @@ class AttachedInstallation(Installation):
         peer_urls = self.peer_urls if note.switching else {}
         run = replace(self._restores.followed_by(self.cluster, note), peer_urls=peer_urls)
         if note.done:
-            return Stage(title, tuple(self._closing_steps(note, run)))
+            return Stage(title, tuple(self._closing_steps(note.hosts, run)))
         return Stage(
             title,
             tuple(record.write_step(name, self._record_path(name, "unfinished"), run) for name in note.hosts),
         )
 
-    def delete_note(self, note: RestoreNote, title: str) -> Stage:
+    def end_note(self, note: RestoreNote, title: str) -> Stage:
         """Close an unfinished run. If it has left the data as it found it, the previous restore can still be undone."""
         last = self._restores.last
         run = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
         if last and last.stamp != note.stamp and not note.undone:
             run = replace(last, ids=run.ids, next_run_began=False)
-        return Stage(title, tuple(self._closing_steps(note, run)))
+        return Stage(title, tuple(self._closing_steps(note.hosts, run)))
+
+    def steps_for_returned_hosts(self) -> Iterator[Step]:
+        if self.session.found_unfinished and (last := self._restores.last):
+            yield from self._closing_steps(self._restores.returned_hosts, last)
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
         prepared = self.observer.data_in(PREPARED)
@@ -220,8 +224,8 @@ class AttachedInstallation(Installation):
             self.cluster, kind, "" if has_own_port else record.remembered_data(self.cluster, node)
         )
 
-    def _closing_steps(self, note: RestoreNote, last: RestoreRun) -> Iterator[Step]:
-        for name in note.hosts:
+    def _closing_steps(self, hosts: Collection[str], last: RestoreRun) -> Iterator[Step]:
+        for name in hosts:
             yield record.write_step(name, self._record_path(name, "last"), last)
             unfinished = self._record_path(name, "unfinished")
             paths = (*self.temporary_tools, f"{self.members[name].data}/{PREPARED}", unfinished)

@@ -1,13 +1,13 @@
 """The record of a restore on each host of an attached cluster: a `RestoreNote`, and all IDs that the cluster has had.
 
 The hosts have no marker, so only these IDs tie restored data to an older inventory. A run first writes the file
-`unfinished`, and replaces it with the file `last` when it ends.
+`unfinished`, and replaces it with the file `last` when it ends. The host that has come furthest decides.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from hashlib import sha256
 from typing import Annotated, Literal, get_args
@@ -24,7 +24,8 @@ from ....observed.host.owners_files import ROOT, read_files
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
-from ...rollout.restore_state import RestoreNote, check_stamp
+from ...rollout.host_notes import Phase, check_stamp
+from ...rollout.restore_state import RestoreNote
 from ...session.session import Session
 
 Kind = Literal["unfinished", "last"]
@@ -62,6 +63,15 @@ class Restores:
 
     unfinished: RestoreRun | None = None
     last: RestoreRun | None = None
+    returned_hosts: tuple[str, ...] = ()
+    """The hosts that were away when the `last` run ended, and still have its file `unfinished`."""
+
+    @property
+    def progress(self) -> tuple[int, Phase]:
+        """Orders the records of single hosts."""
+        if self.unfinished is None:
+            return len(self.ids), Phase.DONE
+        return len(self.ids), Phase.SERVING if self.unfinished.serving else Phase.SWITCHING
 
     @property
     def ids(self) -> tuple[int, ...]:
@@ -137,15 +147,25 @@ def read_restores(session: Session, *, strict: bool = False) -> Restores:
     if problems and strict:
         raise gather(problems, "read the record of the last restore")
 
-    def newest(kind: Kind) -> RestoreRun | None:
-        runs = (run for files in by_host.values() for path, run in files.items() if path.endswith(kind))
-        of_this_cluster = (run for run in runs if cluster.cluster_id in (None, *run.ids))
-        return max(of_this_cluster, key=lambda run: len(run.ids), default=None)
+    records = {name: _of_one_host(cluster, files) for name, files in by_host.items()}
+    furthest = max(records.values(), key=lambda record: record.progress, default=Restores())
+    if furthest.unfinished:
+        return replace(furthest, last=_newest(record.last for record in records.values()))
+    return replace(
+        furthest, returned_hosts=tuple(name for name, record in records.items() if record.unfinished)
+    )
 
-    unfinished = newest("unfinished")
-    last = newest("last")
+
+def _of_one_host(cluster: ClusterSpec, files: Mapping[str, RestoreRun]) -> Restores:
+    ours = {path: run for path, run in files.items() if cluster.cluster_id in (None, *run.ids)}
+    unfinished = _newest(run for path, run in ours.items() if path.endswith("unfinished"))
+    last = _newest(run for path, run in ours.items() if path.endswith("last"))
     superseded = unfinished and last and len(unfinished.ids) < len(last.ids)
     return Restores(None if superseded else unfinished, last)
+
+
+def _newest(runs: Iterable[RestoreRun | None]) -> RestoreRun | None:
+    return max(filter(None, runs), key=lambda run: len(run.ids), default=None)
 
 
 def _read(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:

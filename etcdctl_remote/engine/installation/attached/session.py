@@ -38,7 +38,8 @@ def find_attached(session: Session, *, for_change: bool) -> Session:
     restores = read_restores(session)
     ids = {*restores.ids, *_ids_of_empty_members(session, restores.unfinished)}
     cluster = replace(session.cluster, restored_ids=frozenset(ids))
-    session = replace(session, cluster=cluster, found_unfinished=restores.unfinished is not None)
+    found_unfinished = bool(restores.unfinished or restores.returned_hosts)
+    session = replace(session, cluster=cluster, found_unfinished=found_unfinished)
     session, members = find_members(session)
     if for_change:
         refuse_shared_hosts(members)

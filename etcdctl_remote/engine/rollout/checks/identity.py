@@ -20,6 +20,7 @@ from ....values.codes import Coded, reports
 from ...session import ownership
 from ..desired_state import DesiredState
 from ..membership import lost_data
+from ..restore_state import read_note
 
 CONTINUE = "run `adopt` to finish it, or `adopt --undo` to give the members back"
 
@@ -102,9 +103,10 @@ def foreign_to_restore(desired: DesiredState, state: ClusterState) -> dict[str, 
     """
     token = desired.generation.token
     cluster = desired.cluster
+    note = read_note(cluster, state)
     reasons = {}
     for name, host in state.hosts.items():
-        restoring = cluster.paths.restore_note in host.paths and Data.UNKNOWN not in (host.data, host.wal)
+        restoring = note and name in note.hosts and Data.UNKNOWN not in (host.data, host.wal)
         data_reason = "" if host.token == token or restoring else _foreign_data(desired, state, name)
         reasons[name] = ownership.other_cluster_reason(cluster, host, token) or data_reason
     return reasons

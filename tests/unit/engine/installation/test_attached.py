@@ -91,7 +91,13 @@ def read(*records):
 
 def test_the_newest_record_counts_whatever_its_date():
     assert read((None, FIRST), (SECOND, FIRST)) == Restores(SECOND, FIRST)
-    assert read((FIRST, None), (None, SECOND)) == Restores(None, SECOND)
+    assert read((FIRST, None), (None, SECOND)) == Restores(None, SECOND, returned_hosts=("n0",))
+
+
+def test_a_host_that_was_away_does_not_open_a_run_again():
+    serving = replace(SECOND, serving=True)
+    assert read((SECOND, FIRST), (serving, FIRST)) == Restores(serving, FIRST)
+    assert read((SECOND, FIRST), (None, SECOND)) == Restores(None, SECOND, returned_hosts=("n0",))
 
 
 def test_the_record_of_another_cluster_is_ignored():

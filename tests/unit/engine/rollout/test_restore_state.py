@@ -82,9 +82,26 @@ def test_a_note_keeps_its_phase_and_any_name_of_a_backup():
     assert noting(*3 * [note.encode().decode()]) == note
 
 
-def test_an_undo_that_has_reached_one_host_is_switching_although_the_restore_was_serving():
+def test_an_undo_that_has_reached_only_one_host_is_not_taken_for_one_that_serves():
     serving = f"{PAST.stamp} restore serving\n"
-    assert noting(f"{PAST.stamp} restore undone=ab\n", serving, serving).switching
+    assert noting(f"{PAST.stamp} restore undone=ab\n", serving, serving) == replace(PAST, serving=True)
+
+
+@pytest.mark.parametrize(
+    "older", ["restore", "restore undone=ab", "restore undone=ab serving", "restore done"]
+)
+def test_an_ending_outranks_the_older_note_of_a_host_that_returns(older):
+    assert noting(f"{PAST.stamp} {older}\n", f"ended {PAST.stamp} done\n") is None
+
+
+def test_an_ending_does_not_hide_a_later_run():
+    assert noting(f"{PAST.stamp} restore\n", "ended 20250101T000000 done\n").switching
+
+
+def test_a_run_whose_notes_an_earlier_release_has_deleted_on_most_members_has_ended(deployment):
+    for name, is_open in (("n1", True), ("n2", False)):
+        del deployment.world.machines[name].paths[deployment.cluster.paths.restore_note]
+        assert (read_note(deployment.cluster, seen(deployment)) is not None) == is_open
 
 
 def noting(*texts: str | Exception) -> RestoreNote | None:
@@ -194,7 +211,7 @@ def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deploymen
     todo = Plan("start demo", ())
     nothing = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
     assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
-    assert "remove" in str(nothing.stages[0].steps[0])
+    assert "that the task has ended" in str(nothing.stages[0].steps[0])
     swapped(deployment, "n1", "n2", "n3")
     brought = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
     assert brought.notes[0].startswith(

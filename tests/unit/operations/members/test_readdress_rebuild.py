@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
-from etcdctl_remote.engine.rollout.restore_state import stamp_of
+from etcdctl_remote.engine.rollout.host_notes import stamp_of
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.operations.deploy.start_stop import plan_start

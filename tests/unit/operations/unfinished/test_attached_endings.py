@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
+from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.attached import AttachedWorld
 from tests.simulation.attached_site import AttachedSiteWorld, attached_site
 from tests.simulation.builders import deployed_world, desired_cluster
@@ -98,6 +99,14 @@ def terminal(tmp_path, monkeypatch):
 def test_every_advised_command_ends_a_killed_rebuild(terminal, prepare):
     rebuild = AttachedRebuild(terminal, prepare(terminal))
     rebuild.assert_ends_well(rebuild.kill_points)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("host", ["n1", "n2", "n3"])
+@pytest.mark.parametrize("prepare", [restore, undo, undo_by_renames, recover])
+def test_advice_ends_a_killed_rebuild_while_a_host_is_away(terminal, prepare, host):
+    rebuild = AttachedRebuild(terminal, prepare(terminal))
+    assert_ends_well_without(host, rebuild, rebuild.kill_points)
 
 
 def test_start_ends_a_recovery_that_has_not_reached_an_emptied_host_and_leaves_its_replacement(terminal):

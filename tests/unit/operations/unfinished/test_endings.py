@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from etcdctl_remote.desired.layout import Layout
+from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, node_line, outcome
 from tests.simulation.membership import MembershipWorld, lose_data
 from tests.simulation.releases import ReleaseWorld
@@ -34,6 +35,7 @@ CASES = {
     "upgrade": Case("upgrade --to 3.6.18", version="3.5.33"),
     "downgrade": Case("downgrade --to 3.5"),
     "ca": Case("rotate-certs --ca"),
+    "passwords": Case("rotate-certs --passwords"),
 }
 SLOW = ("add",)
 """The cases that `make check` has time for."""
@@ -75,6 +77,18 @@ def test_every_advised_command_ends_a_killed_change(name, tmp_path, monkeypatch)
 def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_path, monkeypatch):
     change = begin(name, tmp_path, monkeypatch)
     change.assert_ends_well([moment for moment in change.kill_points if not moment.world.downgrade], lose_n1)
+
+
+def hosts_of(case):
+    nodes = {f"n{number}" for number in range(1, case.size + 1)} | {case.new_node} - {""}
+    return [*sorted(nodes), "db1", "app1"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("name", "host"), [(name, host) for name in CASES for host in hosts_of(CASES[name])])
+def test_advice_ends_a_killed_change_while_a_host_is_away(name, host, tmp_path, monkeypatch):
+    change = begin(name, tmp_path, monkeypatch)
+    assert_ends_well_without(host, change, change.kill_points)
 
 
 @pytest.mark.slow

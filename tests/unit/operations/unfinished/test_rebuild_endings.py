@@ -11,6 +11,7 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.operations.clients.deliver import GRANT, UNREAD_USERS
+from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.addresses import AddressWorld
 from tests.simulation.endings import (
     UNDO,
@@ -19,11 +20,12 @@ from tests.simulation.endings import (
     deployed_site,
     take_simulated_backups,
 )
+from tests.simulation.membership import CHANGES, MemberEntry, MembershipWorld
 from tests.simulation.site import SiteWorld
 
 
 @dataclass
-class RebuildWorld(SiteWorld, AddressWorld):
+class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
     served_as: dict[str, int] = field(default_factory=dict)
     """The ID of each cluster that has served, by its token. New addresses do not change it."""
 
@@ -36,6 +38,26 @@ class RebuildWorld(SiteWorld, AddressWorld):
         if leader := self.machines.get(self.leader):
             token = leader.token or leader.flag("initial-cluster-token")
             self.served_as[token] = self.cluster_id(token)
+
+    def list_founders(self):
+        """Begin the member list with the cluster that serves. Only the last repair of a test changes that list."""
+        token = self.machines[self.leader].token
+        for name, machine in self.machines.items():
+            id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
+            self.roster[id] = MemberEntry(id, name, machine.peer)
+            self.lived.add(id)
+            if machine.token == token:
+                self.who[name] = id
+        self.cluster = cluster_id(list(self.roster))
+
+    def _do(self, step):
+        if isinstance(step, CHANGES) and not self.roster:
+            self.list_founders()
+        super()._do(step)
+
+    def _begin(self, machine):
+        super()._begin(machine)
+        machine.token = self.machines[self.leader].token
 
     def logs(self, now):
         """Give each log the cluster ID that its member answers with, and that its backups have."""
@@ -97,13 +119,22 @@ def readdress(terminal):
     return "readdress"
 
 
+REBUILDS = [restore_before_auth, restore_old_passwords, undo, undo_by_renames, recover, readdress]
+
+
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "prepare", [restore_before_auth, restore_old_passwords, undo, undo_by_renames, recover, readdress]
-)
+@pytest.mark.parametrize("prepare", REBUILDS)
 def test_every_advised_command_ends_a_killed_rebuild(terminal, prepare):
     rebuild = Rebuild(terminal, prepare(terminal))
     rebuild.assert_ends_well(rebuild.kill_points)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("host", ["n1", "n2", "n3", "db1", "app1"])
+@pytest.mark.parametrize("prepare", REBUILDS)
+def test_advice_ends_a_killed_rebuild_while_a_host_is_away(terminal, prepare, host):
+    rebuild = Rebuild(terminal, prepare(terminal))
+    assert_ends_well_without(host, rebuild, rebuild.kill_points)
 
 
 @pytest.mark.slow
@@ -161,3 +192,50 @@ def test_the_run_that_finishes_an_undo_says_that_the_previous_data_is_back(termi
     moments = terminal.kill_points(UNDO)
     terminal.return_to(next(moment for moment in moments if "after n3: start" in moment.title))
     assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
+
+
+@pytest.mark.slow
+def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(terminal):
+    rebuild = Rebuild(terminal, undo(terminal))
+    moments = [moment for moment in rebuild.kill_points if "after n2: move" in moment.title]
+    assert_ends_well_without("n3", rebuild, moments)
+    assert "$ replace-node --name n3" in "\n".join(terminal.transcript)
+
+
+@pytest.mark.slow
+def test_a_restore_without_the_host_of_a_client_is_finished_and_can_be_run_again(terminal):
+    terminal.world.take_away("app1")
+    first = terminal.run(restore_old_passwords(terminal))
+    assert first.code == 1
+    assert "run `deploy" in first.err
+    assert "a second restore would lose the writes since" in first.err
+    assert terminal.must("status -o json").json()["advice_codes"] == []
+    terminal.world.bring_back("app1")
+    terminal.world.write("since")
+    terminal.must(restore_old_passwords(terminal))
+    assert "since" not in terminal.world.acknowledged
+
+
+@pytest.mark.slow
+def test_status_says_at_each_step_of_a_change_of_passwords_that_the_old_one_works(terminal):
+    *moments, finished = terminal.kill_points("rotate-certs --passwords")
+    for moment in (*moments, finished):
+        terminal.return_to(moment)
+        expected = [] if moment is finished else ["password-change-unfinished"]
+        assert terminal.must("status -o json").json()["advice_codes"] == expected, moment.title
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("change", "code"), [("--passwords", "auth-off"), ("--ca", "not-checked")])
+def test_an_outdated_folder_is_told_to_catch_up_before_it_ends_a_restore(terminal, change, code):
+    outdated = terminal.save()
+    terminal.must(f"rotate-certs {change}")
+    moments = terminal.kill_points(restore_before_auth(terminal))
+    in_place = [moment for moment in moments if moment.title.endswith("that the data is in place")][-1]
+    terminal.return_to(replace(in_place, folder=outdated.folder))
+    status = terminal.must("status -o json").json()
+    assert code in status["advice_codes"]
+    started = terminal.run("start")
+    assert started.code == 1
+    for message in (status["advice"][0], started.err):
+        assert message.index("`certs.restore --from-hosts") < message.index("`start")

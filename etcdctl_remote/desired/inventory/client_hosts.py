@@ -1,0 +1,72 @@
+"""A client's host that is written only by a node's name gets that node's address and login, before the node leaves."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import yaml
+from yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
+
+from . import yaml_edits
+from .yaml_edits import TextEdit, find_entry
+from .yamltree import mapping
+
+
+def without_node(data: Mapping[str, Any], name: str) -> dict[str, object]:
+    """Return the entry that the host `name` needs once it is no node, for each client that needs a new one."""
+    node = data["nodes"][name]
+    keys = node if isinstance(node, dict) else {"address": node}
+    address = keys.get("host") or keys["address"]
+    login = {"ssh": keys["ssh"]} if keys.get("ssh") else {}
+    entries: dict[str, object] = {}
+    for client, description in mapping(data, "clients").items():
+        hosts = mapping(description, "hosts")
+        if name not in hosts or isinstance(hosts[name], str):
+            continue
+        own_keys = mapping(hosts, name)
+        if not (own_keys.get("host") or own_keys.get("address")):
+            more_keys = own_keys or login
+            entries[client] = {**more_keys, "address": address} if more_keys else address
+    return entries
+
+
+def spelled(name: str, entry: object) -> str:
+    """Spell a host with its entry as a map on one line."""
+    return yaml.safe_dump({name: entry}, default_flow_style=True, width=math.inf, allow_unicode=True).strip()
+
+
+def text_edits(root: MappingNode, name: str, entries: Mapping[str, object]) -> set[TextEdit]:
+    """Write these entries. Clients that share their `hosts` through an alias share the edit."""
+    return {
+        edit
+        for client, entry in entries.items()
+        for edit in _respelled(_value_at(root, "clients", client, "hosts"), name, spelled(name, entry))
+    }
+
+
+def _value_at(root: Node, *keys: str) -> Node | None:
+    node = root
+    for key in keys:
+        entry = find_entry(node, key)
+        if entry is None:
+            return None
+        node = entry.value
+    return node
+
+
+def _respelled(hosts: Node | None, name: str, as_map: str) -> Iterator[TextEdit]:
+    """Replace a host, which may be a key of a map, an item of a list, or the only value."""
+    if entry := find_entry(hosts, name):
+        yield TextEdit(entry.start, entry.end, as_map.removeprefix("{").removesuffix("}"))
+    elif hosts:
+        items = hosts.value if isinstance(hosts, SequenceNode) else [hosts]
+        yield from (yaml_edits.replaced(item, as_map) for item in items if _is_named(item, name))
+
+
+def _is_named(item: Node, name: str) -> bool:
+    if isinstance(item, ScalarNode):
+        return bool(item.value == name)
+    named = find_entry(item, "name")
+    return bool(named.value.value == name if named else find_entry(item, name))

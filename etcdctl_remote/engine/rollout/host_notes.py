@@ -1,0 +1,96 @@
+"""The note of a rebuild as a single host has it: a stamp, and words. `restore_state.py` says what they mean. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from enum import IntEnum, auto
+
+from ...observed.state import quorum
+
+_STAMP = "%Y%m%dT%H%M%S"
+_ENDED = "ended"
+
+
+class Phase(IntEnum):
+    """How far a run, or its undo, has come."""
+
+    SWITCHING = auto()
+    SERVING = auto()
+    DONE = auto()
+    ENDED = auto()
+
+
+@dataclass(frozen=True)
+class HostNote:
+    """The content of one host's file."""
+
+    stamp: str
+    words: tuple[str, ...]
+
+    @classmethod
+    def ended(cls, stamp: str) -> HostNote:
+        """The word `done` keeps the quick check in `scripts/observe/owner.sh` quick, in every release."""
+        return cls(stamp, (_ENDED, "done"))
+
+    @classmethod
+    def parse(cls, text: str) -> HostNote | None:
+        """Read a note; None if it has no valid stamp."""
+        words = text.split()
+        try:
+            if words[0] == _ENDED:
+                return cls.ended(check_stamp(words[1]))
+            return cls(check_stamp(words[0]), tuple(words[1:]))
+        except (IndexError, ValueError):
+            return None
+
+    @property
+    def phase(self) -> Phase:
+        phases = {_ENDED: Phase.ENDED, "done": Phase.DONE, "serving": Phase.SERVING}
+        return max((phases[word] for word in self.words if word in phases), default=Phase.SWITCHING)
+
+    def encode(self) -> bytes:
+        """An ended note does not begin with its stamp. So releases before 0.7.0 ignore it, and do not undo it again."""
+        words = (_ENDED, self.stamp, "done") if self.phase is Phase.ENDED else (self.stamp, *self.words)
+        return f"{' '.join(words)}\n".encode()
+
+
+def newest_notes(texts: Mapping[str, str], members: Collection[str], nodes: int) -> dict[str, HostNote]:
+    """Return the notes that have the newest stamp, by host. `texts` has the files that exist.
+
+    Releases before 0.7.0 ended a run by deleting its notes. So if a majority of the `nodes` are `members` without a
+    note, a note that is still switching has ended.
+    """
+    notes = {name: note for name, text in texts.items() if (note := HostNote.parse(text))}
+    stamp = max((note.stamp for note in notes.values()), default="")
+    newest = {name: note for name, note in notes.items() if note.stamp == stamp}
+    without_note = [name for name in members if name not in texts]
+    is_switching = {note.phase for note in newest.values()} == {Phase.SWITCHING}
+    if is_switching and len(without_note) >= quorum(nodes):
+        return newest | dict.fromkeys(without_note, HostNote.ended(stamp))
+    return newest
+
+
+def missed_endings(notes: Mapping[str, HostNote]) -> dict[str, HostNote]:
+    """Return the note that each host lacks because it was away when the run ended."""
+    furthest = max(notes.values(), key=lambda note: note.phase, default=None)
+    if furthest is None or furthest.phase < Phase.DONE:
+        return {}
+    return {name: furthest for name, note in notes.items() if note.phase < furthest.phase}
+
+
+def check_stamp(text: str) -> str:
+    """Raise ValueError unless a host's text is a stamp: it becomes part of a path."""
+    if text != stamp_of(time_of(text)):
+        raise ValueError(text)
+    return text
+
+
+def stamp_of(at: datetime) -> str:
+    """Format a time as the stamp in the name of the old data."""
+    return f"{at:{_STAMP}}"
+
+
+def time_of(stamp: str) -> datetime:
+    return datetime.strptime(stamp, _STAMP).replace(tzinfo=UTC)

@@ -1,0 +1,23 @@
+"""Why a folder cannot do the last steps of a rebuild, and how it catches up."""
+
+from __future__ import annotations
+
+from ...engine.rollout import lost_certificates
+from ...engine.session.duties import REBUILT, Duties
+from ...engine.session.session import Session
+from ..team import inventory_check, store_check
+
+
+def advise_catching_up(session: Session) -> str:
+    """Say what this folder needs before `start` can set auth and serve the clients; empty if it needs nothing."""
+    cluster = session.cluster
+    if not (cluster.managed and (cluster.clients or cluster.auth is not None)):
+        return ""
+    if session.access.behind:
+        return f"certs/{cluster.name} is an old copy: {store_check.advise(session)}"
+    if session.certs.readable() is None:
+        return f"this folder has no certificates: {lost_certificates.advise_restore(cluster)}"
+    ending = Duties("start", writes_units=False, clients=REBUILT)
+    if reverts := inventory_check.reverted_by_task(ending, inventory_check.unseen_changes(session)):
+        return f"{reverts[0]}: {inventory_check.FETCH}"
+    return ""

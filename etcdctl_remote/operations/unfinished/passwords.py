@@ -1,0 +1,52 @@
+"""A change of the clients' passwords that has not finished. It needs no record: etcd's users show it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from ...engine.session.session import Session
+from ...errors import UsageError
+from ...etcd_api.gateway import MemberApi
+from ...observed.clients.accounts import is_ours
+from ...observed.member.auth import client_of, user_names
+from ...pki.clients import passwords
+from ...values.codes import Coded
+from .in_etcd import ask_first_member
+
+
+def password_changes(session: Session) -> list[Coded]:
+    """Report the clients whose old password still works. Never fails."""
+    cluster = session.cluster
+    if not (cluster.auth and cluster.clients):
+        return []
+    stored_users = _stored_users(session)
+
+    def read_waiting(etcd: MemberApi) -> list[str]:
+        users = user_names(etcd)
+        waiting = []
+        for client in cluster.clients:
+            in_etcd = [user for user in users if client_of(user) == client.name]
+            newest = stored_users.get(client.name)
+            saved_only = bool(in_etcd) and newest is not None and newest not in in_etcd
+            if saved_only or (len(in_etcd) > 1 and sum(is_ours(etcd, user) for user in in_etcd) > 1):
+                waiting.append(client.name)
+        return waiting
+
+    return [
+        Coded(
+            "password-change-unfinished",
+            f"the change of the password of {name} has not finished, so the old password still works: "
+            f"run `deploy`, while all hosts of {name} are reachable",
+        )
+        for name in ask_first_member(session, read_waiting) or ()
+    ]
+
+
+def _stored_users(session: Session) -> Mapping[str, str]:
+    """Return each client's user in this folder's store, if that is current and needs no passphrase."""
+    store = session.certs.store()
+    if not session.access.behind and (store.root / passwords.FILE).exists():
+        with suppress(UsageError):
+            return {name: login.user for name, login in passwords.read(store).items()}
+    return {}

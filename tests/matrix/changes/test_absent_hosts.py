@@ -1,0 +1,157 @@
+"""A change that has ended stays ended, also when a host was away meanwhile."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests import released
+from tests.cluster import compatibility, drive, saved_cluster
+from tests.cluster import declared_clients as clients
+from tests.cluster.compatibility import STOPPED, SWITCHED, advice_codes
+from tests.cluster.folders import confirmed
+from tests.cluster.follow_advice import follow
+from tests.cluster.killing import CUT, KILLED
+from tests.lab import faults
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(900)]
+
+RESTORE = ("restore", "--from", "latest")
+UNDO = ("restore", "--undo")
+SECONDS = 15
+"""The bound of `status`."""
+
+
+def kill_after(lab, hosts, step, *words):
+    done = drive.run(lab, hosts, step, "after", *words, "--confirm", lab.name, program=CUT)
+    assert done.code == KILLED, done
+
+
+def timed(lab, *words):
+    began = time.monotonic()
+    done = drive.run(lab, *words)
+    return done, time.monotonic() - began
+
+
+def values(nodes, *keys):
+    (same_everywhere,) = {tuple(drive.get(node, key) for key in keys) for node in nodes}
+    return same_everywhere
+
+
+@pytest.mark.alone
+def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
+    """It is the first host, which tasks ask first."""
+    n1, n2, _ = lab3.nodes
+    drive.shorten_connect_timeout(lab3)
+    clients.declare(lab3, True, web={"kind": "gateway", "hosts": ["n2"], "prefix": "/app/"})
+    drive.deploy(lab3)
+    endpoints = clients.read(lab3, n2, "web", "endpoints")
+    drive.must(lab3, "backup")
+    drive.put(n2, "original", "yes")
+    confirmed(lab3, *RESTORE)
+    kill_after(lab3, "all-but-n1", f"Switch to the new data: {SWITCHED}", *UNDO)
+    faults.power_off(n1)
+    drive.run(lab3, "start", "-y")
+    drive.put(n2, "since", "yes")
+    assert clients.read(lab3, n2, "web", "endpoints") == endpoints
+
+    faults.power_on_with_stuck_etcd(n1)
+    status, status_seconds = timed(lab3, "status", "-o", "json")
+    started, start_seconds = timed(lab3, "start", "-y")
+    assert "restore-unfinished" not in status.json()["advice_codes"]
+    drive.assert_line(started, "n1 is not started", "`replace-node --name n1")
+    assert follow(lab3) == ["replace-node --name n1"]
+    assert values(lab3.nodes, "original", "since") == ("yes", "yes")
+    assert drive.run(lab3, *UNDO, "--confirm", lab3.name).code == 4
+    print(f"status took {status_seconds:.1f} s, and start {start_seconds:.1f} s")
+    assert max(status_seconds, start_seconds) < SECONDS
+
+
+def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
+    n1, n2, n3 = lab3.nodes
+    saved_cluster.restore(lab3)
+    drive.shorten_connect_timeout(lab3)
+    drive.must(lab3, "backup")
+    drive.put(n1, "original", "yes")
+    kill_after(lab3, "all", STOPPED, *RESTORE)
+    faults.power_off(n3)
+    drive.run(lab3, "start", "-y")
+    drive.put(n1, "since", "yes")
+
+    faults.power_on(n3)
+    execute(n3, "until etcdctl.sh get since; do sleep 0.2; done")
+    assert advice_codes(lab3) == []
+    drive.must(lab3, "start", "-y")
+    assert len({execute(node, "cat /etc/etcd/before-restore") for node in (n1, n2, n3)}) == 1
+    assert values(lab3.nodes, "original", "since") == ("yes", "yes")
+    drive.assert_converged(lab3)
+
+
+@pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
+def test_a_restore_that_a_release_gave_up_does_not_return_with_a_host(lab3, former):
+    n1, _, n3 = lab3.nodes
+    program = compatibility.program(former)
+    drive.shorten_connect_timeout(lab3)
+    drive.must(lab3, "deploy", "-y", program=program)
+    drive.must(lab3, "backup", program=program)
+    drive.put(n1, "original", "yes")
+    compatibility.kill_after(lab3, former, STOPPED, *RESTORE, "--confirm", lab3.name)
+    faults.power_off(n3)
+    drive.run(lab3, "start", "-y", program=program)
+
+    faults.power_on(n3)
+    execute(n3, "until etcdctl.sh get original; do sleep 0.2; done")
+    assert "restore-unfinished" not in advice_codes(lab3)
+    drive.must(lab3, "deploy", "-y")
+    assert "restore-unfinished" not in drive.must(lab3, "status", program=program).out
+    assert values(lab3.nodes, "original") == ("yes",)
+
+
+def with_client_on_its_own_host(lab):
+    """Deploy one member on n1 and a client on n2. The backup is older than the client's password."""
+    host = lab.node("n2")
+    drive.name_only(lab, "n1")
+    drive.shorten_connect_timeout(lab)
+    clients.declare(lab, True, web={"kind": "gateway", "hosts": {"web1": host.address}, "prefix": "/app/"})
+    return host
+
+
+def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory):
+    lab = lab_factory(2)
+    host = with_client_on_its_own_host(lab)
+    n1 = lab.node("n1")
+    drive.deploy(lab)
+    drive.must(lab, "backup")
+    faults.power_off(host)
+    done = drive.run(lab, *RESTORE, "--confirm", lab.name)
+    assert done.code == 1, done
+    drive.assert_line(done, "when that is fixed, run `deploy`")
+    drive.assert_line(done, "has finished", "a second restore would lose the writes since")
+    assert "restore-unfinished" not in advice_codes(lab)
+
+    faults.power_on(host)
+    drive.put(n1, "since", "yes")
+    drive.deploy(lab)
+    assert clients.ask(lab, host, "web", "put", "/app/a", "1") == "OK"
+    assert drive.get(n1, "since") == "yes"
+    confirmed(lab, *RESTORE)
+    assert drive.get(n1, "since") == ""
+
+
+@pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
+def test_a_restore_that_a_release_left_open_for_a_client_is_not_done_again(lab_factory, former):
+    lab = lab_factory(2)
+    host = with_client_on_its_own_host(lab)
+    n1 = lab.node("n1")
+    program = compatibility.program(former)
+    drive.must(lab, "deploy", "-y", program=program)
+    drive.must(lab, "backup", program=program)
+    faults.power_off(host)
+    assert drive.run(lab, *RESTORE, "--confirm", lab.name, program=program).code == 1
+    drive.put(n1, "since", "yes")
+    assert "restore-unfinished" in advice_codes(lab)
+    assert drive.run(lab, *RESTORE, "--confirm", lab.name).code == 1
+    assert "restore-unfinished" not in advice_codes(lab)
+    assert drive.get(n1, "since") == "yes"

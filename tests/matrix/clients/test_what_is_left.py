@@ -1,0 +1,77 @@
+"""A client keeps a host that leaves the cluster, and `status` says what a killed task has left of the clients' part."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import declared_clients as clients
+from tests.cluster import drive, folders
+from tests.cluster.compatibility import advice_codes
+from tests.cluster.follow_advice import follow
+from tests.cluster.killing import CUT, KILLED
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(900)]
+
+WEB = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
+
+
+def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factory):
+    lab = lab_factory(4)
+    drive.name_only(lab, "n1", "n2", "n3")
+    clients.declare(lab, app={"hosts": ["n1", "n2", "n3"]})
+    drive.deploy(lab)
+    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    replaced = drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
+    assert "n3 stays a host of app" in replaced.out + replaced.err
+    folders.confirmed(lab, "remove-node", "--name", "n2")
+    endpoints = ",".join(f"https://{lab.node(name).address}:2379" for name in ("n1", "n4"))
+    for name in ("n1", "n2", "n3"):
+        assert clients.read(lab, lab.node(name), "app", "endpoints") == endpoints
+        assert clients.ask(lab, lab.node(name), "app", "put", name, "1") == "OK"
+    assert drive.run(lab, "plan").code == 0
+
+
+def test_status_says_that_an_old_password_still_works(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    clients.declare(lab, True, web=WEB)
+    drive.deploy(lab)
+    old = f"web:{clients.read(lab, node, 'web', 'password')}"
+
+    def with_old_password():
+        return execute(node, 'etcdctl.sh --user "$1" put /app/a 1 2>&1 | tail -n 1', old).strip()
+
+    killed = drive.run(
+        lab, "all", "write /etc/etcd-clients/*", "after", "rotate-certs", "--passwords", "-y", program=CUT
+    )
+    assert killed.code == KILLED, killed
+    assert with_old_password() == "OK"
+    assert advice_codes(lab) == ["password-change-unfinished"]
+    assert follow(lab) == ["deploy"]
+    assert "authentication failed" in with_old_password()
+    assert clients.ask(lab, node, "web", "put", "/app/a", "2") == "OK"
+
+
+def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    clients.declare(lab, web=WEB)
+    drive.deploy(lab)
+    drive.must(lab, "backup")
+    clients.declare(lab, True, web=WEB)
+    folders.confirmed(lab, "deploy")
+    outdated = folders.copy(lab, tmp_path / "colleague")
+    drive.must(lab, "rotate-certs", "--passwords", "-y")
+    words = ("restore", "--from", "latest", "--confirm", lab.name)
+    killed = drive.run(lab, "all", "record * that the data is in place", "after", *words, program=CUT)
+    assert killed.code == KILLED, killed
+
+    assert {"restore-unfinished", "auth-off", "store-outdated"} <= set(advice_codes(outdated))
+    started = drive.run(outdated, "start", "-y")
+    assert started.code == 1, started
+    drive.assert_line(started, "`certs.restore --from-hosts")
+    drive.must(outdated, "certs.restore", "--from-hosts")
+    assert follow(outdated) == ["start"]
+    assert clients.auth_state(node)[0]
+    assert clients.ask(lab, node, "web", "put", "/app/a", "1") == "OK"
