@@ -73,8 +73,8 @@ def observe_stable(
 def _why_unstable(state: ClusterState, node_count: int) -> str:
     """Say which leader, log, answer or new process may appear at any moment; empty if none.
 
-    A member that lacks files, or has another cluster's data, is not waited for. Right after the others fail, the last member may still report its old
-    leader.
+    A member that lacks files, or has another cluster's data, is not waited for. Right after the others fail, the last
+    member may still report its old leader.
     """
     if changing := [name for name, host in state.hosts.items() if _starts_or_stops(host, state)]:
         return f"etcd is starting or stopping on {', '.join(changing)}"
