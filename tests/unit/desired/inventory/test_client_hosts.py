@@ -55,11 +55,7 @@ def test_clients_may_share_their_hosts_through_an_alias(tmp_path):
 
 
 def test_hosts_that_cannot_be_edited_refuse_the_removal_and_say_what_to_write(tmp_path):
-    path = inventory(
-        tmp_path,
-        "10.0.0.2",
-        "  pg: &pg {hosts: [n2]}\n  app: {<<: *pg, hosts: [&n n2, n1]}\n  b: {hosts: [*n]}",
-    )
+    path = inventory(tmp_path, "10.0.0.2", "  pg: {hosts: [&n n2, n1]}\n  app: {hosts: [*n]}")
     with pytest.raises(Refused, match="must edit the inventory") as refusal:
         editing.refuse_uneditable(editing.drop_node, path, "n2")
     assert "`{n2: 10.0.0.2}` in `clients.pg.hosts`" in refusal.value.hint
