@@ -42,7 +42,7 @@ class ChangeRun:
     asked: bool = False
     """Whether a plan was shown for confirmation. It had the forecasts of all parts that were still to run."""
     holds_rebuild_open: bool = False
-    """Set by a part that has left something to do, unless a host that is away is the only reason."""
+    """Set if the comparison, the clients or Patroni are left to do, unless a host that is away is the reason."""
     _forecasts: dict[Part, Plan] = field(default_factory=dict)
 
     def run(self, operation: Operation) -> Plan:

@@ -234,6 +234,8 @@ class Change:
                 self.follow_status([*done, command])
             return
         assert len(done) < MOST_COMMANDS, f"the advice does not end: {done}"
+        if all("has missed the last steps" in line for line in advice):
+            also = ()  # the change itself has finished
         here = terminal.save()
         transcript = terminal.transcript
         for command in dict.fromkeys([*commands, *also]):

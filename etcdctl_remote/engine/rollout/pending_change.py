@@ -82,6 +82,8 @@ class PendingChange:
 
         A stale note must not lead to the removal of a working member.
         """
+        if self.task is Task.REMOVE and _is_listed_anew(state, self.name, self.member_id):
+            return False
         voter = _started_voter(state, self.name)
         if voter is None:
             return bool(state.voters)
@@ -95,6 +97,10 @@ class PendingChange:
         old_node_is_listed = any(node.name == self.leaving for node in cluster.nodes)
         has_joined = not self.joining or _started_voter(state, self.joining) is not None
         return state.has_quorum and has_joined and not (old_member_is_listed or old_node_is_listed)
+
+
+def _is_listed_anew(state: ClusterState, name: str, old_id: int) -> bool:
+    return any(member.name == name and member.id != old_id for member in state.members)
 
 
 def _started_voter(state: ClusterState, name: str) -> Member | None:
@@ -173,10 +179,14 @@ def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
     }
 
 
-def unfinished(cluster: ClusterSpec, state: ClusterState) -> list[Coded]:
-    """Name the command of every open change, also if all of its nodes are voters or gone."""
+def unfinished(cluster: ClusterSpec, state: ClusterState, removed_nodes: Collection[str]) -> list[Coded]:
+    """Name the command of every open change, also if all of its nodes are voters or gone.
+
+    The note of a removal is on a voter that stays. If that host was away at the end, the others' record outranks it.
+    """
     by_node = advice(cluster, state)
-    others = (note for note in read(state) if note.is_open(state) and note.names.isdisjoint(by_node))
+    notes = (note for note in read(state) if note.is_open(state) and note.names.isdisjoint(by_node))
+    others = (note for note in notes if not (note.task is Task.REMOVE and note.name in removed_nodes))
     return [*by_node.values(), *(Coded(CODE, _run_again(note)) for note in others)]
 
 

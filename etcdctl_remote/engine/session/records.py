@@ -46,6 +46,16 @@ class Records:
         credible = (copy for copy in copies if copies.count(copy) > 1 or len(self.hosts) == 1)
         return next((copy for copy in credible if self.majority(copies.count(copy))), None)
 
+    @property
+    def removed_nodes(self) -> set[str]:
+        """The nodes whose removal from the inventory is recorded. `remove-node` records that last."""
+        entries = self.last.inventory.items() if self.last else ()
+        return {
+            key.removeprefix("nodes.")
+            for key, entry in entries
+            if key.startswith("nodes.") and not entry.value
+        }
+
     def majority(self, count: int) -> bool:
         """Whether `count` votes are a majority, even if all hosts that could not be asked voted against them."""
         return 2 * count > len(self.voters) + self.silent

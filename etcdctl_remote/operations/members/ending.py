@@ -28,3 +28,8 @@ def close_notes(session: Session) -> None:
     cluster = reader.load(session.cluster.source)  # the task may have removed a node
     done = [note for note in pending_change.read(state) if note.has_result(cluster, state)]
     pending_change.delete(session, state, done)
+    absent = [node.name for node in cluster.nodes if node.name in state.unreachable]
+    if absent and cluster.managed:
+        session.ui.warn(
+            f"the files on {', '.join(absent)} may still list the former members: run `deploy` once every host is reachable"
+        )

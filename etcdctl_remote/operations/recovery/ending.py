@@ -5,7 +5,6 @@ The clients, the schedule and Patroni lie between `VerificationPart` and `Closin
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass
 
 from ...engine.change import ChangeRun, Part
@@ -96,17 +95,20 @@ class ClosingPart(Part):
         note = _owing_its_ending(plan, self.unfinished)
         if note is None:
             self._update_returned_hosts()
-        if note is None or change.holds_rebuild_open:
             return Plan("")
         closing = change.forecast(self, plan)
-        if not closing:
+        if closing.incomplete:
             return closing
+        if change.holds_rebuild_open:
+            return Plan("")
         change.confirm(self, plan).execute(closing)
         is_restore = note.task == "restore" and not note.is_undo
         return closing.with_notes([DO_NOT_REPEAT] if is_restore and plan.incomplete else [])
 
     def _update_returned_hosts(self) -> None:
-        """This is no step of the plan: the other hosts' records outrank these already, so a failure does no harm."""
-        with suppress(Problem):
+        """This is no step of the plan, because the other hosts' records outrank these already."""
+        try:
             for step in installation_of(self.session).steps_for_returned_hosts():
                 step.run(self.session.fleet.hosts[step.host], ignore_progress)
+        except Problem as problem:
+            self.session.ui.warn(problem.what)

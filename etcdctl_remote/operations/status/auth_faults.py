@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...observed.clients.accounts import auth_is_on
 from ...values.codes import Coded
@@ -12,18 +14,27 @@ from ..unfinished.passwords import password_changes
 from .during_restore import AUTH_OFF
 
 
-def auth_faults(session: Session) -> list[Coded]:
-    """Report that auth is off although the inventory wants it on, or else the old passwords that still work."""
-    if session.cluster.auth and ask_first_member(session, auth_is_on) is False:
-        return [Coded("auth-off", f"{AUTH_OFF}: run `deploy`")]
-    return password_changes(session)
+@dataclass(frozen=True)
+class AuthFindings:
+    faults: Sequence[Coded] = ()
+    unasked: bool = False
+    """Whether no member could be asked, because this folder lacks the current certificates."""
 
 
-def unchecked(session: Session, *, restoring: bool) -> Iterator[Coded]:
-    """Name what could be wrong unnoticed, because the members accept no certificate of this folder."""
+def ask_about_auth(session: Session) -> AuthFindings:
+    """Find that auth is off although the inventory wants it on, or else the old passwords that still work."""
     cluster = session.cluster
-    if not cluster.managed or session.access.still_connects or session.certs.readable():
-        return
+    lacks_store = cluster.managed and session.certs.readable() is None
+    is_on = ask_first_member(session, auth_is_on) if cluster.auth or lacks_store else None
+    if is_on is None:
+        return AuthFindings(unasked=lacks_store)
+    if cluster.auth and not is_on:
+        return AuthFindings([Coded("auth-off", f"{AUTH_OFF}: run `deploy`")])
+    return AuthFindings(password_changes(session))
+
+
+def not_checked(cluster: ClusterSpec, *, restoring: bool) -> Iterator[Coded]:
+    """Name what may be wrong unnoticed if no member could be asked."""
     questions = ["whether etcd's auth is on"] if cluster.auth else []
     if restoring or any(client.kind == "patroni" for client in cluster.clients):
         questions.append("whether a task has left Patroni paused")

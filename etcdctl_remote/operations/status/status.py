@@ -43,7 +43,7 @@ from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
-from .auth_faults import auth_faults, unchecked
+from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .connection_faults import ConnectionFaults, Known, connection_faults
 from .during_restore import advise_during_restore
 from .rejected_clients import rejected_clients
@@ -69,7 +69,7 @@ class _Findings:
     write_faults: Sequence[WriteFault]
     fall: Fall | None
     gap: RevisionGap | None
-    auth_faults: Sequence[Coded]
+    auth: AuthFindings
 
     @property
     def state(self) -> ClusterState:
@@ -109,7 +109,7 @@ def _look(session: Session) -> _Findings:
     dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
     reading_certificates = start_in_background(session.observer.certificates)
     reading_pause = start_in_background(has_our_pause, session)
-    asking_auth = start_in_background(auth_faults, session)
+    asking_auth = start_in_background(ask_about_auth, session)
     reading_baselines = start_in_background(local_baselines, cluster)
     trying_urls = start_in_background(try_client_urls, session)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
@@ -143,7 +143,7 @@ def _look(session: Session) -> _Findings:
         write_faults=trying_writes.result(),
         fall=fall,
         gap=comparing.result(),
-        auth_faults=asking_auth.result() if state.has_quorum else (),
+        auth=asking_auth.result() if state.has_quorum else AuthFindings(),
     )
 
 
@@ -155,7 +155,7 @@ def _all_advice(session: Session, found: _Findings, on_members: tuple[Coded, ...
     """Put the causes before the advice on single members, and the warnings after it."""
     state = found.state
     network = found.network
-    member_changes = pending_change.unfinished(session.cluster, state)
+    member_changes = pending_change.unfinished(session.cluster, state, session.records.removed_nodes)
     causes = (*network.advice, *member_changes)
     advice = _with_open_changes(session.cluster, found, on_members)
     if has_store(session.cluster):
@@ -166,8 +166,8 @@ def _all_advice(session: Session, found: _Findings, on_members: tuple[Coded, ...
         advice = (*causes, *advice, *network.last_advice)
     if member_changes:
         advice = tuple(line for line in advice if line.code not in IN_PASSING)
-    if state.has_quorum:
-        advice += tuple(unchecked(session, restoring=_is_restoring(found.unfinished)))
+    if found.auth.unasked:
+        advice += tuple(not_checked(session.cluster, restoring=_is_restoring(found.unfinished)))
     if network.advice or network.files:
         return advice  # a member's own certificate may be the rejected one
     return (*advice, *rejected_clients(session, state, found.logs))
@@ -178,7 +178,7 @@ def _with_open_changes(
 ) -> tuple[Coded, ...]:
     state = found.state
     advice += (
-        *found.auth_faults,
+        *found.auth.faults,
         *(change for change in found.unfinished if change.code == "restore-leftovers"),
     )
     if _is_restoring(found.unfinished):

@@ -110,7 +110,7 @@ def test_a_restore_that_a_release_gave_up_does_not_return_with_a_host(lab3, form
 
 
 def with_client_on_its_own_host(lab):
-    """Deploy one member on n1 and a client on n2. The backup is older than the client's password."""
+    """Deploy one member on n1 and a client on n2."""
     host = lab.node("n2")
     drive.name_only(lab, "n1")
     drive.shorten_connect_timeout(lab)
@@ -134,7 +134,8 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
     faults.power_on(host)
     drive.put(n1, "since", "yes")
     drive.deploy(lab)
-    assert clients.ask(lab, host, "web", "put", "/app/a", "1") == "OK"
+    login = ":".join(clients.read(lab, host, "web", name) for name in ("username", "password"))
+    assert execute(n1, 'etcdctl.sh --user "$1" put /app/a 1', login).strip() == "OK"
     assert drive.get(n1, "since") == "yes"
     confirmed(lab, *RESTORE)
     assert drive.get(n1, "since") == ""

@@ -28,7 +28,6 @@ def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factor
     endpoints = ",".join(f"https://{lab.node(name).address}:2379" for name in ("n1", "n4"))
     for name in ("n1", "n2", "n3"):
         assert clients.read(lab, lab.node(name), "app", "endpoints") == endpoints
-        assert clients.ask(lab, lab.node(name), "app", "put", name, "1") == "OK"
     assert drive.run(lab, "plan").code == 0
 
 

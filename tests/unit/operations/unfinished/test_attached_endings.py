@@ -27,6 +27,12 @@ RESTORE = "restore --from old"
 
 @dataclass
 class RebuildWorld(AttachedSiteWorld, AttachedWorld):
+    def rejoin(self, name):
+        self.stop(name)
+        self.machines[name].token = self.machines[self.leader].token
+        self.machines[name].log = list(self.acknowledged)
+        self.start(name)
+
     def logs(self, now):
         """Give each log the cluster ID that its member answers with."""
         logs = {}
@@ -62,7 +68,13 @@ class AttachedChange(Change):
 
 
 class AttachedRebuild(AttachedChange, Rebuild):
-    pass
+    def _run_or_follow_refusal(self, command):
+        """This world has no member list. So a replacement is only planned, and the world then gives its result."""
+        if not command.startswith("replace-node"):
+            return super()._run_or_follow_refusal(command)
+        self.terminal.must(f"{command} -n")
+        self.terminal.world.rejoin(command.split()[-1])
+        return command
 
 
 def restore(terminal):
