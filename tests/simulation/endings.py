@@ -70,6 +70,8 @@ def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
     accounts = accounts_in(world.acknowledged)
     cluster = reader.load(terminal.folder / "inventory.yaml")
     installed = [machine for machine in world.machines.values() if machine.unit or machine.log is not None]
+    removed_while_away = world.returned - world.listed()
+    installed = [machine for machine in installed if machine.name not in removed_while_away]
     future_users = {auth.user(node.name) for node in cluster.nodes if node.name not in world.listed()}
     users = {name: user for name, user in accounts.users.items() if name not in future_users}
     return {

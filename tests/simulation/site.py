@@ -71,10 +71,11 @@ class SiteWorld(ClusterWorld):
             self.stop(name)
 
     def bring_back(self, name: str) -> None:
-        """Boot a host. systemd starts etcd if it has a unit."""
+        """Boot a host. Its unit is enabled once its member has started."""
         self.away.remove(name)
         self.returned.add(name)
-        if name in self.machines and self.machines[name].unit and self.machines[name].releases:
+        machine = self.machines.get(name)
+        if machine and machine.unit and machine.releases and machine.log is not None:
             self.start(name)
 
     def host(self, name: str) -> SiteHost:
