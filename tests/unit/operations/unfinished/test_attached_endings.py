@@ -62,8 +62,11 @@ class AttachedChange(Change):
         }
 
     def judge(self, done):
-        """A run that is killed before its record leaves the uploaded programs to the next one."""
-        assert not (done and self.terminal.world.tools), f"after {done}, uploaded programs are left"
+        """A run that is killed before its record leaves the uploaded programs to the next one, if a host is away too."""
+        world = self.terminal.world
+        records = (path for name in world.returned for path in world.machines[name].paths)
+        assert not any(path.endswith(".unfinished") for path in records)
+        assert not (done and world.tools.keys() - world.returned), f"after {done}, uploaded programs are left"
         super().judge(done)
 
 

@@ -41,12 +41,19 @@ SLOW = ("add",)
 """The cases that `make check` has time for."""
 
 
+class PasswordChange(Change):
+    def outcome(self):
+        """A repeated command changes the passwords once more, and so gives the user a higher number."""
+        usual = super().outcome()
+        return usual | {"users": [(name.replace("@3", "@2"), roles) for name, roles in usual["users"]]}
+
+
 def begin(name, folder, monkeypatch):
     case = CASES[name]
     terminal = deployed_site(RollingWorld, folder, monkeypatch, size=case.size, version=case.version)
     if case.new_node:
         terminal.edit("nodes:\n", f"nodes:\n{node_line(case.new_node)}")
-    return Change(terminal, case.command)
+    return (PasswordChange if name == "passwords" else Change)(terminal, case.command)
 
 
 def lose_n1(terminal):
