@@ -20,9 +20,11 @@ from http.client import RemoteDisconnected
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem
 from ..observed.certificates.tls import Contexts, contexts
+from ..observed.connectivity.as_etcd import opens_for_etcd
 from ..observed.connectivity.attempt import Destination, PortRequest, Reach, Reply, kept_open
 from ..observed.connectivity.bash_dial import dial, retry_with_bash, trial_from_bash
 from ..observed.connectivity.connections import DIAL_SECONDS, Connection, Trial, among, split
+from ..observed.host.owners_files import Reader
 from ..pki.generation import Generation
 from ..pki.profiles import Address
 from ..remote.fleet import HOSTS, Fleet
@@ -136,12 +138,35 @@ class _Network:
                 [conn for conn in conns if conn.kind in listeners[conn.target].open], listeners, stack
             )
             result = self._read_tables(trials)
+            trials = self._retry_as_etcd(trials)
         unprobed = {
             (name, kind): why
             for name, node_listeners in listeners.items()
             for kind, why in node_listeners.unprobed_reasons.items()
         }
         return replace(result, trials=tuple(trials), unprobed=unprobed)
+
+    def _retry_as_etcd(self, trials: Sequence[Trial]) -> list[Trial]:
+        """Repeat the blocked connections to peers, because a firewall may admit only etcd's user."""
+        blocked = {
+            str(trial.conn): trial.conn
+            for trial in trials
+            if trial.outcome in ("refused", "lost")
+            and trial.conn.kind == "peer"
+            and self.facts[trial.conn.source].user_exists
+        }
+
+        def opens(conn: Connection) -> bool:
+            etcd = Reader(self.cluster.user, pid=self.facts[conn.source].unit.pid)
+            return opens_for_etcd(
+                self.hosts[conn.source], etcd, Destination(conn.host, conn.port, DIAL_SECONDS)
+            )
+
+        answers = self.fleet.spread(blocked, opens) if blocked else {}
+        return [
+            Trial(trial.conn, "connected") if answers.get(str(trial.conn)) is True else trial
+            for trial in trials
+        ]
 
     def _open(self, tls_contexts: Mapping[str, Contexts], stack: ExitStack) -> dict[str, Listeners]:
         ports = {"client": self.cluster.ports.client, "peer": self.cluster.ports.peer}

@@ -23,6 +23,7 @@ from ..patroni.part import PatroniPart
 from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ..recovery.newer_data_part import NewerDataPart
 from ..team import inventory_check
+from ..team.outdated_folder import advise_catching_up
 from ..team.warnings_part import WarningsPart
 from .takeover import with_ending
 
@@ -54,7 +55,8 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
             yield ClusterIdPart()
         yield PatroniPart(session, revives=new_data or duties.task == "start")
         if duties.ends_rebuild:
-            yield ClosingPart(session, unfinished, serves_clients=duties.clients is not None)
+            catching_up = advise_catching_up(session) if unfinished and not duties.clients else ""
+            yield ClosingPart(session, unfinished, catching_up)
         if duties.changes_members:
             yield MemberNotesPart()
         if not new_data:  # a rebuild compares the members' hashes

@@ -16,7 +16,6 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Fact, Plan, ignore_progress
 from ...plan.steps.restore import replaces_data
-from .outdated_folder import advise_catching_up
 from .verify_members import verify_members
 
 DO_NOT_REPEAT = (
@@ -77,8 +76,8 @@ class ClosingPart(Part):
     session: Session
     unfinished: RestoreNote | None
     """The run that was unfinished when this task began."""
-    serves_clients: bool
-    """False if the clients' part was left out, because this folder has no current certificates or inventory."""
+    catching_up: str
+    """What this folder needs first, if the clients' part was left out for that reason."""
 
     forecasts_again = True
 
@@ -86,8 +85,8 @@ class ClosingPart(Part):
         note = _owing_its_ending(plan, self.unfinished)
         if note is None:
             return Plan("")
-        if not self.serves_clients and (advice := advise_catching_up(self.session)):
-            why = f"auth and the clients' files may not fit the data, and {advice}. Only after that, run `start`"
+        if self.catching_up:
+            why = f"auth and the clients' files may not fit the data, and {self.catching_up}. Only after that, run `start`"
             return Plan("", notes=(why,), left_out=("the clients",), incomplete=True)
         return Plan("", (installation_of(self.session).close(note),)).as_outline()
 

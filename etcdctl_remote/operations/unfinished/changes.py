@@ -21,9 +21,9 @@ from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, coded
 from ..patroni.resume import still_paused
-from ..recovery.outdated_folder import advise_catching_up
 from ..team.ca_keys import pending_lockout
 from ..team.inventory_check import version_was_changed_elsewhere
+from ..team.outdated_folder import advise_catching_up
 from .in_store import ca_replacement
 from .passwords import password_changes
 from .traces import has_left_inventory_version, versions_on_hosts

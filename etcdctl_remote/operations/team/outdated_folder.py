@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...engine.rollout import lost_certificates
 from ...engine.session.duties import REBUILT, Duties
 from ...engine.session.session import Session
-from ..team import inventory_check, store_check
+from . import inventory_check, store_check
 
 
 def advise_catching_up(session: Session) -> str:

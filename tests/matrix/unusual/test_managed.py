@@ -1,0 +1,25 @@
+"""A managed cluster has checks of its own, which must accept what works too."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, saved_cluster
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+@pytest.mark.parametrize("target", ["REJECT", "DROP"])
+def test_check_accepts_a_firewall_that_admits_only_etcds_user(lab3, target):
+    saved_cluster.restore(lab3)
+    n2 = lab3.node("n2")
+    execute(n2, f"iptables -w -A OUTPUT -p tcp --dport 2380 -m owner ! --uid-owner etcd -j {target}")
+    drive.must(lab3, "check")
+    drive.must(lab3, "restart", "--node", "n2", "-y")
+    drive.assert_converged(lab3)
+
+    execute(n2, f"iptables -w -A OUTPUT -p tcp --dport 2380 --syn -j {target}")
+    blocked = drive.run(lab3, "check")
+    assert blocked.code == 1, blocked
+    assert "port 2380 of n1" in " ".join(blocked.out.split())
