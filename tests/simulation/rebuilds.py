@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.installation.attached.record import read_restores
 from etcdctl_remote.engine.installation.choice import installation_of
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.session.duties import rebuilding, upkeep
@@ -131,7 +132,8 @@ class Operator:
         assert self.note() is None or self.note().done
         if isinstance(self.world, AttachedWorld):
             assert not self.world.stopped_api_servers
-            assert not self.world.tools
+            reported_by_status = read_restores(self.session()).returned_hosts
+            assert self.world.tools.keys() <= set(reported_by_status)
 
     def _run(self, duties, operation, *arguments):
         session = self.session()

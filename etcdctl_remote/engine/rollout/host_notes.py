@@ -13,7 +13,7 @@ _STAMP = "%Y%m%dT%H%M%S"
 _ENDED = "ended"
 
 
-class Phase(IntEnum):
+class RunPhase(IntEnum):
     """How far a run, or its undo, has come."""
 
     SWITCHING = auto()
@@ -46,13 +46,13 @@ class HostNote:
             return None
 
     @property
-    def phase(self) -> Phase:
-        phases = {_ENDED: Phase.ENDED, "done": Phase.DONE, "serving": Phase.SERVING}
-        return max((phases[word] for word in self.words if word in phases), default=Phase.SWITCHING)
+    def phase(self) -> RunPhase:
+        phases = {_ENDED: RunPhase.ENDED, "done": RunPhase.DONE, "serving": RunPhase.SERVING}
+        return max((phases[word] for word in self.words if word in phases), default=RunPhase.SWITCHING)
 
     def encode(self) -> bytes:
         """An ended note does not begin with its stamp. So releases before 0.7.0 ignore it, and do not undo it again."""
-        words = (_ENDED, self.stamp, "done") if self.phase is Phase.ENDED else (self.stamp, *self.words)
+        words = (_ENDED, self.stamp, "done") if self.phase is RunPhase.ENDED else (self.stamp, *self.words)
         return f"{' '.join(words)}\n".encode()
 
 
@@ -66,7 +66,7 @@ def newest_notes(texts: Mapping[str, str], members: Collection[str], nodes: int)
     stamp = max((note.stamp for note in notes.values()), default="")
     newest = {name: note for name, note in notes.items() if note.stamp == stamp}
     without_note = [name for name in members if name not in texts]
-    is_switching = {note.phase for note in newest.values()} == {Phase.SWITCHING}
+    is_switching = {note.phase for note in newest.values()} == {RunPhase.SWITCHING}
     if is_switching and len(without_note) >= quorum(nodes):
         return newest | dict.fromkeys(without_note, HostNote.ended(stamp))
     return newest
@@ -75,7 +75,7 @@ def newest_notes(texts: Mapping[str, str], members: Collection[str], nodes: int)
 def missed_endings(notes: Mapping[str, HostNote]) -> dict[str, HostNote]:
     """Return the note that each host lacks because it was away when the run ended."""
     furthest = max(notes.values(), key=lambda note: note.phase, default=None)
-    if furthest is None or furthest.phase < Phase.DONE:
+    if furthest is None or furthest.phase < RunPhase.DONE:
         return {}
     return {name: furthest for name, note in notes.items() if note.phase < furthest.phase}
 

@@ -40,7 +40,7 @@ from ...values.codes import Coded
 from ...values.quantities import age
 from ..session.duties import Duties
 from ..session.session import Session
-from .host_notes import HostNote, Phase, newest_notes, time_of
+from .host_notes import HostNote, RunPhase, newest_notes, time_of
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
 """The tasks that rebuild a cluster, and their names in messages."""
@@ -175,8 +175,8 @@ def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
 
 def _merged(notes: Mapping[str, HostNote]) -> RestoreNote | None:
     """Merge the notes of one run, from the hosts on which it has come furthest."""
-    phase = max((note.phase for note in notes.values()), default=Phase.ENDED)
-    if phase is Phase.ENDED:
+    phase = max((note.phase for note in notes.values()), default=RunPhase.ENDED)
+    if phase is RunPhase.ENDED:
         return None
     furthest = [note for note in notes.values() if note.phase is phase]
     words = [word for note in furthest for word in note.words]
@@ -186,13 +186,13 @@ def _merged(notes: Mapping[str, HostNote]) -> RestoreNote | None:
     return RestoreNote(
         furthest[0].stamp,
         tuple(notes),
-        done=phase is Phase.DONE,
+        done=phase is RunPhase.DONE,
         renaming_back="renaming-back" in words,
         task=next((word for word in words if word in TASKS), "restore"),
         undone=max(undone_ids, default=0),
         source=origin["source"] if origin else "",
         cluster_id=int(origin["id"], 16) if origin else 0,
-        serving=phase is Phase.SERVING,
+        serving=phase is RunPhase.SERVING,
         backup=untrusted.line(unquote(backup[1]), 100) if backup else "",
         next_run_began=_NEXT_RUN in words,
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...desired.inventory import reader
+from ...desired.inventory.abilities import has_store
 from ...desired.layout import Layout
 from ...engine.change import ChangeRun, Part
 from ...engine.rollout import pending_change
@@ -29,7 +30,7 @@ def close_notes(session: Session) -> None:
     done = [note for note in pending_change.read(state) if note.has_result(cluster, state)]
     pending_change.delete(session, state, done)
     absent = [node.name for node in cluster.nodes if node.name in state.unreachable]
-    if absent and cluster.managed:
+    if absent and has_store(cluster):
         session.ui.warn(
             f"the files on {', '.join(absent)} may still list the former members: run `deploy` once every host is reachable"
         )

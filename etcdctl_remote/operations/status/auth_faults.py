@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...observed.clients.accounts import auth_is_on
@@ -24,7 +25,7 @@ class AuthFindings:
 def ask_about_auth(session: Session) -> AuthFindings:
     """Find that auth is off although the inventory wants it on, or else the old passwords that still work."""
     cluster = session.cluster
-    lacks_store = cluster.managed and session.certs.readable() is None
+    lacks_store = has_store(cluster) and session.certs.readable() is None
     is_on = ask_first_member(session, auth_is_on) if cluster.auth or lacks_store else None
     if is_on is None:
         return AuthFindings(unasked=lacks_store)

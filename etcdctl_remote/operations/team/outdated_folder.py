@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...desired.inventory.abilities import has_store
 from ...engine.rollout import lost_certificates
 from ...engine.session.duties import REBUILT, Duties
 from ...engine.session.session import Session
@@ -11,7 +12,7 @@ from . import inventory_check, store_check
 def advise_catching_up(session: Session) -> str:
     """Say what this folder needs before `start` can set auth and serve the clients; empty if it needs nothing."""
     cluster = session.cluster
-    if not (cluster.managed and (cluster.clients or cluster.auth is not None)):
+    if not (has_store(cluster) and (cluster.clients or cluster.auth is not None)):
         return ""
     if session.access.behind:
         return f"certs/{cluster.name} is an old copy: {store_check.advise(session)}"

@@ -10,7 +10,6 @@ from ...desired.layout import PAUSE_RECORD
 from ...engine.session.session import Session
 from ...etcd_api.gateway import ERRORS, MemberApi, encoded
 from ...observed.member.answers import MEMBERS, TIMEOUT
-from ...observed.member.auth import client_of, user_names
 
 Answer = TypeVar("Answer")
 
@@ -45,6 +44,8 @@ def _has_learner(etcd: MemberApi) -> bool:
 
 
 def _has_second_user(etcd: MemberApi) -> bool:
+    from ...observed.member.auth import client_of, user_names  # noqa: PLC0415 (only with auth)
+
     clients = [client_of(user) for user in user_names(etcd)]
     return len(set(clients)) < len(clients)
 
@@ -54,7 +55,7 @@ def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) 
     connections = session.contact.connections
     if connections is None:
         return None
-    serving = session.observer.last_seen.serving
+    serving = [name for name, seen in dict(session.contact.listening).items() if seen.health.serves_reads]
     for name, host in sorted(session.fleet.hosts.items(), key=lambda item: item[0] not in serving):
         with suppress(*ERRORS):
             address = session.cluster.node(name).bind

@@ -24,7 +24,7 @@ from ....observed.host.owners_files import ROOT, read_files
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
-from ...rollout.host_notes import Phase, check_stamp
+from ...rollout.host_notes import RunPhase, check_stamp
 from ...rollout.restore_state import RestoreNote
 from ...session.session import Session
 
@@ -67,11 +67,11 @@ class Restores:
     """The hosts that were away when the `last` run ended, and still have its file `unfinished`."""
 
     @property
-    def progress(self) -> tuple[int, Phase]:
+    def progress(self) -> tuple[int, RunPhase]:
         """Orders the records of single hosts."""
         if self.unfinished is None:
-            return len(self.ids), Phase.DONE
-        return len(self.ids), Phase.SERVING if self.unfinished.serving else Phase.SWITCHING
+            return len(self.ids), RunPhase.DONE
+        return len(self.ids), RunPhase.SERVING if self.unfinished.serving else RunPhase.SWITCHING
 
     @property
     def ids(self) -> tuple[int, ...]:

@@ -77,7 +77,8 @@ def test_a_killed_restore_is_undone(operator):
 def test_a_killed_undo_is_finished_by_the_next(operator):
     operator.restore()
     for killed in operator.killed_everywhere(Operator.undo):
-        killed.undo()
+        if killed.note():  # otherwise a host has recorded the ending already
+            killed.undo()
         killed.assert_serves("first", "second")
         with pytest.raises(Refused, match="has a record of a restore"):
             killed.undo()
