@@ -5,7 +5,7 @@ None of them may block the way back from a disaster: `start`, `restore` and `rec
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from ...desired.inventory import reader
@@ -15,6 +15,7 @@ from ...engine.rollout import pending_change, restore_state
 from ...engine.rollout.checks.identity import CONTINUE, describe_adoption
 from ...engine.rollout.restore_state import RestoreNote
 from ...engine.session.session import Session
+from ...observed.diagnosis.other_clusters import describe_other_data
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.member.matching import member_of
@@ -49,14 +50,20 @@ def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
     else:
         restores = read_restores(session)
         note = restores.note(state.hosts)
-        for name in restores.returned_hosts:
+        yield from _leftovers(state, restores.returned_hosts)
+    if note and not note.done:
+        yield Coded("restore-unfinished", f"{note} has not finished: {_advise_ending(session, note)}")
+
+
+def _leftovers(state: ClusterState, returned_hosts: Collection[str]) -> Iterator[Coded]:
+    """A host with other data than the cluster is left out, because `start` fails until its member is replaced."""
+    for name, host in state.hosts.items():
+        if name in returned_hosts and not describe_other_data(state, host):
             yield Coded(
                 "restore-leftovers",
                 f"{name} has missed the last steps of a restore: run `start`, which starts whatever is still stopped "
                 "there, and removes the working files",
             )
-    if note and not note.done:
-        yield Coded("restore-unfinished", f"{note} has not finished: {_advise_ending(session, note)}")
 
 
 def _advise_ending(session: Session, note: RestoreNote) -> str:
