@@ -164,3 +164,15 @@ def test_a_colleague_hears_only_of_the_version_after_an_upgrade(tmp_path, monkey
     terminal.return_to(replace(terminal.save(), folder=change.start.folder))
     (line,) = advice_of_status(terminal)
     assert line.startswith("`version` was set to 3.6.18 by ")
+
+
+@pytest.mark.long
+def test_a_removal_stays_ended_when_the_host_with_its_note_returns(tmp_path, monkeypatch):
+    change = begin("remove", tmp_path, monkeypatch)
+    terminal = change.terminal
+    terminal.return_to(first(change.kill_points, "after n1: remove n4"))
+    assert Layout.PENDING_CHANGE in terminal.world.machines["n1"].paths
+    terminal.world.take_away("n1")
+    assert "run `deploy" in terminal.must(change.command).err
+    terminal.world.bring_back("n1")
+    assert advice_of_status(terminal) == []
