@@ -125,14 +125,17 @@ class Operator:
             task(self)
         self.world.budget = None
 
-    def assert_serves(self, *keys):
-        """Assert that every member serves these keys, and that no run is unfinished."""
+    def assert_serves(self, *keys, killed_at_end=False):
+        """Assert that every member serves these keys, and that no run is unfinished.
+
+        A run that was `killed_at_end`, after one host had recorded its ending, leaves its programs to `start`.
+        """
         assert self.world.holds() == [list(keys)] * len(self.world.machines)
         assert self.world.observe().serving.keys() == self.world.machines.keys()
         assert self.note() is None or self.note().done
         if isinstance(self.world, AttachedWorld):
             assert not self.world.stopped_api_servers
-            reported_by_status = read_restores(self.session()).returned_hosts
+            reported_by_status = read_restores(self.session()).returned_hosts if killed_at_end else ()
             assert self.world.tools.keys() <= set(reported_by_status)
 
     def _run(self, duties, operation, *arguments):

@@ -55,9 +55,10 @@ def is_done(operator):
 @pytest.mark.parametrize("size", [1, 3])
 def test_a_killed_restore_is_finished_by_the_next_and_can_then_be_undone(operator):
     for killed in operator.killed_everywhere(Operator.restore):
-        if not is_done(killed):
+        has_ended = is_done(killed)
+        if not has_ended:
             killed.restore()
-        killed.assert_serves("first")
+        killed.assert_serves("first", killed_at_end=has_ended)
         killed.undo()
         killed.assert_serves("first", "second")
 
@@ -77,9 +78,10 @@ def test_a_killed_restore_is_undone(operator):
 def test_a_killed_undo_is_finished_by_the_next(operator):
     operator.restore()
     for killed in operator.killed_everywhere(Operator.undo):
-        if killed.note():  # otherwise a host has recorded the ending already
+        has_ended = killed.note() is None
+        if not has_ended:
             killed.undo()
-        killed.assert_serves("first", "second")
+        killed.assert_serves("first", "second", killed_at_end=has_ended)
         with pytest.raises(Refused, match="has a record of a restore"):
             killed.undo()
 
@@ -88,9 +90,10 @@ def test_a_killed_undo_is_finished_by_the_next(operator):
 def test_a_killed_recovery_is_finished_by_the_next(operator):
     lose_data(operator.world, "n2", "n3")
     for killed in operator.killed_everywhere(Operator.recover):
-        if not is_done(killed):
+        has_ended = is_done(killed)
+        if not has_ended:
             killed.recover()
-        killed.assert_serves("first", "second")
+        killed.assert_serves("first", "second", killed_at_end=has_ended)
 
 
 def test_recover_without_any_data_names_the_restore(operator):
