@@ -1,0 +1,63 @@
+"""A real Patroni through a restore that misses a client's host, and through one that a colleague has to end."""
+
+from __future__ import annotations
+
+import pytest
+import yaml
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import declared_clients, drive, folders, patroni_pair
+from tests.cluster.compatibility import advice_codes
+from tests.cluster.follow_advice import follow
+from tests.cluster.killing import CUT, KILLED
+from tests.lab import faults
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
+
+PATIENT = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
+"""Timeouts for Patroni that outlast the switch to the new data."""
+RESTORE = ("restore", "--from", "latest")
+
+
+def recorded_pauses(lab):
+    return execute(lab.nodes[0], "etcdctl.sh get --prefix /etcdctl-remote/paused")
+
+
+def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_factory, programs):
+    lab = lab_factory(2)
+    host = lab.node("n2")
+    drive.name_only(lab, "n1")
+    drive.shorten_connect_timeout(lab)
+    with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=PATIENT) as pair:
+        declared = yaml.safe_load(lab.inventory.read_text())["clients"]
+        web = {"kind": "gateway", "hosts": {"web1": host.address}, "prefix": "/app/"}
+        declared_clients.declare(lab, True, **declared, web=web)
+        drive.deploy(lab)
+        drive.must(lab, "backup")
+        faults.power_off(host)
+        with pair.keeping("pg1", running=False):
+            done = drive.run(lab, *RESTORE, "--confirm", lab.name)
+        assert done.code == 1, done
+        drive.assert_line(done, "has finished", "a second restore would lose the writes since")
+        assert not recorded_pauses(lab)
+
+        faults.power_on(host)
+        with pair.keeping("pg1"):
+            drive.deploy(lab)
+        assert advice_codes(lab) == []
+
+
+def test_an_outdated_folder_shows_the_pause_of_a_killed_restore(lab_factory, programs, tmp_path):
+    lab = lab_factory(1)
+    with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=PATIENT) as pair:
+        drive.must(lab, "backup")
+        outdated = folders.copy(lab, tmp_path / "colleague")
+        drive.must(lab, "rotate-certs", "--passwords", "-y")
+        with pair.keeping("pg1", running=False):
+            words = (*RESTORE, "--confirm", lab.name)
+            killed = drive.run(lab, "all", "record * that the data is in place", "after", *words, program=CUT)
+            assert killed.code == KILLED, killed
+            assert {"restore-unfinished", "patroni-paused", "store-outdated"} <= set(advice_codes(outdated))
+            drive.must(outdated, "certs.restore", "--from-hosts")
+            assert follow(outdated) == ["start"]
+        assert not recorded_pauses(lab)
