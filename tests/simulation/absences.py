@@ -18,7 +18,7 @@ from tests.simulation.endings import (
 )
 from tests.simulation.terminal import Answer, Moment
 
-ONCE_IT_IS_BACK = ("reachable", "when that is fixed", "once all members are healthy")
+ONCE_IT_IS_BACK = ("reachable", "when that is fixed", "fix that, or", "once all members are healthy")
 """The words with which a message puts off its command until the host has returned."""
 GIVING_UP = "lost permanently"
 """The words before the advice for a host that does not return. Here it does."""
@@ -86,6 +86,8 @@ class Absence:
                 self._look()
                 self.put_off += commands_in(filter(_is_put_off, f"{answer.out}{answer.err}".splitlines()))
             lines = _error_lines(answer) or self.unfinished
+            if answer.code and command in commands_in(filter(_is_put_off, lines[:1])):
+                return
 
 
 def _is_put_off(line: str) -> bool:

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 
 from ...desired.etcd import advisories, upgrade_path
 from ...desired.inventory.model import Version
@@ -52,7 +53,8 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     release_change.refuse_unsafe_change(desired, state)
     refuse_lost_revocations(desired, state)
     if fallback := find_stranded(session, change, state, newest):
-        return put_back_stranded(session, consent, change, fallback)
+        resume = partial(downgrade, session, consent, newest, exact=exact)
+        return put_back_stranded(session, consent, change, fallback, resume)
     running = release_change.require_running_releases(cluster, state)
     if exact and max(running.values()).line == newest.line:
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))

@@ -2,7 +2,7 @@
 
 The run that restarted the member tries the rollback, once. If that run was killed, `replace-node` fixes the member. A later
 run rolls the member back only if `replace-node` cannot help: without a quorum, during a downgrade, and for the last
-member on the old minor version.
+member on the old minor version. It also rolls back a host that has booted between the writes of its links and its unit.
 
 The previous version can start only until the cluster version changes. A member that runs but reaches no peer is
 left as it is, because another version would not open its ports. So is a member whose host is shutting down.
@@ -10,6 +10,7 @@ left as it is, because another version would not open its ports. So is a member 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
@@ -75,6 +76,7 @@ def put_back(session: Session, change: ReleaseChange, way_back: Fallback, proble
             rerun=True,
         ) from problem
     _start_old(session, change, way_back, state, problem)
+    raise _rolled_back(way_back, problem) from problem
 
 
 def find_stranded(
@@ -91,7 +93,15 @@ def find_stranded(
     is_last = all(
         version.line != way_back.old.line for version in installed_versions(change.cluster, state).values()
     )
-    return way_back if is_last and not _why_too_late(_observe(session, change, way_back), way_back) else None
+    if not (is_last or _is_half_written(state, way_back)):
+        return None
+    return None if _why_too_late(_observe(session, change, way_back), way_back) else way_back
+
+
+def _is_half_written(state: ClusterState, way_back: Fallback) -> bool:
+    """Whether a host has the links of the new version, and still the unit of the old one."""
+    unit = state.hosts[way_back.node].paths.get(Layout.UNIT)
+    return unit is not None and way_back.spec.digest in (unit.text or "")
 
 
 def _find_failing_member(change: ReleaseChange, state: ClusterState, target: Version) -> Fallback | None:
@@ -106,29 +116,37 @@ def _find_failing_member(change: ReleaseChange, state: ClusterState, target: Ver
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
         downgrading = target <= version or version_conditions.downgrade_target(state)
-        allowed = old < version or (old > version and downgrading)
-        if failed and allowed and str(old) in host.releases:
-            return Fallback(version, old, change.spec(old, state, node))
+        if failed and old != version and str(old) in host.releases:
+            way_back = Fallback(version, old, change.spec(old, state, node))
+            if old < version or downgrading or _is_half_written(state, way_back):
+                return way_back
     return None
 
 
-def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, way_back: Fallback) -> Plan:
-    """Show the rollback plan for a stranded member and ask. Unless it is a dry run, the run ends with the result."""
+def put_back_stranded(
+    session: Session, consent: Consent, change: ReleaseChange, way_back: Fallback, resume: Callable[[], Plan]
+) -> Plan:
+    """Show the rollback plan for a stranded member and ask.
+
+    If the new version has failed, the run ends with the result. If its host has only booted before all files of that
+    version were written, there is no cause to fix, and the run goes on with `resume`.
+    """
+    node = way_back.node
     state = _observe(session, change, way_back)
     refuse_unreachable(state)
-    note = f"{way_back.node} does not start with etcd {way_back.new} and will be rolled back. Afterwards, {RERUN}"
-    rollback = replace(plan(change, way_back, state), notes=(note,))
+    is_half_written = _is_half_written(state, way_back)
+    note = f"{node} does not start with etcd {way_back.new} and will be rolled back"
+    rollback = plan(change, way_back, state)
+    rollback = replace(rollback, notes=(note if is_half_written else f"{note}. Afterwards, {RERUN}",))
     change = replace(change, agreed=risks(rollback))
-    problem = Failed(f"`logs --node {way_back.node}` shows why")
-    carry_out(
-        session,
-        consent,
-        rollback,
-        state,
-        lambda ready: _start_old(ready, change, way_back, state, problem),
-        canary=False,
-    )
-    return rollback
+    problem = Failed(f"`logs --node {node}` shows why")
+
+    def run(ready: Session) -> None:
+        _start_old(ready, change, way_back, state, problem)
+        if not is_half_written:
+            raise _rolled_back(way_back, problem)
+
+    return resume() if carry_out(session, consent, rollback, state, run, canary=False) else rollback
 
 
 def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan:
@@ -148,8 +166,8 @@ def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan
 
 def _start_old(
     session: Session, change: ReleaseChange, way_back: Fallback, state: ClusterState, problem: Problem
-) -> NoReturn:
-    """Restart the member with its former release, and end the run with both results."""
+) -> None:
+    """Restart the member with its former release. If that fails too, end the run with both results."""
     node = way_back.node
     new = way_back.new
     old = way_back.old
@@ -167,11 +185,15 @@ def _start_old(
             RERUN if serves else _advice(change, state, node),
             rerun=True,
         ) from problem
-    raise Failed(
-        f"{node} was rolled back to {old} and is healthy. It did not come back with etcd {new}: {problem.message}",
+
+
+def _rolled_back(way_back: Fallback, problem: Problem) -> Failed:
+    return Failed(
+        f"{way_back.node} was rolled back to {way_back.old} and is healthy. It did not come back with etcd "
+        f"{way_back.new}: {problem.message}",
         f"fix the cause, then {RERUN}",
         rerun=True,
-    ) from problem
+    )
 
 
 def _start_new(session: Session, change: ReleaseChange, way_back: Fallback) -> bool:

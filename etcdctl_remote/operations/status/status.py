@@ -52,6 +52,8 @@ from .write_trial import write_faults
 
 IN_PASSING = ("even-voters", "schedule-incomplete")
 """The codes of faults that a member change has on its way, and mends at its end."""
+LEFTOVERS = ("restore-leftovers", "version-change-unfinished")
+"""The codes of unfinished changes that no other advice shows."""
 SLOW_EVENTS = 10
 """So many slow events in a minute are worth a note. A few are normal, for example after a start."""
 
@@ -179,7 +181,7 @@ def _with_open_changes(
     state = found.state
     advice += (
         *found.auth.faults,
-        *(change for change in found.unfinished if change.code == "restore-leftovers"),
+        *(change for change in found.unfinished if change.code in LEFTOVERS),
     )
     if _is_restoring(found.unfinished):
         advice = advise_during_restore(cluster, state, advice)

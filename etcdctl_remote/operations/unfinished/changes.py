@@ -21,13 +21,14 @@ from ...observed.diagnosis.status_advice import advise_one_version, downgrade_no
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, coded
+from ...values.quantities import enumerated
 from ..patroni.resume import still_paused
 from ..team.ca_keys import pending_lockout
 from ..team.inventory_check import version_was_changed_elsewhere
 from ..team.outdated_folder import advise_catching_up
 from .in_store import ca_replacement
 from .passwords import password_changes
-from .traces import has_left_inventory_version, versions_on_hosts
+from .traces import has_left_inventory_version, other_versions_at_next_start, versions_on_hosts
 
 
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
@@ -115,6 +116,13 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
         advice = advise_one_version(versions.values(), cluster.version)
         yield Coded(
             "mixed-versions", f"a change of etcd's version ({by_node}): {_precondition(state)}{advice}"
+        )
+    elif linked := other_versions_at_next_start(cluster, state):
+        starts = enumerated(f"{node} would start {release}" for node, release in linked.items())
+        yield Coded(
+            "version-change-unfinished",
+            f"a change of etcd's version has not finished, and {starts} the next time: {_precondition(state)}run "
+            f"`deploy`, which puts {cluster.version} back",
         )
 
 

@@ -24,6 +24,17 @@ def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Ve
     return {host.node: version for host in members if (version := version_of(cluster.paths.etcd, host))}
 
 
+def other_versions_at_next_start(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
+    """Return the version that a member's link leads to, where the member still runs another one of our releases."""
+    linked = {}
+    for name, host in state.hosts.items():
+        link = host.paths.get(cluster.paths.etcd)
+        release = Layout.release_of(link.target or "") if link else None
+        if release and Layout.release_of(host.unit.program or "") not in (None, "", release):
+            linked[name] = release
+    return linked
+
+
 def has_left_inventory_version(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether the inventory's version is still installed, but no member has it: a task writes the inventory last."""
     in_use = versions_on_hosts(cluster, state).values()
@@ -37,5 +48,6 @@ def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
         or any(member.learner for member in state.members)
         or len(set(versions_on_hosts(cluster, state).values())) > 1
         or has_left_inventory_version(cluster, state)
+        or other_versions_at_next_start(cluster, state)
         or downgrade_target(state)
     )
