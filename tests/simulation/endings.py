@@ -250,7 +250,8 @@ class Change:
         refused = []
         while (answer := self.terminal.run(command)).code:
             refused.append(command)
-            lines = answer.err[answer.err.rfind("error:") :].splitlines()
+            _, failed, error = answer.err.rpartition("error:")
+            lines = [line for line in error.splitlines() if failed or "when that is fixed" in line]
             advised = commands_in(sorted(lines, key=lambda line: not line.lstrip().startswith("→")))
             assert advised, f"`{command}` fails, and names no command"
             command = advised[0]

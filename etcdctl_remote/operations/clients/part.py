@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ...engine import tokens
@@ -16,6 +16,7 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
 from .deliver import STEPS, deliver, departed, forecast, survey
+from .planner import PASSWORD_NOT_ACCEPTED
 from .state import Place, is_absent, observe_directories
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
@@ -57,7 +58,8 @@ class ClientsPart(Part):
         has_work = _has_clients_or_auth(self._session) if change.asked else bool(shown)
         if not has_work:
             change.holds_rebuild_open |= shown.incomplete and not self._lacks_only_absent_hosts(shown)
-            return shown
+            advice = [f"when that is fixed, {_advise_finishing(self._job)}"] if shown.left_out else []
+            return shown.with_notes(advice)
         behind = _finish(allow_announced(change.confirm(self, plan), *announced_steps), self._job)
         change.holds_rebuild_open |= not all(map(is_absent, behind.values()))
         return _with_result(_without_served(shown, behind), behind, self._job)
@@ -105,8 +107,9 @@ def _finish(session: Session, job: Job) -> Mapping[Place, str]:
         ) from problem
 
 
-def _advise_finishing(job: Job) -> str:
-    return f"run `{'deploy' if job.sets_auth else 'rotate-certs'}`, which finishes the clients' part"
+def _advise_finishing(job: Job, reasons: Collection[str] = ()) -> str:
+    needs_users = job.sets_auth or PASSWORD_NOT_ACCEPTED in reasons
+    return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
 
 
 def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
@@ -123,7 +126,7 @@ def _with_result(shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:
     """Add the places that turned out to stay behind. The task then exits with 1."""
     newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
-    advice = [f"when that is fixed, {_advise_finishing(job)}"] if behind else []
+    advice = [f"when that is fixed, {_advise_finishing(job, behind.values())}"] if behind else []
     return shown.then(
         Plan("", notes=(*notes, *advice), left_out=tuple(newly_behind), incomplete=bool(behind))
     )

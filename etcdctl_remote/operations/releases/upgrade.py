@@ -74,7 +74,9 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     release_change.refuse_unsafe_change(desired, state)
     refuse_lost_revocations(desired, state)
     if fallback := find_stranded(session, change, state, target):
-        return put_back_stranded(session, consent, change, fallback, lambda: upgrade(session, consent, request))
+        return put_back_stranded(
+            session, consent, change, fallback, lambda: upgrade(session, consent, request)
+        )
     running = release_change.require_running_releases(cluster, state)
     releases = upgrade_path.find_upgrade_path(running, target, back=request.older_patch)
     refuse_unfit_inventory(cluster.source, releases)
