@@ -86,7 +86,7 @@ class Absence:
                 self._look()
                 self.put_off += commands_in(filter(_is_put_off, f"{answer.out}{answer.err}".splitlines()))
             lines = _error_lines(answer) or self.unfinished
-            if answer.code and command in commands_in(filter(_is_put_off, lines[:1])):
+            if answer.code and any(map(_is_put_off, lines[:1])):
                 return
 
 
