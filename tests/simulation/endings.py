@@ -250,8 +250,9 @@ class Change:
         refused = []
         while (answer := self.terminal.run(command)).code:
             refused.append(command)
-            _, failed, error = answer.err.rpartition("error:")
-            lines = [line for line in error.splitlines() if failed or "when that is fixed" in line]
+            if "; left out: " in answer.out:  # it has done its work, and `status` names the rest
+                break
+            lines = answer.err[answer.err.rfind("error:") :].splitlines()
             advised = commands_in(sorted(lines, key=lambda line: not line.lstrip().startswith("→")))
             assert advised, f"`{command}` fails, and names no command"
             command = advised[0]

@@ -79,6 +79,8 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
         )
     running = release_change.require_running_releases(cluster, state)
     releases = upgrade_path.find_upgrade_path(running, target, back=request.older_patch)
+    if not releases and _has_former_unit(change, state, target):
+        releases = (target,)
     refuse_unfit_inventory(cluster.source, releases)
     refuse_status_denied(session, state, releases)
 
@@ -107,6 +109,14 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
         if usage:
             _tell_paused_patroni(session)
     return whole_plan if finished else _paused(whole_plan)
+
+
+def _has_former_unit(change: ReleaseChange, state: ClusterState, target: Version) -> bool:
+    """Whether a host has booted into the new version before it got that version's unit."""
+    former = change.cluster.version
+    return former != target and any(
+        host.unit.digest == change.spec(former, state, name).digest for name, host in state.hosts.items()
+    )
 
 
 def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
