@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from etcdctl_remote.lab.releases import FOR_TESTS
 
-from . import wrong_files, wrong_hosts, wrong_settings
+from . import wrong_files, wrong_hosts, wrong_owners, wrong_settings, wrong_syntax, wrong_units
 from .certificates import Certificate
 from .mistake import MILD, Mistake
 from .setups import CA_NAME, Host, working
@@ -51,7 +51,7 @@ def example():
 
 def derived(setups):
     first, second, *_ = setups.values()
-    sources = (wrong_settings, wrong_files, wrong_hosts)
+    sources = (wrong_settings, wrong_files, wrong_hosts, wrong_units, wrong_syntax, wrong_owners)
     return [mistake for source in sources for mistake in source.mistakes(first, second)]
 
 

@@ -17,7 +17,7 @@ from tests.waiting import until
 from . import oracle
 from .certificates import CLIENT, Certificate, key_pem
 from .setups import CA, CA_NAME, DATA, USER, File, Host, key_of, working
-from .styles import UNIT, all_files
+from .styles import PROGRAM, UNIT, all_files
 
 # Names are looked up only in /etc/hosts, so that no question for an unknown name leaves the lab.
 PREPARE = """set -e; useradd -r -U "$1"; ip address replace "$2/24" dev eth0
@@ -26,10 +26,12 @@ LINK_PROGRAMS = """set -e; rm -f /usr/local/bin/etcd*
 find /opt/etcd -type f -name 'etcd*' -perm -100 -exec ln -t /usr/local/bin {} +; rm -r /opt/etcd"""
 WIPE = f"""systemctl stop --no-block etcd planted; systemctl kill -s KILL etcd; systemctl stop etcd planted
 systemctl reset-failed; iptables -w -F INPUT; iptables -w -F OUTPUT
-rm -rf /etc/etcd {DATA} {UNIT} /var/lib/etcdctl-remote
+rm -rf /etc/etcd {DATA} {UNIT} /var/lib/etcdctl-remote; chmod 755 {PROGRAM}
 journalctl -q --sync; journalctl -q --rotate --vacuum-time=1us; :"""
 UNPACK = 'set -e; echo "$1" | base64 -d | tar -C / -xpf -; shift; rm -f "$@"'
 OWN_DATA = f'install -d -m 700 {DATA}; chown "$1:" {DATA}'
+# `enable` also reloads. systemd refuses to start a unit that it could not read, which the oracle then notices.
+START = "systemctl enable -q etcd; systemctl start --no-block etcd; :"
 CLOSE = 'iptables -w -A INPUT -p tcp --dport "$1" -j "$2"'
 LISTEN = (
     "$s = IO::Socket::INET->new(LocalPort => shift, Listen => 9, ReuseAddr => 1) or die; 1 while $s->accept"
@@ -122,7 +124,7 @@ class HandMade:
             execute(node, CLOSE, port, target)
         for port in setup.taken:
             _take(node, port)
-        execute(node, "systemctl enable -q etcd && systemctl start --no-block etcd")  # `enable` also reloads
+        execute(node, START)
 
 
 @contextmanager

@@ -98,7 +98,7 @@ def _unit_state(node):
     state = dict(line.split("=") for line in execute(node, UNIT_STATE).split())
     if state["SubState"] == "running":
         return "ready"
-    has_ended = state["SubState"] in ("auto-restart", "failed") or state["NRestarts"] != "0"
+    has_ended = state["SubState"] in ("auto-restart", "failed", "dead") or state["NRestarts"] != "0"
     return "ended" if has_ended else "starting"
 
 

@@ -64,6 +64,8 @@ class Setup:
     data_owner: str = USER
     commands: tuple = ()
     """What root runs on the host before etcd starts."""
+    slips: dict = field(default_factory=dict)
+    """By the path of the unit or the settings: a pattern in its text, and what replaces it."""
 
     def with_settings(self, changes):
         """Return the setup with other settings; None removes one."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import yaml
 
 from .setups import USER, File
@@ -43,6 +45,9 @@ def all_files(setup, style):
         lines.append(f"ExecStart={PROGRAM} --config-file {CONFIG}")
         texts[CONFIG] = _config(setup.settings)
     texts[UNIT] = _unit([*lines, *setup.options])
+    for path, (pattern, replacement) in setup.slips.items():
+        texts[path], count = re.subn(pattern, replacement, texts[path])
+        assert count, f"{path} has no {pattern}"
     return setup.files | {path: File(text.encode()) for path, text in texts.items()}
 
 
