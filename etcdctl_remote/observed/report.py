@@ -10,8 +10,10 @@ from ..desired.inventory.model import ClusterSpec
 from ..values.codes import Coded
 from .data.copies import CopyRanking
 from .diagnosis.faults import Fault, diagnose, member_of_row
+from .diagnosis.finding import StatusFinding
 from .diagnosis.first_identity import keeps_first_identity
 from .diagnosis.split import describe_split
+from .diagnosis.start_obstacles import fails_to_start
 from .diagnosis.status_advice import advise, version_key
 from .health import StatusRow
 from .member.member_state import CORRUPT
@@ -45,7 +47,7 @@ class Status:
     tolerates: int | None
     """How many more voters may be lost; -1 if writes have stopped, None if unknown."""
     members: tuple[StatusRow, ...]
-    advice: tuple[Coded, ...] = ()
+    findings: tuple[StatusFinding, ...] = ()
     unhealthy: tuple[str, ...] = ()
     """The members that are unhealthy, or would not start again, and the nodes that the cluster has lost."""
     alarms: tuple[str, ...] = ()
@@ -61,6 +63,14 @@ class Status:
     """The copies of the data; looked for only if the data is in doubt."""
     links: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """How far a new connection gets from each member to each other one; empty unless one fails."""
+
+    not_starting: tuple[str, ...] = ()
+    """The members whose last start has failed."""
+
+    @property
+    def advice(self) -> tuple[Coded, ...]:
+        """Each finding as one line."""
+        return tuple(finding.sentence for finding in self.findings)
 
     @property
     def state(self) -> State:
@@ -92,8 +102,9 @@ def status(
         split=bool(describe_split(state)),
         tolerates=None if _unseen_quorum(cluster, state) else state.tolerates,
         members=members,
-        advice=advise(cluster, state, rows=members, served=served, pending=pending, explained=explained),
+        findings=advise(cluster, state, rows=members, served=served, pending=pending, explained=explained),
         unhealthy=_unhealthy(cluster, state, members),
+        not_starting=tuple(name for name, host in state.hosts.items() if fails_to_start(host)),
         alarms=tuple(sorted({kind for kinds in alarms_by_member(state).values() for kind in kinds})),
     )
 

@@ -15,6 +15,8 @@ class Coded(str):
     """
 
     code: str
+    fix = ""
+    """The end of the sentence that says what to do; empty if it was not told apart."""
 
     def __new__(cls, code: str, sentence: str) -> Coded:
         """Take the code first, so that a long sentence does not hide it."""
@@ -25,6 +27,12 @@ class Coded(str):
     def reworded(self, sentence: str) -> Coded:
         """Return another sentence with the same code."""
         return type(self)(self.code, sentence)
+
+    def with_fix(self, fix: str, joint: str = "; ") -> Coded:
+        """Return this sentence followed by what to do."""
+        advice = self.reworded(f"{self}{joint}{fix}")
+        advice.fix = fix
+        return advice
 
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]
         return self.code, str(self)

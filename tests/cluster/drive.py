@@ -55,6 +55,9 @@ ERROR = {"error", "error_code", "hint", "hosts", "host_codes"}
 
 _NEED_NO_INVENTORY = ("init", "lab.", "salvage", "overview")
 _TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(_NEED_NO_INVENTORY))
+_BLOCK = re.compile(r"(?<=\n\n)→ .*(?:\n  .*)*")
+_STRAY = re.compile(r"Enter PEM pass phrase|^\S+\.py:[0-9]+: \w*Warning: ", re.M)
+"""What our libraries print by themselves."""
 _PRINTED = re.compile(rf"`(?:{_TASKS})(?: -[^`]*)?`")
 
 # One line for each path: type, permissions, modification time, and checksum or link target. Files above 1 MiB (programs,
@@ -172,7 +175,15 @@ def finish(process: Started, timeout: float = 4 * PATIENCE) -> Done:
         raise AssertionError(f"still running after {timeout:.0f} s\n{out}\n{err}") from None
     done = Done(process.returncode, out, err, time.monotonic() - began)
     assert_no_leak(process.inventory, process.temporary, done)
-    return done if process.released else without_inventory(process.inventory, done)
+    if process.released:
+        return done
+    done = without_inventory(process.inventory, done)
+    return replace(done, out=unfolded(done.out))
+
+
+def unfolded(text: str) -> str:
+    """Put each block of `status` on one line, so that a test can ask for words that belong together."""
+    return _BLOCK.sub(lambda block: " ".join(re.sub(r"\n  fix ", " ", block[0]).split()), text)
 
 
 def without_inventory(inventory: Path, done: Done) -> Done:
@@ -185,6 +196,7 @@ def without_inventory(inventory: Path, done: Done) -> Done:
 
 def assert_no_leak(inventory: Path, temporary: Path, done: Done) -> None:
     """Assert that a run has leaked no private key, and has removed its temporary files unless it was killed."""
+    assert not _STRAY.search(f"{done.out}\n{done.err}"), done
     journal = beside(inventory)
     keys = secrets.Keys.below(inventory.parent / "certs")
     noted = journal.read_bytes() if journal.is_file() else b""

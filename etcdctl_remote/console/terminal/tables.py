@@ -13,6 +13,7 @@ from statistics import median_low
 
 from .clean import one_line
 from .lines import broken_path, visible, wrapped
+from .output import Renderable
 from .style import Paint
 
 GAP = "  "
@@ -41,7 +42,7 @@ class Table:
     """The headings of the columns that a narrow terminal leaves out, in that order."""
     paths: str | None = None
     """The heading of a column of paths, which have no spaces at which they could wrap."""
-    followed_by: Table | None = None
+    followed_by: Renderable | None = None
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         """Render; a column in which every cell is empty is left out."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from string import ascii_uppercase
 
@@ -15,7 +15,7 @@ OLDER_SHOWN = 3
 """How many copies of each history the table has, besides the members."""
 
 
-def copies_table(ranking: CopyRanking, below: Sequence[Cell] = ()) -> Table:
+def copies_table(ranking: CopyRanking) -> Table:
     """Show the copies, the best first. Several histories each get a letter, and their own best."""
     rows = [
         _row(ranking, history, copy, number)
@@ -27,7 +27,7 @@ def copies_table(ranking: CopyRanking, below: Sequence[Cell] = ()) -> Table:
         after.append(Cell("Copies of different histories cannot be compared by their revisions.", "dim"))
     if hidden := len(ranking.copies) - len(rows):
         after.append(Cell(f"Not shown: {counted(hidden, 'older backup')}.", "dim"))
-    return Table(HEADINGS, tuple(rows), after=(*after, *below), optional=(">AGE",))
+    return Table(HEADINGS, tuple(rows), after=tuple(after), optional=(">AGE",))
 
 
 def _shown(history: CopyHistory) -> Iterator[DataCopy]:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ...observed.data.copies import CopyRanking
 from ...observed.data.quota import NEARLY_FULL_SHARE
 from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, ordered
 from ...observed.report import Status
-from ...values.quantities import counted, size
+from ...values.quantities import counted, enumerated, size
+from ..terminal.output import Renderable
 from ..terminal.tables import GAP, Cell, Table
 from .copies import copies_document, copies_table
+from .findings import blocks_of, findings_document
 from .health import error_fields
 
 if TYPE_CHECKING:
@@ -47,11 +49,13 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
-    advice = [Cell(f"→ {line}", "yellow") for line in status.advice]
-    below = copies_table(status.copies or CopyRanking(), advice) if advice or status.copies else None
+    blocks = blocks_of(status.findings)
+    below: Renderable | None = blocks if blocks.blocks else None
+    if status.copies:
+        below = replace(copies_table(status.copies), followed_by=below)
     return Table(
         HEADINGS,
-        tuple(_status_row(row) for row in status.members),
+        _without_unknown_columns([_status_row(row) for row in status.members]),
         before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
         after=(*endpoints, *changed, _tolerance(status)),
         followed_by=_links_table(status, below) if status.links else below,
@@ -59,7 +63,13 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     )
 
 
-def _links_table(status: Status, below: Table | None) -> Table:
+def _without_unknown_columns(rows: list[tuple[Cell | str, ...]]) -> tuple[tuple[Cell | str, ...], ...]:
+    """Empty the columns in which no member has a value, so that the table leaves them out."""
+    known = [any(cell not in ("-", Cell("-")) for cell in column) for column in zip(*rows, strict=True)]
+    return tuple(tuple(cell if shown else "" for cell, shown in zip(row, known, strict=True)) for row in rows)
+
+
+def _links_table(status: Status, below: Renderable | None) -> Table:
     """Show how far a new connection gets from each member to each other one."""
     sources = dict.fromkeys(
         row.name for row in status.members if any(row.name == source for source, _ in status.links)
@@ -82,17 +92,23 @@ def _state(status: Status) -> str:
     if status.state == "unknown":
         return f"{status.cluster} cannot be checked: it may be healthy or down"
     if status.tolerates == -1:
-        return (
-            f"{status.cluster} is down{': the members cannot connect to each other' if status.links else ''}"
-        )
+        why = "the members cannot connect to each other" if status.links else _not_starting(status)
+        return f"{status.cluster} is down{f': {why}' if why else ''}"
     if status.revision_fell:
         return f"{status.cluster} is {status.state}: its revision has fallen, so data is missing"
     if status.writes_fail:
         return f"{status.cluster} is down: it answers reads, but takes no writes"
     if status.alarms:
         return f"{status.cluster} is {status.state}: writes are refused"
+    if status.unhealthy and set(status.unhealthy) == set(status.not_starting):
+        return f"{status.cluster} is {status.state}: {_not_starting(status)}"
     needs = f": see {', '.join(status.unhealthy)} below" if status.unhealthy else ""
     return f"{status.cluster} is {status.state}{needs}"
+
+
+def _not_starting(status: Status) -> str:
+    names = status.not_starting
+    return f"{enumerated(names)} {'does' if len(names) == 1 else 'do'} not start" if names else ""
 
 
 def _headline(status: Status) -> str:
@@ -198,6 +214,7 @@ def status_document(status: Status) -> dict[str, object]:
         ],
         "advice": list(status.advice),
         "advice_codes": [line.code for line in status.advice],
+        "findings": findings_document(blocks_of(status.findings)),
         "last_change": status.last_change and _last_change(status.last_change),
         **copies,
         **({"connections": links} if links else {}),

@@ -23,6 +23,8 @@ HOMES = ("/home", "/root", "/run/user")
 OPTIONS = (*LISTS, "PrivateTmp", "ProtectHome")
 """All options that matter. ProtectSystem does not: each directory that etcd writes to is in ReadWritePaths."""
 _TRUE = ("1", "yes", "y", "true", "t", "on")
+_SYSTEM = {**dict.fromkeys(_TRUE, ("/usr", "/boot")), "full": ("/usr", "/boot", "/etc"), "strict": ("/",)}
+"""What each value of ProtectSystem makes read-only."""
 
 
 @dataclass(frozen=True)
@@ -59,6 +61,20 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
         return mounts[-1]
     # Of two lines for the same path the stricter one counts, and our `ReadWritePaths` line is for exactly this path.
     return next((rule for rule in enclosing if writes and rule.path == path and rule.reads), None)
+
+
+def hiding_option(path: str, options: Mapping[str, Sequence[str]]) -> str:
+    """Name the option that hides a path in any unit; empty if none does."""
+    rule = restriction(path, options, writes=False)
+    return rule.option if rule and not rule.option.startswith("Bind") else ""
+
+
+def protecting_option(path: str, options: Mapping[str, Sequence[str]]) -> str:
+    """Name the option that makes a path read-only in any unit, once a write has shown that it is."""
+    if any(_within(path, outer) for outer in _words(options.get("ReadOnlyPaths", ()))):
+        return "ReadOnlyPaths"
+    protected = _SYSTEM.get(_last(options, "ProtectSystem"), ())
+    return "ProtectSystem" if any(_within(path, outer) for outer in protected) else ""
 
 
 def _within(path: str, outer: str) -> bool:

@@ -11,6 +11,7 @@ from ...observed.connectivity.evidence import ConnectionEvidence
 from ...observed.connectivity.gather import gather
 from ...observed.connectivity.setup import Port, Subject
 from ...observed.connectivity.verdict import find_causes
+from ...observed.diagnosis.finding import Layer, StatusFinding
 from ...observed.diagnosis.remedies import OURS, Wording, wording_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded
@@ -31,7 +32,11 @@ class Connectivity:
 
     def advice(self, causes: Collection[ConnectionCause] | None = None) -> tuple[Coded, ...]:
         """Say these causes, or else all, each once."""
-        return tuple(wording.advice(self.evidence, self.causes if causes is None else causes, self.wording))
+        chosen = self.causes if causes is None else causes
+        return tuple(finding.advice for finding in self.findings(chosen, Layer.CONNECTION))
+
+    def findings(self, causes: Collection[ConnectionCause], layer: Layer) -> list[StatusFinding]:
+        return list(wording.findings(self.evidence, causes, self.wording, layer))
 
     def by_node(self, causes: Collection[ConnectionCause]) -> dict[str, str]:
         """Say these causes for each node by itself."""

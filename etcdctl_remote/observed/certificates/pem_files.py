@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import re
 import ssl
+import warnings
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -21,10 +22,14 @@ from cryptography.hazmat.primitives.serialization import (
     PrivateFormat,
     load_der_private_key,
 )
+from cryptography.utils import CryptographyDeprecationWarning
 
 from ...pki.authority import Credential
 from ...pki.inspect import Leaf, read_leaf, without_extensions
 from ...values.secret import Secret
+
+# A host's certificates may break rules that Go ignores. Debian's bundle has CAs with the serial number 0.
+warnings.filterwarnings("ignore", category=CryptographyDeprecationWarning)
 
 _BLOCK = re.compile(rb"-----BEGIN ([A-Z ]+)-----([^-]+)-----END \1-----")
 _UNREADABLE = (

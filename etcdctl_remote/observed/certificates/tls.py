@@ -161,7 +161,7 @@ def _load_credential(context: ssl.SSLContext, own: Credential) -> None:
         with os.fdopen(os.memfd_create("pair"), "wb") as stream:
             stream.write(own.certificate_pem + own.key_pem.reveal)
             stream.flush()
-            context.load_cert_chain(f"/proc/self/fd/{stream.fileno()}")
+            context.load_cert_chain(f"/proc/self/fd/{stream.fileno()}", password=b"")  # or OpenSSL asks
         return
     password = secrets.token_hex().encode()
     key = load_pem_private_key(own.key_pem.reveal, None)

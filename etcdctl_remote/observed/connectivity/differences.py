@@ -5,14 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ...values import untrusted
 from ...values.quantities import enumerated
+from ..diagnosis.log_reader import quoted
+from ..member.log_secrets import is_shown
 from .setup import MemberSetup
 
 _SHARED = ("initial-cluster", "initial-cluster-token")
 """The flags that must be the same on all members, letter for letter."""
-_SECRET = ("discovery", "auth-token")
-"""How the names of the flags begin whose value may hold a secret."""
 
 
 def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
@@ -50,7 +49,7 @@ def value_of(setup: MemberSetup, flag: str) -> str:
     """Quote a setting. Backticks would make it look like a command of ours."""
     if flag not in setup.flags:
         return "not set"
-    return "set" if flag.startswith(_SECRET) else untrusted.line(setup.flags[flag], 300).replace("`", "'")
+    return quoted(setup.flags[flag], 300) if is_shown(flag) else "set"
 
 
 def places(setup: MemberSetup, flags: Iterable[str]) -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from ...pki.inspect import Leaf
 from ...pki.profiles import Address
 from ..diagnosis.log_reader import LogComplaint
-from ..diagnosis.start_obstacles import RETRY
+from ..diagnosis.start_obstacles import fails_to_start
 from ..member.member_state import Member
 from ..state import EMPTY_DATABASE, Data, HostState
 from .attempt import BLOCKED, Reach, Reply
@@ -58,11 +58,7 @@ class MemberFacts:
 
     @property
     def exits(self) -> bool:
-        """Whether its last start has failed, and no later one has got further."""
-        unit = self.observed.unit
-        failure = self.observed.failure
-        got_further = self.observed.health.ok or (unit.running and (unit.age or 0) > RETRY and self.has_data)
-        return failure is not None and failure.ended and not got_further
+        return fails_to_start(self.observed)
 
     @property
     def runs(self) -> bool:

@@ -1,7 +1,6 @@
 """Rules about a member that does not start, or has started as another cluster. Pure.
 
-etcd names what it rejects. So one rule finds the settings that its last words mention, or in which the member differs
-from the others, and says where they stand.
+etcd names what it rejects. So one rule finds the settings that its last words mention, and says where they stand.
 """
 
 from __future__ import annotations
@@ -156,20 +155,15 @@ def _mentioned(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionC
     failure = member.observed.failure
     if failure is None or failure.kind not in (None, Topic.SETTINGS, Topic.SETUP, Topic.PEERS):
         return None
-    suspects = (
-        [flag for flag in named if flag in odd] or named or ([] if failure.kind is Topic.PEERS else odd)
-    )
+    suspects = [flag for flag in named if flag in odd] or named
     if not suspects:
         return None
     values = differences.describe(member.setup, others, suspects)
-    quoted = " ".join(f'"{line}"' for line in failure.lines)
-    link = "This concerns its settings" if named else "It differs from the others"
     fix = f"correct {' or '.join(map(member.setup.place, suspects))}"
-    if not named:
-        fix = f"if that is a mistake, {fix}"
-    elif failure.kind is not Topic.SETTINGS:
-        fix = f"mend what the message names, or {fix}"
-    return _cause(member, " ".join(suspects), f"etcd logs {quoted}. {link}: {values}", fix)
+    if failure.kind is not Topic.SETTINGS:
+        fix = f"mend what the log names, or {fix}"
+    problem = f"its error concerns a setting{failure.quotation}. {values}"
+    return _cause(member, " ".join(suspects), problem, fix)
 
 
 def mentioned_flags(setup: MemberSetup, text: str) -> list[str]:
@@ -192,8 +186,8 @@ def _spellings(flag: str, setup: MemberSetup) -> str:
 
 def _parts(value: str) -> list[str]:
     """List how a message may spell a value: as a path, as a host with its port, or in quotes."""
-    if urls := urls_in(value):
-        return [str(url).partition("//")[2] for url in urls]
+    if places := re.findall(r"https?://(?:[^/,@]*@)?([^/,]+:[0-9]+)", value):
+        return places
     return [value] if "/" in value else [f'"{value}"']
 
 

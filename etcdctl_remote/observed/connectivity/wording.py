@@ -6,21 +6,18 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ...values.codes import Coded
 from ...values.quantities import counted, enumerated
-from ..basis import UNCONFIRMED
+from ..basis import UNCONFIRMED, Basis
+from ..diagnosis.finding import Layer, StatusFinding
 from ..diagnosis.remedies import Remedy, Wording
-from . import differences
 from .attempt import Reach
 from .cause import DATA_DIR, ConnectionCause
 from .evidence import ConnectionEvidence
 from .setup import Port
 
-QUOTED = 3
-"""How many different errors of a member are quoted."""
 
-
-def advice(
-    evidence: ConnectionEvidence, causes: Iterable[ConnectionCause], wording: Wording
-) -> Iterator[Coded]:
+def findings(
+    evidence: ConnectionEvidence, causes: Iterable[ConnectionCause], wording: Wording, layer: Layer
+) -> Iterator[StatusFinding]:
     """Say each cause once, for all the nodes that have it."""
     groups: dict[tuple[str, str, str], list[ConnectionCause]] = {}
     for cause in causes:
@@ -28,8 +25,10 @@ def advice(
     first_closed = next((key for key in groups if key[0] == "client-port-closed"), None)
     for key, group in groups.items():
         if key == first_closed:
-            yield _closed_ports(evidence)
-        yield sentence(evidence, group, wording)
+            yield StatusFinding(_closed_ports(evidence), layer, Basis.SEEN)
+        basis = next((cause.basis for cause in group if cause.basis.is_decisive), Basis.INFERRED)
+        nodes = tuple(dict.fromkeys(cause.node for cause in group))
+        yield StatusFinding(sentence(evidence, group, wording), layer, basis, nodes)
 
 
 def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> Coded:
@@ -38,7 +37,9 @@ def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wor
     also = f" It is the same on {enumerated(cause.node for cause in rest)}." if rest else ""
     fix = _describe_fix(evidence, group, wording)
     doubt = "" if any(cause.basis.is_decisive for cause in group) else f" {UNCONFIRMED}."
-    return first.symptom.reworded(f"{first.symptom}.{also}{doubt} {fix[0].upper()}{fix[1:]}")
+    return first.symptom.reworded(f"{first.symptom}.{also}{doubt}").with_fix(
+        f"{fix[0].upper()}{fix[1:]}", " "
+    )
 
 
 def _closed_ports(evidence: ConnectionEvidence) -> Coded:
@@ -70,19 +71,10 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
 
 
 def without_cause(evidence: ConnectionEvidence, nodes: Collection[str]) -> Coded:
-    """Say what was tested and what could not be, and what these unhealthy nodes show."""
+    """Say what was tested and what could not be. `status` adds the evidence on the nodes that do not serve."""
     lines = [f"no cause was found for {enumerated(nodes)}. Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
         lines.append(f"Not tested: {'; '.join(gaps)}")
-    for member in (evidence.members[name] for name in nodes if name in evidence.members):
-        others = [other.setup for other in evidence.others(member)]
-        if odd := differences.odd_flags(member.setup, others):
-            lines.append(
-                f"{member.node} differs from the others: {differences.describe(member.setup, others, odd)}"
-            )
-        lines += [f"{member.node} logged {complaint}" for complaint in member.complaints[:QUOTED]]
-        if not member.complaints:
-            lines.append(f"{member.node} has logged no error lately")
     return Coded("no-cause-found", ". ".join(lines))
 
 

@@ -27,7 +27,7 @@ BLANK = (
     f'see {_PAGE}, "All hosts lost their data"'
 )
 _UNLESS_NEW = (
-    "all data directories are empty. If this cluster has ever served, start nothing: "
+    "no member has a write-ahead log. If this cluster has ever served, start nothing: "
     "mount its disks, or restore a backup"
 )
 
@@ -311,14 +311,21 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         if able + len(state.unreachable) < needed:
             task = state.rebuild_advice or "run `recover`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
-    if _may_be_new(cluster, state) and (blocked := _blocked(state.hosts.values())):
-        return f"{_UNLESS_NEW}. If it is new, {_advise_unblocking(blocked)}"
+    if _may_be_new(cluster, state):
+        blocked = _blocked(state.hosts.values())
+        fix = f"fix what keeps {', '.join(sorted(blocked))} from running, then {task}" if blocked else task
+        return f"if the cluster is new, {task}" if node else f"{_UNLESS_NEW}. If it is new, {fix}"
     return advise_recovery(state)
 
 
 def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
-    """Whether no host has any of etcd's files, and nothing shows that the cluster has ever served."""
-    all_blank = all(host.data.blank for host in state.hosts.values())
+    """Whether nothing shows that the cluster has ever served. A first start makes its database before its log."""
+    all_blank = all(
+        host.data.blank
+        or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE and not host.marker)
+        or (host.installed and host.installed.unread)
+        for host in state.hosts.values()
+    )
     return all_blank and cluster.cluster_id is None and not state.formed
 
 

@@ -19,12 +19,12 @@ from ..state import ClusterState, Data, HostState
 from . import data_loss
 from .copied_data import describe_copy
 from .log_patterns import Topic
-from .member_cause import describe_cause, describe_unhealthy
+from .member_cause import describe_cause, describe_unhealthy, find_cause
 from .new_address import describe_lost_address
 from .other_clusters import describe_clone, describe_other_data
 from .remedies import Remedy, runner_on, wording_of
 from .split import serves_alone
-from .start_obstacles import doubts, obstacles
+from .start_obstacles import doubts, fails_to_start, obstacles
 from .vacancies import vacancies
 
 
@@ -130,6 +130,9 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
         if name in replacement_advice:
             continue
         if row.role == "unstarted" and not allows(cluster, "add-node"):
+            host = state.hosts.get(name)
+            if host and fails_to_start(host) and host.data_member_id in (None, row.id):
+                continue  # its own error is the finding
             fix = say(Remedy.REPLACE, name) if row.node else f"`remove-node --name {name}`"
             message = f"{name} was added but never started. If its join has failed, run {fix}"
             yield row, Coded("never-started", message)
@@ -213,7 +216,10 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
     if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost
     if description := describe_cause(cluster, state, name):
-        return _coded_cause(cluster, host, f"{name} {description}")
+        cause = find_cause(cluster, state, name)
+        problem = description.removesuffix(f"; {cause.fix}") if cause else description
+        advice = _coded_cause(cluster, host, f"{name} {problem}")
+        return advice.with_fix(cause.fix) if cause and problem != description else advice
     if host.may_serve_unasked:
         return Coded("unhealthy", f"{name} runs, but could not be asked: {host.endpoint_error}")
     if name in state.stalled and (
@@ -229,7 +235,9 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         message = Coded("not-installed", f"etcd is not installed on {name}: {first}")
         return message if len(blank) < len(state.hosts) else None
     condition = "is running but unhealthy" if name in state.stalled else "is down"
-    return Coded("unhealthy", f"{name} {condition}: {row.error}. See `logs --node {name}`, then {fix}")
+    return Coded("unhealthy", f"{name} {condition}: {row.error}").with_fix(
+        f"See `logs --node {name}`, then {fix}", ". "
+    )
 
 
 def _coded_cause(cluster: ClusterSpec, host: HostState, message: str) -> Coded:

@@ -62,16 +62,14 @@ _DAMAGE = {
         r"|'?put'? with (?:an )?unexpected smaller revision|range failed to find revision pair"
     ),
 }
+_NOT_DAMAGE = (
+    "permission denied|read-only file system|already locked|too many open files|cannot allocate memory"
+)
 DAMAGED = f"(?:{'|'.join(_DAMAGE.values())})"
 """What etcd logs about data that it cannot read."""
 
 KNOWN: tuple[Cause, ...] = (
     # -- the unit and its surroundings ------------------------------------------------------------
-    _cause(
-        r"(?:Assertion failed|Starting requested but asserts failed|AssertPathExists=\S+ was not met)",
-        "the member's marker exists but its data directory is missing: a member must never start without its data",
-        "if its disk is just not mounted, mount it and run `start`; otherwise run {new_data}",
-    ),
     _cause(
         r"(?:Failed to execute|Failed at step EXEC spawning)(?: command)? ?(?P<path>/\S+?)?:? ?(?P<why>Exec format error)",
         "the etcd binary was built for a different CPU architecture",
@@ -83,11 +81,6 @@ KNOWN: tuple[Cause, ...] = (
         "systemd cannot run the etcd binary: {why}",
         "on {node}, check `ls -lL {path}`, `findmnt -T {path}` (look for noexec) and, if SELinux is enforcing, "
         "`ausearch -m avc`; then run `deploy`",
-    ),
-    _cause(
-        r"status=203/EXEC",
-        "systemd cannot run the etcd binary",
-        "run `logs --node {node}` and read the line before this error",
     ),
     _cause(
         r"Failed to set up mount namespacing: (?:/run/systemd/(?:unit-root|mount-rootfs))?(?P<path>/\S+): No such file",
@@ -114,11 +107,6 @@ KNOWN: tuple[Cause, ...] = (
         r"NICE spawning|status=201/NICE",
         "the host does not let the unit raise its priority",
         "set `service: {{Nice: 0}}` in the inventory",
-    ),
-    _cause(
-        r"(?:Failed to determine user credentials|status=217/USER|USER spawning)",
-        "etcd's system user does not exist",
-        "run `deploy` to create the user",
     ),
     _cause(
         r"A process of this unit has been killed by the OOM killer|Failed with result 'oom-kill'",
@@ -229,14 +217,14 @@ KNOWN: tuple[Cause, ...] = (
         "check `df -h` and `df -i` on {node} and free some space, then run `start`",
     ),
     _cause(
-        r"read-only file system|input/output error",
-        "its disk cannot be written to",
+        r"input/output error",
+        "its disk reports errors",
         "see `dmesg` on {node} and repair the file system, then run `start`. If the disk is broken, mount a new one and "
         "run {new_data}",
     ),
     *(
         _cause(
-            rf"^(?!.*(?:permission denied|already locked|too many open files|cannot allocate memory)).*(?:{pattern})",
+            rf"^(?!.*(?:{_NOT_DAMAGE})).*(?:{pattern})",
             f"its data directory is damaged: {symptom}",
             "do not repair or delete it by hand; run {new_data}",
             Topic.DATA,
@@ -326,11 +314,6 @@ KNOWN: tuple[Cause, ...] = (
         "run `logs`: the other node's journal has the reason",
         Topic.PEERS,
     ),
-    _cause(
-        r"start operation timed out|Failed with result 'timeout'",
-        "systemd stopped etcd before it was ready: etcd waits for a quorum, and a large database takes time to load",
-        "remove TimeoutStartSec from `service` in the inventory, or from the drop-in that sets it; the default is infinity",
-    ),
     # -- no quorum ----------------------------------------------------------------------------------
     _cause(
         r"dial tcp: lookup (?P<peers>[^\s:]+)",
@@ -361,5 +344,12 @@ KNOWN: tuple[Cause, ...] = (
         "etcd is running, but there is no leader: too few members have joined",
         "check the other nodes with `health` and `logs`",
         Topic.PEERS,
+    ),
+    # -- last, because the lines before a timeout say what etcd has waited for -------------------------
+    _cause(
+        r"start operation timed out",
+        "systemd stopped etcd before it was ready",
+        "if etcd only needs longer, remove TimeoutStartSec from `service` in the inventory, or from the drop-in that "
+        "sets it; the default is infinity",
     ),
 )

@@ -58,9 +58,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         )
     if host.failure and host.failure.ended and not host.failure.means:
         start = wording_of(cluster, state).say(Remedy.START, name)
-        return Obstacle(
-            host.failure.symptom, f"`logs --node {name}` shows more. Once it is fixed, {start}", Basis.SEEN
-        )
+        return Obstacle(host.failure.symptom, f"mend what the log names, then {start}", Basis.SEEN)
     return None
 
 

@@ -31,7 +31,8 @@ class Remedy(Enum):
     CONTINUE = "run `sudo systemctl kill -s CONT etcd`", "run `sudo kill -CONT {pid}`"
     ENABLE = "run `deploy`", "run `sudo systemctl enable {runner}` on {node}"
     LOAD_UNIT = "`deploy`", "{start}"
-    FIX_LOGGED = "{fix}", "see `logs --node {node}` and {runner}. If etcd is down once that is fixed, {start}"
+    AFTER_EDIT = "run `deploy`", "{start}"
+    FIX_LOGGED = "{fix}", "mend what the log names, on {node} or in {runner}, then {start}"
     FIX_SETTING = "{fix}, if it is wrong there. Then run `deploy`, which rewrites the unit", "{fix}"
     REPLACE = "`replace-node --name {node}`", "{replace}"
     JOIN = (

@@ -122,6 +122,14 @@ def just_failed(host: HostState) -> bool:
     )
 
 
+def fails_to_start(host: HostState) -> bool:
+    """Whether its last start has failed, and no later one has got further."""
+    got_further = host.health.ok or (
+        host.unit.running and (host.unit.age or 0) > RETRY and host.data is Data.MEMBER
+    )
+    return host.failure is not None and host.failure.ended and not got_further
+
+
 def describe_masked(host: HostState) -> str:
     return f"{runner_on(host)} is masked: {_advise_unmask(host)}"
 
@@ -145,7 +153,10 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
             Basis.CERTAIN,
             by_deploy=True,
         )
-    elif host.installed and host.unit.load in ("bad-setting", "error"):
+    elif host.installed and host.installed.unread:
+        fix = f"correct that, then {wording_on(host).say(Remedy.AFTER_EDIT, host.node)}"
+        yield Obstacle(host.installed.unread, fix, Basis.CERTAIN)
+    elif host.installed and not host.installed.connect and host.unit.load in ("bad-setting", "error"):
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
         yield Obstacle("systemd rejects a setting of etcd.service", fix, Basis.CERTAIN, by_deploy=True)
     for path, drop_in in host.next_start.needs:

@@ -1,4 +1,4 @@
-"""The advice that `status` prints: one line for each problem, the most serious first."""
+"""The advice that `status` prints: one finding for each problem, the most serious first."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from ...desired.inventory.abilities import allows, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded, coded
 from ...values.quantities import size
+from ..basis import UNCONFIRMED, Basis
 from ..data.quota import NEARLY_FULL_SHARE, advise_raising, running_quota
 from ..data.v2_store import leaving_v2
 from ..health import StatusRow
@@ -17,6 +18,7 @@ from ..member.alarms import NOSPACE, active_alarms
 from ..state import ClusterState, quorum
 from . import data_loss
 from .faults import Diagnosis, Fault, diagnose
+from .finding import Layer, StatusFinding, seen
 from .new_address import outdated_peer_urls
 from .other_clusters import advise_other_clusters, several_clusters
 from .split import describe_split
@@ -37,8 +39,8 @@ def advise(
     served: str = "",
     pending: Collection[str] = (),
     explained: Collection[str] = (),
-) -> tuple[Coded, ...]:
-    """Return the lines of advice; none for a healthy cluster.
+) -> tuple[StatusFinding, ...]:
+    """Return the findings about the members; none for a healthy cluster.
 
     `served` is what this computer remembers of the cluster when no host does. Members with expired certificates look
     dead but are not: they keep working over their open connections until they are restarted.
@@ -46,7 +48,7 @@ def advise(
     `explained` are the nodes whose connections fail for a cause that the caller names. They get no advice for being down.
     """
     if split := describe_split(state):
-        return (Coded("several-clusters", split),)
+        return tuple(seen(Layer.MEMBER, [Coded("several-clusters", split)]))
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}
     members_answer = state.has_quorum or state.denied
@@ -73,7 +75,13 @@ def advise(
     if members_answer and not pending:
         advice += coded("even-voters", _even_voters(cluster, state))
     advice += coded("certificate-expiring", _certificates([row for row in renewable if row not in expired]))
-    return tuple(advice)
+    return tuple(_finding(line, faults) for line in advice)
+
+
+def _finding(advice: Coded, faults: Iterable[Diagnosis]) -> StatusFinding:
+    own = [fault for fault in faults if fault.advice == advice]
+    nodes = tuple(fault.row.node for fault in own if fault.row.node)
+    return StatusFinding(advice, Layer.MEMBER, Basis.INFERRED if UNCONFIRMED in advice else Basis.SEEN, nodes)
 
 
 def _advice_for(faults: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
@@ -144,13 +152,13 @@ def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[
         if isinstance(fix, data_loss.NoneToStart):
             yield Coded("no-quorum", "no member responds, although all of them run")
         else:
-            yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
+            yield Coded("no-quorum", "no member responds").with_fix(fix, ": ")
     elif not any(endpoint.leader for endpoint in state.endpoints.values()):
         if data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(cluster, state):
             fix = "a majority of the voters must run and reach each other on the peer port"
         else:
             fix = data_loss.advise_start_or_replace(cluster, state)
-        yield Coded("no-quorum", f"there is no leader: {fix}")
+        yield Coded("no-quorum", "there is no leader").with_fix(fix, ": ")
     else:
         message = "no member responds to a linearizable read: writes have stopped until a majority is back"
         yield Coded("no-quorum", message)

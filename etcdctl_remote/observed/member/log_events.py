@@ -15,6 +15,7 @@ from ...values import untrusted
 from ..diagnosis import log_reader
 from . import plain_log
 from .log_entry import LogEntry
+from .log_secrets import without_secrets
 
 SECONDS = 5
 """The time limit for reading a journal. Older lines, which are not reached in that time, are left out."""
@@ -48,13 +49,20 @@ class EventKind(enum.Enum):
     STARTING = "Starting "
     STOPPING = "Stopping "
     EXITED = "Main process exited"
+    TIMED_OUT = "Failed with result 'timeout'"
     OUT_OF_MEMORY = "Failed with result 'oom-kill'"
 
 
 SLOW = (EventKind.LATE_HEARTBEAT, EventKind.SLOW_SYNC, EventKind.SLOW_APPLY)
 SIGNALS = (EventKind.SIGNAL, EventKind.PLAIN_SIGNAL)
 _PLAIN_SIGNAL = re.compile(rf"(pkg/osutil: )?received \w+{re.escape(EventKind.PLAIN_SIGNAL.value)}")
-_OF_SYSTEMD = (EventKind.STARTING, EventKind.STOPPING, EventKind.EXITED, EventKind.OUT_OF_MEMORY)
+_OF_SYSTEMD = (
+    EventKind.STARTING,
+    EventKind.STOPPING,
+    EventKind.EXITED,
+    EventKind.TIMED_OUT,
+    EventKind.OUT_OF_MEMORY,
+)
 BAD_CERTIFICATE = "certificate: x509: "
 """What precedes the reason in the error of a rejected connection."""
 _TEXTS = (
@@ -124,7 +132,7 @@ def _event(line: str) -> LogEvent | None:
     if not match:
         return None
     at, program, text = match.groups()
-    return _event_at(float(at), text, systemd=program == "systemd")
+    return _event_at(float(at), without_secrets(text), systemd=program == "systemd")
 
 
 def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:

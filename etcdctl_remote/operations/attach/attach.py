@@ -133,7 +133,7 @@ def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, foun
         "version": str(found.version),
         "ssh": ssh_section(anchored(request.login, path)),
         "nodes": nodes,
-        **_ports(members, _peer_urls(members, found.state)),
+        **_ports(_with_settings(members), _peer_urls(members, found.state)),
         "attach": _without_empty(endpoint=choice.endpoint, root_password=password, members=remembered),
     }
     document = {"cluster": request.name, "managed": False, **_without_empty(**sections)}
@@ -244,8 +244,12 @@ def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState
     )
 
 
+def _with_settings(members: Members) -> Members:
+    return {host: member for host, member in members.items() if not member.etcd.unread}
+
+
 def _settings(members: Members) -> list[Flags]:
-    return [member.etcd.flags for member in members.values()]
+    return [member.etcd.flags for member in _with_settings(members).values()]
 
 
 def _peer_urls(members: Members, state: ClusterState) -> dict[str, SplitResult]:
@@ -345,6 +349,8 @@ def _find_member_names(
 
 def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]:
     """Return the sections `ports` and `tls`, without our defaults."""
+    if not members:
+        return {}
     client = next(iter(members.values())).endpoint
     urls = list(peers.values()) or [peer_settings.own_url(flags) for flags in _settings(members)]
     kinds = Counter((url.scheme, url.port) for url in urls)

@@ -56,7 +56,8 @@ def _member_findings(
         elif not host.unit.running:
             yield Finding(name, "member", Grade.FAIL, "etcd does not run: see `status`")
         else:
-            yield Finding(name, "member", Grade.FAIL, wording.without_cause(test.evidence, [name]))
+            tested = wording.without_cause(test.evidence, [name])
+            yield Finding(name, "member", Grade.FAIL, tested.with_fix("`status` shows the evidence", ". "))
 
 
 def _connection_findings(test: Connectivity, with_cause: set[str]) -> Iterator[Finding]:

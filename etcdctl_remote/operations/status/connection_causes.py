@@ -14,6 +14,7 @@ from ...observed.connectivity.client_check import verifies
 from ...observed.connectivity.evidence import Attempt, ConnectionEvidence
 from ...observed.connectivity.setup import Port
 from ...observed.connectivity.wording import without_cause
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
 from ...observed.state import ClusterState, quorum
 from ...plan import fault_tolerance
@@ -33,13 +34,17 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     if victims and not state.has_quorum:
         victims.update(state.stalled)  # they wait for a quorum
     urgent = [cause for cause in new if cause.side is Port.PEER or cause.shuts_out or cause.victims & victims]
-    leftovers = _without_cause(
-        session.cluster, state, test, {*victims, *elsewhere, *known.expired, *known.readdressed}
-    )
+    warnings = [cause for cause in new if cause not in urgent]
+    proven = {node for cause in causes if cause.basis.is_decisive for node in cause.victims & victims}
+    explained = {*(victims if proven else ()), *elsewhere, *known.expired, *known.readdressed}
+    leftovers = _without_cause(session.cluster, state, test, explained)
     return ConnectionFaults(
-        advice=test.advice(urgent),
-        last_advice=(*leftovers, *test.advice([cause for cause in new if cause not in urgent])),
-        explained=frozenset(victims - elsewhere - lost_data),
+        findings=(
+            *test.findings(urgent, Layer.CONNECTION),
+            *leftovers,
+            *test.findings(warnings, Layer.WARNING),
+        ),
+        explained=frozenset(victims - elsewhere - lost_data if proven else ()),
         unusable=tuple(cause.node for cause in causes if cause.shuts_out),
         files=frozenset((cause.node, cause.topic) for cause in new),
         links=_links(test),
@@ -80,18 +85,19 @@ def _may_have_lost_data(
 
 def _without_cause(
     cluster: ClusterSpec, state: ClusterState, test: Connectivity, explained: Collection[str]
-) -> list[Coded]:
+) -> list[StatusFinding]:
     """Report the members and links that fail although enough members run, and nothing was found."""
-    if explained or any(cause.side is Port.PEER for cause in test.causes):
+    if explained or any(cause.side is Port.PEER and cause.basis.is_decisive for cause in test.causes):
         return []
     running = sum(host.unit.running for host in state.hosts.values())
     enough = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
     stalled = [name for name in state.stalled if not state.hosts[name].may_serve_unasked]
     if stalled and enough:
-        return [without_cause(test.evidence, stalled)]
+        return seen(Layer.WARNING, [without_cause(test.evidence, stalled)], *stalled)
     if cut := fault_tolerance.broken_links(state):
         ends = sorted({name for link in cut for name in (link.first, link.second)})
-        return [Coded("no-peer-link", fault_tolerance.describe(state)), without_cause(test.evidence, ends)]
+        link = Coded("no-peer-link", fault_tolerance.describe(state))
+        return seen(Layer.WARNING, [link, without_cause(test.evidence, ends)], *ends)
     return []
 
 

@@ -12,14 +12,15 @@ from datetime import UTC, datetime
 from ...desired.inventory.abilities import has_store
 from ...engine.session.client_urls import WorkingUrls, doubts_client_urls
 from ...engine.session.session import Session
+from ...observed.basis import Basis
 from ...observed.certificates import attached
 from ...observed.certificates.handshake_failures import certificate_causes, uncertified_addresses
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import Survey
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan import fault_tolerance
-from ...values.codes import Coded
 from .former_addresses import address_faults
 
 
@@ -27,10 +28,8 @@ from .former_addresses import address_faults
 class ConnectionFaults:
     """The advice, and what it means for the rest of the report."""
 
-    advice: tuple[Coded, ...] = ()
-    """The causes. They come before their consequences."""
-    last_advice: tuple[Coded, ...] = ()
-    """The warnings about clients, or what was tested in vain."""
+    findings: tuple[StatusFinding, ...] = ()
+    """The causes, what was tested in vain, and the warnings about clients."""
     explained: frozenset[str] = frozenset()
     """The unhealthy nodes that need no other advice."""
     wrong_certificates: tuple[str, ...] = ()
@@ -69,8 +68,13 @@ def connection_faults(
         wrong = dict(uncertified_addresses(session.cluster, state, on_disk)) if survey.generation else {}
         wrong |= certificate_causes(survey)
         tested = _test(session, state, replace(known, nodes={*known.nodes, *wrong}))
-        advice = (*dict.fromkeys(wrong.values()), *tested.advice)
-        return replace(tested, advice=advice, wrong_certificates=tuple(wrong))
+        findings = (
+            StatusFinding(
+                line, Layer.CONNECTION, Basis.CERTAIN, tuple(name for name in wrong if wrong[name] == line)
+            )
+            for line in dict.fromkeys(wrong.values())
+        )
+        return replace(tested, findings=(*findings, *tested.findings), wrong_certificates=tuple(wrong))
     former = address_faults(session, state, on_disk)
     tested = _test(session, state, replace(known, readdressed={fault.node for fault in former}))
     blamed = {node for node, _ in tested.files}
@@ -79,7 +83,14 @@ def connection_faults(
     ]
     return replace(
         tested,
-        advice=(*(fault.advice for fault in former), *attached.advice(survey, tested.files), *tested.advice),
+        findings=(
+            *(
+                StatusFinding(fault.advice, Layer.CONNECTION, Basis.CERTAIN, (fault.node,))
+                for fault in former
+            ),
+            *seen(Layer.CONNECTION, attached.advice(survey, tested.files)),
+            *tested.findings,
+        ),
         unusable=(*(fault.node for fault in former if fault.failing_url), *tested.unusable),
     )
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import cast
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout.restore_state import mixed
 from ...observed.diagnosis.faults import diagnose
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState
@@ -19,8 +21,8 @@ AUTH_OFF = (
 
 
 def advise_during_restore(
-    cluster: ClusterSpec, state: ClusterState, usual: tuple[Coded, ...]
-) -> tuple[Coded, ...]:
+    cluster: ClusterSpec, state: ClusterState, usual: list[StatusFinding]
+) -> list[StatusFinding]:
     """Report every fault that the unfinished run does not explain.
 
     It explains stopped members, and missing or mixed data. The `usual` advice for those would start members with the
@@ -29,13 +31,12 @@ def advise_during_restore(
     cluster_ids = mixed(cluster, state)
     if state.has_quorum and not cluster_ids:
         # Every rebuilt member is listed before its first start, so that is no failed join.
-        return tuple(_postponed(advice) for advice in usual if advice.code != "never-started")
+        kept = (finding for finding in usual if finding.advice.code != "never-started")
+        return [replace(finding, advice=_postponed(finding.advice)) for finding in kept]
     in_use = {cluster_ids.get(name) for name in state.serving}
     outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in in_use]
-    return (
-        *(Coded("wrong-data", f"{name} has other data than the running cluster") for name in outside),
-        *_host_faults(cluster, state),
-    )
+    other_data = (Coded("wrong-data", f"{name} has other data than the running cluster") for name in outside)
+    return seen(Layer.MEMBER, (*other_data, *_host_faults(cluster, state)))
 
 
 def _postponed(advice: Coded) -> Coded:

@@ -11,6 +11,7 @@ from ...desired.etcd.logs import only_files
 from ...engine.session.session import Session
 from ...errors import attribute_to_host
 from ...observed.member.log_entry import LogEntry
+from ...observed.member.log_secrets import without_secrets
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 from ...values import untrusted
@@ -70,6 +71,10 @@ def _entry(node: str, line: str) -> Entry | None:
         fields = json.loads(line)
         message = fields.get("MESSAGE") or ""
         text = bytes(message).decode("utf-8", "replace") if isinstance(message, list) else str(message)
-        return untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), MAX_TIMESTAMP), node, text
+        return (
+            untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), MAX_TIMESTAMP),
+            node,
+            without_secrets(text),
+        )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return None

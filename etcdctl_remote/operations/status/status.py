@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec, TlsSpec
@@ -17,14 +18,17 @@ from ...engine.session.client_urls import try_client_urls
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...local.background import start_in_background
+from ...observed.basis import Basis
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
-from ...observed.diagnosis.data_loss import never_deployed
+from ...observed.diagnosis.data_loss import never_deployed, quorum_has_data
 from ...observed.diagnosis.failed_writes import WriteFault
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen, select
 from ...observed.diagnosis.other_clusters import describe_clone
+from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.member.log_events import SLOW, Log
 from ...observed.report import Status
@@ -50,6 +54,9 @@ from .rejected_clients import rejected_clients
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
+if TYPE_CHECKING:
+    from .evidence import StatusEvidence
+
 IN_PASSING = ("even-voters", "schedule-incomplete")
 """The codes of faults that a member change has on its way, and mends at its end."""
 LEFTOVERS = ("restore-leftovers", "version-change-unfinished")
@@ -72,6 +79,7 @@ class _Findings:
     fall: Fall | None
     gap: RevisionGap | None
     auth: AuthFindings
+    evidence: StatusEvidence | None
 
     @property
     def state(self) -> ClusterState:
@@ -94,13 +102,26 @@ def status(session: Session) -> Status:
     )
     result = _with_connection_faults(result, state, network)
     _mention_slow_work(session, state, found.logs)
-    result = replace(
-        result, advice=_all_advice(session, found, result.advice), last_change=session.records.last
-    )
-    result = _put_first(result, _urgent_changes(state, found.unfinished))
     told_to_stop = find_told_to_stop(session, state, found.logs)
-    result = _with_stops_and_write_faults(result, state, told_to_stop, found.write_faults)
-    return _with_doubtful_data(result, session.cluster, found)
+    no_writes = [fault.node for fault in found.write_faults]
+    findings = select(
+        [
+            *_about_data(session.cluster, found),
+            *_about_writes(found.write_faults, told_to_stop),
+            *seen(Layer.UNFINISHED, _urgent_changes(state, found.unfinished)),
+            *_about_members(session, found, result.findings),
+        ]
+    )
+    in_doubt = (*(found.gap.minority if found.gap else ()), *found.doubt.nodes)
+    return replace(
+        result,
+        findings=found.evidence.added_to(findings) if found.evidence else findings,
+        unhealthy=tuple(dict.fromkeys((*in_doubt, *no_writes, *told_to_stop, *result.unhealthy))),
+        writes_fail=state.has_quorum and state.serving.keys() <= set(no_writes),
+        last_change=session.records.last,
+        copies=found.doubt.copies,
+        revision_fell=bool(found.fall),
+    )
 
 
 def _look(session: Session) -> _Findings:
@@ -115,6 +136,7 @@ def _look(session: Session) -> _Findings:
     reading_baselines = start_in_background(local_baselines, cluster)
     trying_urls = start_in_background(try_client_urls, session)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
+    reading_evidence = start_in_background(_read_evidence, session, state)
     trying_writes = start_in_background(write_faults, session, state)
     comparing = start_in_background(observed_gap, session.fleet, state)
     reading_logs = start_in_background(read_recent_logs, session, state)
@@ -146,62 +168,106 @@ def _look(session: Session) -> _Findings:
         fall=fall,
         gap=comparing.result(),
         auth=asking_auth.result() if state.has_quorum else AuthFindings(),
+        evidence=reading_evidence.result(),
     )
+
+
+def _read_evidence(session: Session, state: ClusterState) -> StatusEvidence | None:
+    not_serving = (name for name, host in state.hosts.items() if host.installed and not host.health.ok)
+    suspects = {*not_serving, *_ends_of_broken_links(state)}
+    if not suspects:
+        return None
+    from .evidence import read_evidence  # noqa: PLC0415 (a healthy cluster needs none of this)
+
+    return read_evidence(session, state, suspects)
+
+
+def _ends_of_broken_links(state: ClusterState) -> list[str]:
+    return [name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second)]
 
 
 def _is_restoring(unfinished: Iterable[Coded]) -> bool:
     return any(change.code == "restore-unfinished" for change in unfinished)
 
 
-def _all_advice(session: Session, found: _Findings, on_members: tuple[Coded, ...]) -> tuple[Coded, ...]:
-    """Put the causes before the advice on single members, and the warnings after it."""
+def _about_members(
+    session: Session, found: _Findings, on_members: Sequence[StatusFinding]
+) -> list[StatusFinding]:
+    """Collect the causes, the advice on single members, and the warnings."""
     state = found.state
-    network = found.network
-    member_changes = pending_change.unfinished(session.cluster, state, session.records.removed_nodes)
-    causes = (*network.advice, *member_changes)
-    advice = _with_open_changes(session.cluster, found, on_members)
-    if has_store(session.cluster):
+    cluster = session.cluster
+    restoring = _is_restoring(found.unfinished)
+    member_changes = list(pending_change.unfinished(cluster, state, session.records.removed_nodes))
+    findings = _with_open_changes(cluster, found, _with_quorum_explained(cluster, found, on_members))
+    if has_store(cluster):
         learners = (change for change in found.unfinished if change.code == "learner")
-        advice = (*causes, *(_not_ours(session, state) or advice), *learners, *network.last_advice)
-        advice = _with_own_advice(session, found.generation, state, advice)
-    else:
-        advice = (*causes, *advice, *network.last_advice)
+        findings = seen(Layer.MEMBER, _not_ours(session, state)) or findings
+        findings += seen(Layer.MEMBER, learners)
+    causes = found.evidence.causes if found.evidence and not restoring else ()
+    findings = [*causes, *found.network.findings, *seen(Layer.CONNECTION, member_changes), *findings]
+    if has_store(cluster):
+        findings = _with_own_advice(session, found.generation, state, findings)
     if member_changes:
-        advice = tuple(line for line in advice if line.code not in IN_PASSING)
+        findings = [finding for finding in findings if finding.advice.code not in IN_PASSING]
     if found.auth.unasked:
-        advice += tuple(not_checked(session.cluster, restoring=_is_restoring(found.unfinished)))
-    if network.advice or network.files:
-        return advice  # a member's own certificate may be the rejected one
-    return (*advice, *rejected_clients(session, state, found.logs))
+        findings += seen(Layer.WARNING, not_checked(cluster, restoring=restoring))
+    if found.network.files or any(finding.layer is Layer.CONNECTION for finding in found.network.findings):
+        return findings  # a member's own certificate may be the rejected one
+    return [*findings, *seen(Layer.WARNING, rejected_clients(session, state, found.logs))]
+
+
+def _with_quorum_explained(
+    cluster: ClusterSpec, found: _Findings, findings: Sequence[StatusFinding]
+) -> list[StatusFinding]:
+    """Beside its causes, a lost quorum needs no advice. The finding stays, because scripts look for its code."""
+    state = found.state
+    silent = [host for host in state.hosts.values() if not host.unit.running]
+    all_fail = silent and not state.unreachable and all(map(fails_to_start, silent))
+    if not (found.network.explained or (all_fail and quorum_has_data(cluster, state))):
+        return list(findings)
+    waiting = StatusFinding(
+        Coded("no-quorum", "there is no quorum until that is corrected"), Layer.WARNING, Basis.SEEN
+    )
+    return [waiting if finding.advice.code == "no-quorum" else finding for finding in findings]
 
 
 def _with_open_changes(
-    cluster: ClusterSpec, found: _Findings, advice: tuple[Coded, ...]
-) -> tuple[Coded, ...]:
+    cluster: ClusterSpec, found: _Findings, findings: list[StatusFinding]
+) -> list[StatusFinding]:
     state = found.state
-    advice += (
-        *found.auth.faults,
-        *(change for change in found.unfinished if change.code in LEFTOVERS),
-    )
+    leftovers = (change for change in found.unfinished if change.code in LEFTOVERS)
+    findings = [*findings, *seen(Layer.MEMBER, (*found.auth.faults, *leftovers))]
     if _is_restoring(found.unfinished):
-        advice = advise_during_restore(cluster, state, advice)
+        findings = advise_during_restore(cluster, state, findings)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
         # Otherwise the members that answer show mixed versions themselves.
-        advice += tuple(change for change in found.unfinished if change.code == "mixed-versions")
-    return advice
+        findings += seen(
+            Layer.MEMBER, (change for change in found.unfinished if change.code == "mixed-versions")
+        )
+    return findings
 
 
-def _with_doubtful_data(result: Status, cluster: ClusterSpec, found: _Findings) -> Status:
-    """What concerns the data comes before all other advice."""
+def _about_data(cluster: ClusterSpec, found: _Findings) -> Iterator[StatusFinding]:
     doubt = found.doubt
-    result = _put_first(result, doubt.replacements.values(), doubt.nodes)
-    if found.gap:
-        result = _put_first(result, [found.gap.advice], found.gap.minority)
+    yield from seen(Layer.DATA, doubt.choice)
     if found.fall:
-        rebuild = advise_rebuild(doubt.copies or CopyRanking())
-        result = _put_first(result, [found.fall.advice(cluster.name, rebuild)])
-    result = _put_first(result, doubt.choice)
-    return replace(result, copies=doubt.copies, revision_fell=bool(found.fall))
+        yield from seen(
+            Layer.DATA, [found.fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
+        )
+    if found.gap:
+        yield from seen(Layer.DATA, [found.gap.advice])
+    for name, advice in doubt.replacements.items():
+        yield from seen(Layer.DATA, [advice], name)
+
+
+def _about_writes(
+    faults: Iterable[WriteFault], told_to_stop: Mapping[str, ToldToStop]
+) -> Iterator[StatusFinding]:
+    for fault in faults:
+        yield from seen(Layer.WRITES, [fault.advice], fault.node)
+    for name, stops in told_to_stop.items():
+        advice = Coded("told-to-stop", f"{name} {stops.symptom}").with_fix(stops.fix, ": ")
+        yield from seen(Layer.WRITES, [advice], name)
 
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
@@ -216,37 +282,14 @@ def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -
 
 def _with_connection_faults(result: Status, state: ClusterState, network: ConnectionFaults) -> Status:
     """Count broken links in the fault tolerance, and mark the nodes that fail."""
-    if network.explained:
-        waiting = Coded(
-            "no-quorum", "there is no quorum until that is corrected"
-        )  # scripts look for the code
-        result = replace(
-            result, advice=tuple(waiting if line.code == "no-quorum" else line for line in result.advice)
-        )
-    result = replace(_put_first(result, (), network.unusable), links=network.links)
+    unusable = tuple(dict.fromkeys((*network.unusable, *result.unhealthy)))
+    result = replace(result, unhealthy=unusable, links=network.links)
     if result.tolerates is None:
         return result
-    link_ends = (name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second))
-    unhealthy = tuple(dict.fromkeys((*result.unhealthy, *link_ends, *network.wrong_certificates)))
-    return replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
-
-
-def _with_stops_and_write_faults(
-    result: Status, state: ClusterState, told_to_stop: Mapping[str, ToldToStop], faults: Iterable[WriteFault]
-) -> Status:
-    """Mark as unhealthy the members that keep being stopped or take no writes, and put their advice first."""
-    signals = (
-        Coded("told-to-stop", f"{name} {finding.symptom}: {finding.fix}")
-        for name, finding in told_to_stop.items()
+    unhealthy = tuple(
+        dict.fromkeys((*result.unhealthy, *_ends_of_broken_links(state), *network.wrong_certificates))
     )
-    no_writes = {fault.node: fault.advice for fault in faults}
-    result = _put_first(result, (*no_writes.values(), *signals), (*no_writes, *told_to_stop))
-    return replace(result, writes_fail=state.has_quorum and state.serving.keys() <= no_writes.keys())
-
-
-def _put_first(result: Status, advice: Iterable[Coded], unhealthy: Iterable[str] = ()) -> Status:
-    names = tuple(dict.fromkeys((*unhealthy, *result.unhealthy)))
-    return replace(result, advice=(*advice, *result.advice), unhealthy=names)
+    return replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
 
 
 def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> list[Coded]:
@@ -275,15 +318,15 @@ def _not_ours(session: Session, state: ClusterState) -> list[Coded]:
 
 
 def _with_own_advice(
-    session: Session, generation: Generation | None, state: ClusterState, advice: tuple[Coded, ...]
-) -> tuple[Coded, ...]:
+    session: Session, generation: Generation | None, state: ClusterState, findings: list[StatusFinding]
+) -> list[StatusFinding]:
     """Add what concerns our installation, our store and our unfinished tasks."""
     ca_reminders = coded("ca-replacement-unfinished", _rotation_reminders(generation))
     first = tuple(_first_advice(session, state))
     if any(line.code == "destroyed" for line in first):  # that line also says what `deploy` would do
-        advice = tuple(line for line in advice if line.code != "not-installed")
+        findings = [finding for finding in findings if finding.advice.code != "not-installed"]
     last = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
-    return *first, *advice, *ca_reminders, *last
+    return [*seen(Layer.INSTALLATION, first), *findings, *seen(Layer.WARNING, (*ca_reminders, *last))]
 
 
 def _folder_advice(session: Session) -> Iterator[Coded]:

@@ -17,6 +17,7 @@ from ...desired.host.render import systemd
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.layout import Layout
 from ...errors import Refused
+from ...observed.member.log_secrets import without_secrets
 from ...remote import files
 from ...remote.host import Command, Host
 from ...values import untrusted
@@ -100,5 +101,5 @@ class TryNextStart:
 def _cause(output: str) -> str:
     """Return etcd's error. If a variable conflicts with a flag, add its name, which etcd logs in a separate field."""
     with suppress(ValueError, LookupError, TypeError, RecursionError):
-        return f"{json.loads(output)['environment-variable']}: {main_error_line(output)}"
+        return f"{json.loads(without_secrets(output))['environment-variable']}: {main_error_line(output)}"
     return main_error_line(output)

@@ -25,6 +25,7 @@ from typing import BinaryIO
 from ... import scripts
 from ...errors import Damaged, Failed, Refused, unchanged
 from ...observed.host.unit_state import Client
+from ...observed.member.log_secrets import without_secrets
 from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
@@ -239,7 +240,7 @@ def main_error_line(text: str) -> str:
 
     Errors at level info are skipped: etcd uses it for harmless ones, such as a host without a default route.
     """
-    lines = [line.strip() for line in text.splitlines() if line.strip()]
+    lines = [without_secrets(line.strip()) for line in text.splitlines() if line.strip()]
     logged = [error for line in lines if (error := _error(line))]
     plain = [_PREFIX.sub("", line) for line in lines if not line.startswith("{")]
     return (logged or plain or ["no message"])[0]

@@ -111,7 +111,7 @@ is_about_etcd() {
 # Other applications have secrets under any name. So a unit that does not mention etcd is left out, unless it starts a
 # container that was defined elsewhere. Its variables then stay on the host.
 describe_service() {
-  shown=$(systemctl show -p Id -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
+  shown=$(systemctl show -p Id -p LoadState -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
     -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost \
     -p Group -p SupplementaryGroups -p Names -p NeedDaemonReload -p StateDirectory -p ConfigurationDirectory -- "$1") || return 0
   unit_user=$(word_after User=)

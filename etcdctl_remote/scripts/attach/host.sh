@@ -39,7 +39,7 @@ take_if_member() {
 
 # The options for more properties
 describe_unit() {
-  systemctl show -p ActiveState -p SubState -p UnitFileState -p Result -p Job -p NRestarts -p FreezerState "$@" -- "$service" || exit
+  systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p Result -p Job -p NRestarts -p FreezerState "$@" -- "$service" || exit
 }
 
 describe_process() {

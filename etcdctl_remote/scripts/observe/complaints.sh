@@ -4,5 +4,5 @@
 # Writes: nothing.
 
 journalctl -q --no-pager --all -u etcd.service -n "$1" -o json \
-  --output-fields=MESSAGE,_SYSTEMD_INVOCATION_ID,INVOCATION_ID |
+  --output-fields=MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID |
   grep -v -e '"{\\"level\\":\\"\(info\|debug\)' -e '"MESSAGE":"\(\\t\|[a-z][^ "(]*[./][^ "(]*(\|created by \)'

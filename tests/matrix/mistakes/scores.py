@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .screens import HEIGHT, height
 from .verdicts import Kind
 
 
@@ -15,10 +16,12 @@ def score(outcomes):
     kinds = [outcome.verdict.kind for outcome in outcomes]
     hits = sum(outcome.verdict.hit for outcome in outcomes)
     broken = sum(outcome.truth.broken for outcome in outcomes)
+    tall = sum(height(outcome.screen) > HEIGHT for outcome in outcomes)
     slowest = max(outcomes, key=lambda outcome: outcome.status_seconds)
     return (
         f"{hits} of {len(outcomes)}; silent healthy: {kinds.count(Kind.SILENT_HEALTHY)}; "
         f"wrong cause: {kinds.count(Kind.WRONG_CAUSE)}; broken by the mistake: {broken}; "
+        f"screens of more than {HEIGHT} lines: {tall}; "
         f"slowest status: {slowest.status_seconds:.1f} s (case {slowest.case.number})"
     )
 
@@ -31,4 +34,6 @@ def line(outcome):
 
 def details(outcome):
     reasons = [f"why: {reason}" for reason in dict.fromkeys(outcome.verdict.reasons)]
-    return "\n".join([line(outcome), *reasons, f"oracle: {outcome.truth}", f"product: {outcome.said}", ""])
+    return "\n".join(
+        [line(outcome), *reasons, f"oracle: {outcome.truth}", f"product: {outcome.said}", outcome.screen, ""]
+    )

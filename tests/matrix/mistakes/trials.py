@@ -11,6 +11,7 @@ from tests.cluster import adopting, drive
 
 from . import oracle
 from .cases import Case
+from .screens import screen
 from .verdicts import Hosts, Kind, Verdict, judge
 
 
@@ -23,6 +24,8 @@ class Outcome:
     """The state and the whole advice, or the error of the task."""
     status_seconds: float = 0.0
     seconds: float = 0.0
+    screen: str = ""
+    """What a terminal of 100 columns shows, if `status` has advice."""
 
 
 def run(cluster, case):
@@ -59,7 +62,8 @@ def _ask_status(cluster, case, hosts, truth):
     status = done.json()
     lines = [f"[{code}] {line}" for code, line in zip(status["advice_codes"], status["advice"], strict=True)]
     said = "\n  ".join([status["state"], *lines])
-    return Outcome(case, truth, judge(case, hosts, truth, status), said, done.seconds)
+    shown = screen(cluster.lab) if lines else ""
+    return Outcome(case, truth, judge(case, hosts, truth, status), said, done.seconds, screen=shown)
 
 
 def _hosts(cluster, changed):

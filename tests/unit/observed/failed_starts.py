@@ -380,8 +380,8 @@ SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
     (
         "user",
         ["etcd.service: Main process exited, code=exited, status=217/USER"],
-        "does not exist",
-        "create the user",
+        "systemd cannot run etcd",
+        "mend what systemd names",
     ),
     (
         "a directory of the unit",
@@ -398,13 +398,13 @@ SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
         "service: {ProtectSystem: null",
     ),
     (
-        "wiped",
+        "assertion",
         [
             "etcd.service: Starting requested but asserts failed.",
             "Assertion failed for etcd.service - etcd member n1 of cluster pre.",
         ],
-        "must never start",
-        "`replace-node --name n1`",
+        "systemd cannot run etcd",
+        "mend what systemd names",
     ),
     ("killed", ["etcd.service: Main process exited, code=killed, status=9/KILL"], "SIGKILL", "dmesg"),
     ("oom", ["etcd.service: Failed with result 'oom-kill'."], "out of memory", "more memory"),

@@ -158,7 +158,7 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
     down = "is down: etcd is inactive (dead). See `logs --node"
     report = status_of({name: stopped_host(name) for name in NAMES})
     assert report.advice == (
-        "no member responds: run `start`. `logs` shows etcd's last messages",
+        "no member responds: run `start`",
         *(f"{name} {down} {name}`, then run `start`" for name in NAMES),
     )
     one = status_of(
@@ -166,7 +166,7 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
     )
     assert one.advice[1:] == tuple(f"{name} {down} {name}`, then run `start`" for name in ("n2", "n3"))
     never = status_of({name: stopped_host(name, marker=None) for name in NAMES})
-    assert never.advice[0].startswith("no member responds: run `deploy`.")
+    assert never.advice[0] == "no member responds: run `deploy`"
     two = status_of({"n1": stopped_host("n1")}, n2="timed out", n3="timed out")
     assert two.advice[0].startswith("no member responds: make n2 n3 reachable, then run `start`.")
 

@@ -158,7 +158,7 @@ class AttachedObserver(Observer):
 
     def member_setup(self, node: str, observed: HostState | None = None) -> MemberSetup | None:
         member = self.connections.members[node]
-        if member.etcd.remembered:
+        if member.etcd.remembered or member.etcd.unread:
             return None
         setup = _setup(self.cluster, node, member.etcd)
         return replace(setup, client=member.access.client, client_cas=member.access.trusted)
@@ -289,6 +289,7 @@ class AttachedObserver(Observer):
             if etcd.platform
             else isinstance(etcd.runner, StaticPod),
             fellow_members=etcd.fellow_members,
+            unread=etcd.unread,
         )
 
     def _ask(self, dials: Collection[str], opened: Opened) -> HostState:

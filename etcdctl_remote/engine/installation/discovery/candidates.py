@@ -20,7 +20,7 @@ from .containers import ORCHESTRATED, FoundContainer, read_container, read_volum
 from .found import FoundEtcd
 from .pods import MANIFESTS, read_pod
 from .processes import Facts, etcd_processes
-from .services import FoundService, read_service
+from .services import FoundService, read_service, read_unit_without_settings
 
 UNREADABLE = (ValueError, LookupError, TypeError, AttributeError, RecursionError, yaml.YAMLError)
 OPENSHIFT_MANIFEST = "/etc/kubernetes/manifests/etcd-pod.yaml"
@@ -46,6 +46,13 @@ class HostScan:
             with suppress(*UNREADABLE):
                 yield from self._of_service(service, containers)
         yield from map(self._without_unit, containers)
+
+    def last_resorts(self, known: str) -> Iterator[FoundEtcd]:
+        """List the units that count only if nothing else is the member, because a leftover unit looks the same."""
+        for service in self.services:
+            with suppress(*UNREADABLE):
+                if not service.platform and (etcd := read_unit_without_settings(service, known)):
+                    yield etcd
 
     def unit_without_settings(self, name: str) -> FoundEtcd | None:
         """Return the member of a stopped unit that hides its settings in a script or a Compose file."""

@@ -8,12 +8,15 @@ from dataclasses import replace
 from ....errors import Failed
 from ....observed.host.owners_files import UNREACHABLE, read_files
 from ....remote.host import Host
+from ....remote.runners import Unit
 from . import config
 from .found import FoundEtcd
 
 
 def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
     """Read the config file if there is one, and turn all paths into the host's."""
+    if etcd.unread:
+        return etcd
     flags = etcd.flags
     path = etcd.on_host(posixpath.join(etcd.cwd, flags["config-file"])) if "config-file" in flags else ""
     if path.startswith(UNREACHABLE):
@@ -24,6 +27,8 @@ def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
             flags = config.from_file(text.decode("utf-8", "replace"))
         except ValueError as error:
             why = error if text else "its config file cannot be read"
+            if not etcd.pid and isinstance(etcd.runner, Unit):
+                return etcd.without_settings(f"{why}: {path}")
             raise Failed(f"{host.name}: {etcd.runner}: {why}", f"correct {path} on that host") from None
         etcd = replace(etcd, config_file=path)
     flags = config.absolute(flags, etcd.cwd)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 
 from ....observed.host.addresses import Addresses, HostNetwork
-from ....observed.host.owners_files import Reader
+from ....observed.host.owners_files import UNREACHABLE, Reader
 from ....remote.runners import ContainerUnit, Runner
 from . import config
 from .platforms import KnownPlatform
@@ -65,6 +65,8 @@ class FoundEtcd:
     """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
     remembered: bool = False
     """Whether only the inventory says where its data is."""
+    unread: str = ""
+    """Why its settings are unknown. It does not run then."""
 
     @property
     def data(self) -> str:
@@ -99,6 +101,10 @@ class FoundEtcd:
     @property
     def addresses(self) -> Addresses:
         return Addresses(self.flags, HostNetwork() if self.own_network else self.host_network)
+
+    def without_settings(self, why: str) -> FoundEtcd:
+        """Return a member that cannot start. As for a stopped container, its data is out of sight."""
+        return replace(self, flags={"name": "default", "data-dir": f"{UNREACHABLE}data"}, unread=why)
 
     def is_run_by(self, key: str | None) -> bool:
         """Whether the key names its runner, or the container inside its unit."""

@@ -75,6 +75,9 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     scan = search(host, untrusted.matching(untrusted.SERVICE, place.run_by))
     candidates = _read_candidates(host, scan, place)
     etcd = choose(cluster, host.name, candidates)
+    if etcd is None and not scan.unsupported():
+        last_resorts = [read_settings(host, unit) for unit in scan.last_resorts(place.run_by or "")]
+        etcd = choose(cluster, host.name, last_resorts)
     if etcd is None:
         if not place.data_dir:
             raise _not_found(host.name, scan, place, candidates)
@@ -109,7 +112,11 @@ def _may_use(etcd: FoundEtcd, data: str) -> bool:
         return False
     sources = (etcd.mounts or {}).values()
     is_default = etcd.data.endswith(f"/{etcd.flags['name']}.etcd")
-    return etcd.mounts_unknown or (is_default and any(map(PurePosixPath(data).is_relative_to, sources)))
+    return (
+        etcd.mounts_unknown
+        or bool(etcd.unread)
+        or (is_default and any(map(PurePosixPath(data).is_relative_to, sources)))
+    )
 
 
 def _as_remembered(cluster: ClusterSpec, node: str, etcd: FoundEtcd, data: str) -> FoundEtcd:

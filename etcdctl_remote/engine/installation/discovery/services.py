@@ -116,6 +116,22 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
     )
 
 
+def read_unit_without_settings(service: FoundService, known: str) -> FoundEtcd | None:
+    """Return the etcd of a unit that gives it no setting, or that systemd cannot read. `known` is the inventory's unit."""
+    is_rejected = service.shown("LoadState") in ("bad-setting", "error")
+    if not (service.start.runs_etcd or (is_rejected and service.name in (known, "etcd.service"))):
+        return None
+    etcd = _declared(service)
+    if is_rejected:
+        return etcd.without_settings(
+            f"systemd cannot load {etcd.unit_files[0] if etcd.unit_files else service.name}"
+        )
+    required = re.findall(r"^EnvironmentFiles=(.*) \(ignore_errors=no", service.properties, re.M)
+    if missing := [path for path in etcd.missing_files if path in required]:
+        return etcd.without_settings(f"its EnvironmentFile {missing[0]} does not exist")
+    return etcd
+
+
 def _declared(service: FoundService) -> FoundEtcd:
     settings = {**service.start.variables, **service.start.flags}
     words = [f"--{flag}={setting.value}" for flag, setting in settings.items()]

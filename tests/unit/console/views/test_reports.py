@@ -10,6 +10,7 @@ import pytest
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.views import reports
 from etcdctl_remote.console.views.health import health_document, health_table
+from etcdctl_remote.observed.diagnosis.finding import Layer, seen
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade, document
 from etcdctl_remote.observed.member.etcdctl import milliseconds
@@ -28,7 +29,7 @@ STATUS = Status(
         StatusRow("n3", 0xA3, "unreachable", error=Coded("unreachable", "timed out")),
         StatusRow(None, 0xA4, "unstarted", error="a stranger"),
     ),
-    (Coded("behind", "do something"),),
+    tuple(seen(Layer.MEMBER, [Coded("behind", "do something")])),
     unhealthy=("n3",),
 )
 
@@ -41,6 +42,7 @@ n2    a2         voter        3.6.14    25 MiB  16 KiB     3    998    2  NOSPAC
 n3    a3         unreachable  -              -       -     -      -    -  -                -  timed out
 -     a4         unstarted    -              -       -     -      -    -  -                -  a stranger
 no spare member: one more failure stops the cluster
+
 → do something"""
 
 
@@ -53,6 +55,11 @@ def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
     lines = reports.status_table(healthy).text(plain).splitlines()
     assert lines[2].endswith("CERT DAYS")
     assert lines[-1] == "tolerates the loss of 1 more member"
+
+
+def test_a_column_without_any_value_is_left_out() -> None:
+    text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
+    assert text.splitlines()[2].split() == ["NODE", "MEMBER", "ID", "ROLE", "ERROR"]
 
 
 def test_lost_quorum_is_shown_as_cluster_down() -> None:

@@ -19,7 +19,6 @@ from etcdctl_remote.observed.connectivity.setup import Port
 from etcdctl_remote.observed.connectivity.sockets import as_address
 from etcdctl_remote.observed.connectivity.verdict import find_causes
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
-from etcdctl_remote.observed.diagnosis.log_reader import LogComplaint
 from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.status import connection_causes
@@ -201,19 +200,24 @@ def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
             "listen tcp 10.0.0.9:1: bind: cannot assign requested address",
         ),
         ("log-level", "loud", 'panic: unrecognized level: "loud"'),
-        ("max-wals", "1", "something that no rule has seen"),
     ],
 )
-def test_an_exit_names_the_setting_that_the_log_mentions_or_that_differs(cluster, flag, value, line):
+def test_an_exit_names_the_setting_that_the_log_mentions(cluster, flag, value, line):
     cluster.set("n2", flag, value)
     cluster.crash("n2", line)
     only(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
 
 
 @pytest.mark.parametrize("kind", [Topic.DATA, Topic.OWN])
-def test_a_harmless_difference_is_not_blamed_for_an_exit_with_a_known_cause(cluster, kind):
+def test_a_harmless_difference_is_not_blamed_for_an_exit(cluster, kind):
     cluster.set("n2", "max-wals", "1")
     cluster.crash("n2", "data-dir used by this member must be removed", kind)
+    assert cluster.advice() == []
+
+
+def test_a_difference_that_the_log_does_not_mention_is_left_to_the_evidence(cluster):
+    cluster.set("n2", "max-wals", "1")
+    cluster.crash("n2", "something that no rule has seen")
     assert cluster.advice() == []
 
 
@@ -248,16 +252,12 @@ def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
     assert cluster.advice() == []
 
 
-def test_without_a_cause_the_tests_the_differences_and_the_errors_are_shown(cluster):
+def test_without_a_cause_the_tests_are_listed(cluster):
     cluster.stall("n2")
-    cluster.set("n2", "heartbeat-interval", "1")
-    cluster.change("n2", complaints=(LogComplaint("warn: dropped a message", 12),))
     assert cluster.advice() == []
     said = wording.without_cause(replace(cluster.evidence(), untested={"n4": "it is unreachable"}), ["n2"])
     assert "6 of 6 new peer connections and 9 of 9 new client connections work" in said
     assert "Not tested: n4, because it is unreachable" in said
-    assert "--heartbeat-interval in the unit is 1 on n2" in said
-    assert said.endswith('n2 logged "warn: dropped a message" (12 times)')
 
 
 @pytest.mark.parametrize(

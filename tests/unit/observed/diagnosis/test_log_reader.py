@@ -105,7 +105,17 @@ def test_start_without_output_yet_is_explained_by_the_previous_start() -> None:
         entry("etcd.service: Failed with result 'exit-code'.", "a", systemd=True),
     ]
     begun = entry("Starting etcd.service - etcd member n1 of cluster demo...", "b", systemd=True)
-    assert "--x" in explain_node("n1", [*failed, begun])[0]
+    repeated = entry("etcd.service: Scheduled restart job, restart counter is at 1.", "a", systemd=True)
+    assert "--x" in explain_node("n1", [*failed, repeated, begun])[0]
+    assert explain_node("n1", [*failed, begun]) == ("", ""), "a person has started it, and may have mended it"
+
+
+def test_a_start_that_systemd_declines_is_not_explained_by_the_one_before() -> None:
+    skipped = "etcd.service was skipped because of an unmet condition check (ConditionPathExists=/gone)."
+    found = find_failure(
+        "n1", [entry("flag provided but not defined: -x"), FAILED, entry(skipped, systemd=True)]
+    )
+    assert (found.means, found.lines) == ("systemd cannot run etcd", (skipped,))
 
 
 def test_lines_without_an_invocation_id_are_used_too() -> None:
@@ -207,11 +217,13 @@ def test_old_warnings_of_a_running_member_explain_nothing():
     assert find_failure("n1", journal, running_at=2000.0) is None
 
 
-def test_a_read_only_disk_is_not_taken_for_a_second_etcd():
-    error = "cannot access data directory: open /var/lib/etcd/.touch: read-only file system"
-    assert (
-        find_failure("n1", [zap("fatal", "discovery failed", error)]).means == "its disk cannot be written to"
-    )
+def test_a_read_only_file_system_is_blamed_on_neither_the_disk_nor_the_data():
+    for error in (
+        "open /var/lib/etcd/.touch: read-only file system",
+        "failed to open WAL: read-only file system",
+    ):
+        found = find_failure("n1", [zap("fatal", "discovery failed", error)])
+        assert (found.means, found.lines) == ("", (f"fatal: discovery failed: {error}",))
 
 
 def test_a_command_in_the_log_does_not_look_like_advice():

@@ -27,6 +27,7 @@ from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.recovery.from_survivor import Choice, loss_note
 from etcdctl_remote.operations.recovery.lost_quorum import refuse_startable
 from etcdctl_remote.plan.steps.node import CreateUser
+from tests.cluster.drive import unfolded
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.memory_folders import in_memory
@@ -66,7 +67,7 @@ def seen(*hosts):
 
 
 def printed(now):
-    return status_table(status(cluster_spec(), now, {})).text(plain)
+    return unfolded(status_table(status(cluster_spec(), now, {})).text(plain))
 
 
 OBSTACLES = {
@@ -211,7 +212,7 @@ def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
 def test_etcd_starts_without_etcdctl():
     host = member(2, missing=("/usr/local/bin/etcdctl",))
     assert obstacles(host) == ()
-    assert "n2 is running, but /usr/local/bin/etcdctl is missing; run `deploy`" in printed(seen(host))
+    assert "n2 is running, but /usr/local/bin/etcdctl is missing run `deploy`" in printed(seen(host))
 
 
 def log(number, index, cluster_id=9):

@@ -1,0 +1,81 @@
+"""Lay out the words of a fix so that each command begins a line of its own. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from ...values.codes import Coded
+
+_KEYS = "address|advertise|attach|auth|clients|names|nodes|paths|pki|ports|service|settings|ssh|tls|version"
+_COMMAND = re.compile(rf"(`(?!(?:{_KEYS})[.`])[a-z][a-z.-]*(?: [^`]*)?`)")
+"""What stands in backticks, unless it is a key of the inventory."""
+_QUOTED = r'`[^`]*`|"[^"]*"|\([^()]*\)'
+_VERB = re.compile(r"(?:^|\s)((?:(?:then|or|and) )?(?:run|see|check)|then|or|and)$", re.I)
+"""The words before a command that go into the column of the labels."""
+_END_OF_CLAUSE = re.compile(", (?=then|and|or|if)")
+_BEFORE_NEXT_COMMAND = re.compile(r", | (?=(?:or|and|then)\b|\()")
+_NAMES_NODE = re.compile("`(?!logs )")
+_PUNCTUATION = " ,.:;"
+
+
+def problem_and_fix(advice: Coded) -> tuple[str, str]:
+    """Split advice. Unless it knows its fix, that begins with the first clause that has a command."""
+    if advice.fix:
+        return advice[: -len(advice.fix)].rstrip(_PUNCTUATION), advice[-len(advice.fix) :]
+    first, *clauses = _split(advice, "[.:;] ")
+    for number, clause in enumerate(clauses):
+        if _COMMAND.search(clause):
+            return "".join((first, *clauses[:number])).rstrip(_PUNCTUATION), "".join(clauses[number:])
+    return advice, ""
+
+
+def sentences(text: str) -> list[str]:
+    return [sentence.rstrip(". ") for sentence in _split(text, r"\. ")]
+
+
+def _split(text: str, boundary: str) -> list[str]:
+    """Cut a text after each boundary that is not inside quotes or brackets."""
+    ends = [found.end() for found in re.finditer(f"{_QUOTED}|({boundary})", text) if found[1]]
+    return [text[start:end] for start, end in zip((0, *ends), (*ends, None), strict=True)]
+
+
+def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[tuple[str, str]]:
+    """Yield labels and texts. A command that is among the `advised` is only referred to; the others are added there.
+
+    The fixes differ only in their node, so the later ones add only their tasks.
+    """
+    first, *others = (list(_rows(fix)) for fix in fixes or [""])
+    commands = [row for rows in others for row in rows if row not in first and _NAMES_NODE.match(row[1])]
+    for number, (label, text) in enumerate((*first, *commands)):
+        yield label or ("" if number else "fix"), _once(text, advised)
+
+
+def _once(text: str, advised: set[str]) -> str:
+    """A command for a host is repeated if the words after it, which name that host, differ."""
+    command = _COMMAND.match(text)
+    if command is None:
+        return text
+    key = text if text.startswith("`sudo ") else command[1]
+    if key in advised:
+        return f"{command[1].strip('`').removeprefix('sudo ').split()[0]}, as above"
+    advised.add(key)
+    return text
+
+
+def _rows(fix: str) -> Iterator[tuple[str, str]]:
+    """The words after a command stay with it, up to the end of their clause."""
+    for sentence in _split(fix, "[.;] "):
+        lead, *parts = _COMMAND.split(sentence.rstrip(". ;"))
+        for number, (command, after) in enumerate(zip(parts[::2], parts[1::2], strict=True), 1):
+            verb = _VERB.search(lead.rstrip())
+            words = (lead[: verb.start()] if verb else lead).strip()
+            if verb and verb[1].startswith("then"):
+                words = words.rstrip(",")
+            if words:
+                yield "", words
+            cut = (_END_OF_CLAUSE if 2 * number == len(parts) else _BEFORE_NEXT_COMMAND).search(after)
+            tail, lead = (after[: cut.start()], after[cut.end() :]) if cut else (after, "")
+            yield verb[1].lower() if verb else "", f"{command}{tail}"
+        if lead:
+            yield "", lead

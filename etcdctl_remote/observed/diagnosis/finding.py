@@ -1,0 +1,97 @@
+"""One thing that `status` has found, and which of all findings it shows. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+from enum import IntEnum, auto
+
+from ...values.codes import Coded
+from ..basis import Basis
+
+ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "newer-data", "first-identity")
+"""The codes that say that a member must not start with the data that it has."""
+_SYMPTOMS = ("unhealthy", "needs-repair", "never-started", "told-to-stop", "no-cause-found")
+"""The codes of what follows when systemd cannot run etcd as its settings say."""
+
+
+class Layer(IntEnum):
+    """The order of the report."""
+
+    DATA = auto()
+    WRITES = auto()
+    """Members that take no writes, or keep being stopped."""
+    UNFINISHED = auto()
+    INSTALLATION = auto()
+    SYSTEMD = auto()
+    CONNECTION = auto()
+    MEMBER = auto()
+    WARNING = auto()
+
+
+@dataclass(frozen=True)
+class Clue:
+    """One line of evidence."""
+
+    label: str
+    text: str
+
+
+@dataclass(frozen=True)
+class StatusFinding:
+    """A problem with its fix, and what was seen."""
+
+    advice: Coded
+    layer: Layer
+    basis: Basis
+    nodes: tuple[str, ...] = ()
+    """The nodes that it is about; none if it concerns the whole cluster."""
+    evidence: tuple[Clue, ...] = ()
+
+    @property
+    def sentence(self) -> Coded:
+        """All of it in one line."""
+        new = [f"{clue.label}: {clue.text}" for clue in self.evidence if clue.text not in self.advice]
+        return self.advice.reworded(f"{self.advice}. Seen: {'; '.join(new)}") if new else self.advice
+
+
+def seen(layer: Layer, advice: Iterable[Coded], *nodes: str) -> list[StatusFinding]:
+    """Make findings of advice that rests on what was observed."""
+    return [StatusFinding(line, layer, Basis.SEEN, nodes) for line in advice]
+
+
+def select(findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
+    """Drop what is dangerous, repeated or only a consequence, and order the rest. Advice on data always stays."""
+    safe = _without_unsafe_advice(findings)
+    return tuple(sorted(_without_consequences(list(dict.fromkeys(safe))), key=lambda finding: finding.layer))
+
+
+def _without_unsafe_advice(findings: Sequence[StatusFinding]) -> list[StatusFinding]:
+    """A member that has lost its data must not be helped to start. Our own unit refuses it on purpose."""
+    without_data = _nodes(finding for finding in findings if finding.advice.code in ABOUT_DATA)
+    return [
+        finding
+        for finding in findings
+        if finding.layer is not Layer.SYSTEMD or not _is_about(finding, without_data)
+    ]
+
+
+def _without_consequences(findings: Sequence[StatusFinding]) -> list[StatusFinding]:
+    not_run = _nodes(finding for finding in findings if finding.layer is Layer.SYSTEMD)
+
+    def follows(finding: StatusFinding) -> bool:
+        return (
+            finding.layer is not Layer.SYSTEMD
+            and finding.advice.code in _SYMPTOMS
+            and _is_about(finding, not_run)
+        )
+
+    return [finding for finding in findings if not follows(finding)]
+
+
+def _nodes(findings: Iterable[StatusFinding]) -> set[str]:
+    return {node for finding in findings for node in finding.nodes}
+
+
+def _is_about(finding: StatusFinding, nodes: Collection[str]) -> bool:
+    return bool(finding.nodes) and all(node in nodes for node in finding.nodes)

@@ -1,0 +1,81 @@
+"""The causes that the evidence shows by itself. They come before all that is wrong with a member's settings. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+
+from ...remote.runners import Unit
+from ..basis import Basis
+from ..diagnosis.next_start import Obstacle
+from ..diagnosis.remedies import Remedy, runner_on, wording_on
+from . import unit_options
+from .clues import is_ours, restricting
+from .gather import MemberEvidence
+from .unit_options import UnitOption
+
+_NEVER_READY = ("forking", "dbus", "oneshot")
+"""The types of a service for which systemd waits for something that etcd never does."""
+
+
+def cause_in(member: MemberEvidence) -> Obstacle | None:
+    found = _other_process(member) or _not_run(member) or _wrong_type(member) or _closed_path(member)
+    if found is None:
+        return None
+    symptom, fix = found
+    then = wording_on(member.observed).say(Remedy.AFTER_EDIT, member.node)
+    return Obstacle(symptom, f"{fix}, then {then}", Basis.SEEN)
+
+
+def _other_process(member: MemberEvidence) -> tuple[str, str] | None:
+    runner = runner_on(member.observed)
+    if not isinstance(runner, Unit) or member.observed.unit.running:
+        return None
+    for pid, group in member.holders.items():
+        if group and runner.name not in group.split("/"):
+            return (
+                f"an etcd that {runner} has not started uses its data: process {pid} in {posixpath.basename(group)}",
+                f"find out who has started it. If {runner} is to take over, stop that process",
+            )
+    return None
+
+
+def _not_run(member: MemberEvidence) -> tuple[str, str] | None:
+    if not member.log.could_not_run:
+        return None
+    options = unit_options.concerned(member.options, (*member.log.systemd, *member.complaints))
+    fix = "mend what systemd names"
+    if 0 < len(options) <= 2 and not any(is_ours(member, option) for option in options):
+        fix += f", or correct {' or '.join(f'{option.name} in {option.place}' for option in options)}"
+    return "systemd cannot run etcd", fix
+
+
+def _wrong_type(member: MemberEvidence) -> tuple[str, str] | None:
+    for option in unit_options.named(member.options, ("Type",)):
+        if option.value in _NEVER_READY and (member.holders or member.unit.get("Result") == "timeout"):
+            symptom = f"with {option}, systemd never counts etcd as started, and stops it after a timeout"
+            return symptom, f"set Type=notify in {option.place}"
+    return None
+
+
+def _closed_path(member: MemberEvidence) -> tuple[str, str] | None:
+    failure = member.observed.failure
+    for state in member.paths if failure and failure.ended else ():
+        option = None if state.read_only_mount else restricting(member, state.path)
+        if option:
+            return _restricted(member, state.path, option)
+        if state.is_closed and "permission denied" in " ".join(member.log.etcd):
+            return f"etcd's user cannot enter {state.entry}", "give that user access to this folder"
+    return None
+
+
+def _restricted(member: MemberEvidence, path: str, option: UnitOption) -> tuple[str, str]:
+    data = member.observed.installed.data if member.observed.installed else path
+    is_in_data = f"{path}/".startswith(f"{data}/")
+    place = "the data directory" if is_in_data else path
+    if option.name not in ("ProtectSystem", "ReadOnlyPaths"):
+        return f"systemd hides {place} from etcd", f"correct {option.name} in {option.place}"
+    folder = data if is_in_data else posixpath.dirname(path)
+    fix = f"add ReadWritePaths={folder} to {option.file}"
+    if folder in unit_options.paths_of(option):
+        fix = f"take {folder} out of {option.name} in {option.place}"
+    return f"systemd makes {place} read-only for etcd", fix

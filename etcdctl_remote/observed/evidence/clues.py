@@ -1,0 +1,121 @@
+"""Put the evidence on one member into lines: what systemd says, what etcd says, and what differs. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from ...desired.host import sandbox
+from ...desired.layout import Layout
+from ...values.quantities import enumerated
+from ..connectivity import differences
+from ..diagnosis.finding import Clue
+from ..state import Data
+from . import unit_options
+from .gather import MemberEvidence, NamedPath
+from .unit_options import UnitOption
+
+MOST = 3
+"""Lines of one kind. More would push the others off the screen."""
+_ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
+_DENIED = "permission denied"
+
+
+def clues(member: MemberEvidence, working: Sequence[MemberEvidence]) -> tuple[Clue, ...]:
+    """List the evidence. `working` are the members that serve."""
+    odd_names = list(unit_options.differing(member.options, [other.options for other in working]))
+    odd = [option for option in member.options if option.name in odd_names]
+    notable = [option for option in _notable_options(member, compared=bool(working)) if option not in odd]
+    differing = (
+        *(_describe_option(member, working, name) for name in odd_names),
+        *_settings(member, working),
+    )
+    return (
+        *_first("systemd says", _systemd(member)),
+        *_first("etcd says", member.log.etcd),
+        *_first("path", dict.fromkeys(_describe_path(member, state) for state in member.paths)),
+        *_first("unit sets", (f"{option}   ({option.place})" for option in notable)),
+        *_first("differs", differing),
+        *_first("changed", [f"{', '.join(member.changed)}, since it last served"] if member.changed else ()),
+    )
+
+
+def _first(label: str, texts: Iterable[str]) -> list[Clue]:
+    lines = list(texts)
+    if len(lines) > MOST + 1:
+        lines[MOST:] = [f"and {len(lines) - MOST} more"]
+    return [Clue(label, line) for line in lines]
+
+
+def _systemd(member: MemberEvidence) -> Iterator[str]:
+    if unit := member.unit:
+        state = f"{unit.get('ActiveState')} ({unit.get('SubState')}), result {unit.get('Result')}"
+        load = unit.get("LoadState")
+        yield state if load == "loaded" else f"{load}, {state}"
+    yield from list(dict.fromkeys((*member.complaints[:2], *member.log.systemd)))[:MOST]
+
+
+def _describe_path(member: MemberEvidence, state: NamedPath) -> str:
+    found = f"{state.entry} belongs to {state.owner}, with mode {state.mode}"
+    if state.read_only_mount:
+        found += f", and {state.read_only_mount} is mounted read-only"
+    if state.is_closed:
+        return f"{found}: etcd's user cannot enter it"
+    is_missed = state.entry != state.path and "no such file" in _said(member)
+    return f"{state.path} does not exist" if is_missed else found
+
+
+def _said(member: MemberEvidence) -> str:
+    return " ".join((*member.log.etcd, *member.log.systemd, *member.complaints)).lower()
+
+
+def restricting(member: MemberEvidence, path: str) -> UnitOption | None:
+    """Find the option of the unit that hides a path from etcd, or makes it read-only."""
+    values: dict[str, list[str]] = {}
+    for option in member.options:
+        values.setdefault(option.name, []).append(option.value)
+    name = sandbox.hiding_option(path, values)
+    if "read-only file system" in " ".join(member.log.etcd):
+        name = name or sandbox.protecting_option(path, values)
+    options = [option for option in member.options if option.name == name]
+    enclosing = (option for option in options if any(map(path.startswith, unit_options.paths_of(option))))
+    return next(enclosing, options[-1] if options else None)
+
+
+def _notable_options(member: MemberEvidence, *, compared: bool) -> list[UnitOption]:
+    """Select the options that the messages concern. If no other unit can be compared, add all that confine etcd."""
+    options = unit_options.concerned(member.options, (*member.log.systemd, *member.complaints))
+    options += filter(None, (restricting(member, state.path) for state in member.paths))
+    if _DENIED in _said(member):
+        options += unit_options.named(member.options, ("User",))
+    if not compared and member.observed.failure and member.observed.failure.ended:
+        confining = unit_options.named(member.options, unit_options.CONFINING)
+        options += (option for option in confining if not is_ours(member, option))
+    return list(dict.fromkeys(options))
+
+
+def is_ours(member: MemberEvidence, option: UnitOption) -> bool:
+    """Whether `deploy` has written the option."""
+    config = member.observed.installed
+    return option.file == Layout.UNIT and not (config and config.connect)
+
+
+def _describe_option(member: MemberEvidence, working: Sequence[MemberEvidence], name: str) -> str:
+    others = ", ".join(other.node for other in working)
+    usual = unit_options.values_of(working[0].options, name)
+    own = [option for option in member.options if option.name == name]
+    if added := [option for option in own if option.value in unit_options.values_of(own, name) - usual]:
+        lacking = usual - unit_options.values_of(own, name)
+        there = f"{' '.join(sorted(lacking))} on {others}" if lacking else f"not on {others}"
+        return f"{enumerated(map(str, added))}   ({added[0].place}; {there})"
+    return f"no {name}={' '.join(sorted(usual - unit_options.values_of(own, name)))}   (set on {others})"
+
+
+def _settings(member: MemberEvidence, working: Sequence[MemberEvidence]) -> Iterator[str]:
+    setup = member.setup
+    others = [other.setup for other in working if other.setup]
+    if setup is None:
+        return
+    has_data = member.observed.data is Data.MEMBER
+    for flag in differences.odd_flags(setup, others):
+        if not (has_data and flag in _ONLY_AT_FIRST_START):
+            yield differences.describe(setup, others, [flag])

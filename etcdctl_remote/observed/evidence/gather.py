@@ -1,0 +1,137 @@
+"""Read the evidence on a member's host. Only reads."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ... import scripts
+from ...remote.host import Command, Host, Result
+from ...values import untrusted
+from ...values.secret import HIDDEN, redacted
+from ..connectivity.setup import MemberSetup
+from ..diagnosis.examine import LINES, failure_in
+from ..diagnosis.log_reader import Excerpt, excerpt, quoted
+from ..diagnosis.remedies import runner_on
+from ..member.log_secrets import without_secrets
+from ..state import HostState
+from .unit_options import SHOWN, UnitOption, in_force
+
+PATHS = 2
+"""How many of the paths in a log are looked at."""
+_SHOWN = "|".join(SHOWN).replace("*", "[A-Za-z]*")
+_OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")
+_PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)
+_PATH_STATE = re.compile(r"(open|closed)\|([\w.:@-]+)\|([0-7]{1,4})\|([^|]*)\|([^|]+)\|([^|]+)")
+_SANDBOX_ROOT = re.compile("/run/systemd/(?:unit-root|mount-rootfs)")
+
+
+@dataclass(frozen=True)
+class NamedPath:
+    """A path that the log names."""
+
+    path: str
+    entry: str
+    """The path itself, a folder on the way that is closed to etcd's user, or the last one that exists."""
+    owner: str
+    mode: str
+    is_closed: bool = False
+    read_only_mount: str = ""
+
+
+@dataclass(frozen=True)
+class MemberEvidence:
+    """One member with its host. Of a member that works, only the settings and the options are read."""
+
+    observed: HostState
+    setup: MemberSetup | None
+    options: tuple[UnitOption, ...] = ()
+    unit: Mapping[str, str] = field(default_factory=dict)
+    """Some of what `systemctl show` prints; empty without a unit."""
+    log: Excerpt = field(default_factory=Excerpt)
+    complaints: tuple[str, ...] = ()
+    """What systemd has said of the unit's present files, and of the step at which the last start has failed."""
+    paths: tuple[NamedPath, ...] = ()
+    changed: tuple[str, ...] = ()
+    """Its files that have changed since the last start in which it served."""
+    holders: Mapping[int, str] = field(default_factory=dict)
+    """The control group of each process that has its database open."""
+
+    flags: tuple[str, ...] = ()
+    """The flags in the file of our own unit. A member that is down has no others."""
+
+    @property
+    def node(self) -> str:
+        return self.observed.node
+
+
+def read_working(host: Host, observed: HostState, setup: MemberSetup | None) -> MemberEvidence:
+    return parse(MemberEvidence(observed, setup), _ask(host, observed, "", "").text)
+
+
+def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> MemberEvidence:
+    """Read the log first, because it says which paths to look at."""
+    journal = list(runner_on(observed).log(host, LINES))
+    log = excerpt(journal, observed.failure or failure_in(observed, journal), observed.clock)
+    named = _PATH.findall(_SANDBOX_ROOT.sub("", " ".join((*log.etcd, *log.systemd))))
+    paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:PATHS]
+    data = observed.installed.data if observed.installed else "/"
+    answer = _ask(host, observed, data, "\n".join(paths), *_loaded_files(setup))
+    return parse(MemberEvidence(observed, setup, log=log), answer.text)
+
+
+def _ask(host: Host, observed: HostState, *more: str) -> Result:
+    words = (runner_on(observed).service, _SHOWN, *more)
+    return host.run(
+        Command(scripts.load("observe/evidence"), words, "read etcd's unit", writes=False, timeout=10)
+    )
+
+
+def _loaded_files(setup: MemberSetup | None) -> list[str]:
+    if setup is None:
+        return []
+    files = (setup.config_file, *(path for flag, path in setup.flags.items() if flag.endswith("-file")))
+    return list(dict.fromkeys(filter(None, files)))
+
+
+def parse(member: MemberEvidence, output: str) -> MemberEvidence:
+    """Add the script's answer. What is not understood is left out."""
+    sections = scripts.sections(output)
+    holders = (re.fullmatch("([0-9]{1,9}) (.*)", line) for line in sections.get("holders", ()))
+    return replace(
+        member,
+        options=in_force(_options(sections.get("options", ()))),
+        unit=dict(untrusted.name_and_value(_text(line)) for line in sections.get("unit", ())),
+        complaints=tuple(
+            dict.fromkeys(_text(without_secrets(line)) for line in sections.get("complaints", ()))
+        ),
+        flags=tuple(map(untrusted.line, sections.get("flags", ()))),
+        paths=tuple(_paths(sections.get("paths", ()))),
+        changed=tuple(dict.fromkeys(_changed(sections))),
+        holders={int(holder[1]): _text(holder[2]) for holder in holders if holder},
+    )
+
+
+def _text(text: str) -> str:
+    return quoted(redacted(text), 300)
+
+
+def _options(lines: Sequence[str]) -> Iterator[UnitOption]:
+    for match in filter(None, map(_OPTION.fullmatch, lines)):
+        file, line, name, value = match.groups()
+        yield UnitOption(name, _text(re.sub(r"\.\.\.$", HIDDEN, value)), _text(file), int(line))
+
+
+def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
+    for match in filter(None, map(_PATH_STATE.fullmatch, lines)):
+        verdict, owner, mode, mount, entry, path = map(_text, match.groups())
+        yield NamedPath(path, entry, owner, mode, verdict == "closed", mount)
+
+
+def _changed(sections: Mapping[str, Sequence[str]]) -> Iterator[str]:
+    ready = untrusted.seconds("".join(sections.get("ready", ())))
+    for line in sections.get("changed", ()) if ready else ():
+        changed, path = untrusted.name_and_value(line, " ")
+        if (untrusted.seconds(changed) or 0) > (ready or 0):
+            yield _text(path)

@@ -1,0 +1,110 @@
+"""The options of a member's unit: which are shown, which systemd's messages concern, and which differ. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+
+CONFINING = (
+    "Protect*", "Private*", "Restrict*", "*Paths", "TemporaryFileSystem", "RootDirectory", "RootImage", "SystemCall*",
+    "IPAddress*", "CapabilityBoundingSet", "DynamicUser", "Limit*", "Memory*", "TasksMax", "CPUQuota",
+)  # fmt: skip
+"""The options that take something away from etcd."""
+SHOWN = (
+    *CONFINING, "Type", "User", "Group", "SupplementaryGroups", "UMask", "*Directory", "EnvironmentFile",
+    "StandardOutput", "StandardError", "Restart", "*Sec", "Condition*", "Assert*", "Nice", "OOMScoreAdjust", "Slice",
+    "NotifyAccess", "NoNewPrivileges", "AmbientCapabilities", "KillMode", "PIDFile", "Requi*", "BindsTo",
+)  # fmt: skip
+"""The options whose values are shown. The others, such as command lines, may hold secrets, and stay on their host."""
+_NOT_COMPARED = ("Description", "Documentation", "ExecStart", "WantedBy", "Alias")
+"""Of `ExecStart`, the settings are compared instead."""
+_CONCERNED = {
+    "/CHDIR": "WorkingDirectory",
+    "/CHROOT": "Root*",
+    r"/EXEC\b": "ExecStart *ExecPaths Root*",
+    "/USER": "User DynamicUser",
+    "/GROUP": "*Group* User",
+    "/NAMESPACE": "*Paths TemporaryFileSystem Root*",
+    "/NETWORK": "PrivateNetwork",
+    "/STD(OUT|ERR)": "Standard*",
+    "/LIMITS": "Limit*",
+    "/NICE": "Nice",
+    "/OOM_ADJUST": "OOMScoreAdjust",
+    "_DIRECTORY": "*Directory",
+    r"/SYS\b|/SECCOMP": "SystemCall*",
+    "Control process": "ExecStartP*",
+    "environment files": "EnvironmentFile",
+    "exec-condition": "ExecCondition",
+    "[Cc]ondition check": "Condition*",
+    "Assertion|asserts": "Assert*",
+    "ExecStart": "ExecStart",
+    "timed out|'timeout'|'protocol'": "Type Timeout*Sec RuntimeMaxSec",
+    "[Ww]atchdog": "WatchdogSec",
+    "OOM killer|oom-kill": "Memory*",
+}
+"""By what systemd logs, the options that are behind it. The names after a slash are its steps; see systemd.exec(5)."""
+
+
+@dataclass(frozen=True)
+class UnitOption:
+    """One line of a unit or a drop-in."""
+
+    name: str
+    value: str
+    """Ends with `…` where the rest is not shown."""
+    file: str
+    line: int
+
+    def __str__(self) -> str:
+        return f"{self.name}={self.value}"
+
+    @property
+    def place(self) -> str:
+        return f"{self.file}:{self.line}"
+
+
+def named(options: Iterable[UnitOption], patterns: Sequence[str]) -> list[UnitOption]:
+    return [option for option in options if any(fnmatchcase(option.name, each) for each in patterns)]
+
+
+def in_force(options: Iterable[UnitOption]) -> tuple[UnitOption, ...]:
+    """Drop the lines that a later one overrides. Lists add up, until a line without a value empties them."""
+    kept: list[UnitOption] = []
+    for option in options:
+        is_list = re.search("^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|s$", option.name)
+        if not (option.value and is_list):
+            kept = [earlier for earlier in kept if earlier.name != option.name]
+        if option.value:
+            kept.append(option)
+    return tuple(kept)
+
+
+def concerned(options: Iterable[UnitOption], messages: Iterable[str]) -> list[UnitOption]:
+    """Select the options that systemd's messages are about. A path in them singles out the options that have it."""
+    text = " ".join(messages)
+    patterns = [
+        name for words, names in _CONCERNED.items() if re.search(words, text) for name in names.split()
+    ]
+    found = named(options, patterns)
+    with_path = [option for option in found if any(path in text for path in paths_of(option))]
+    return with_path or found
+
+
+def paths_of(option: UnitOption) -> list[str]:
+    return re.findall(r"/[^\s:]+", option.value)
+
+
+def differing(own: Sequence[UnitOption], working: Sequence[Sequence[UnitOption]]) -> Iterator[str]:
+    """Name the options in which a unit differs from all that work, while those agree."""
+    for name in dict.fromkeys(option.name for options in (own, *working) for option in options):
+        usual = {values_of(options, name) for options in working}
+        if len(usual) == 1 and values_of(own, name) not in usual and name not in _NOT_COMPARED:
+            yield name
+
+
+def values_of(options: Iterable[UnitOption], name: str) -> frozenset[str]:
+    """Collect an option's values. etcd's own variables are left to the comparison of its settings."""
+    values = (option.value for option in options if option.name == name)
+    return frozenset(value for value in values if not value.startswith("ETCD_"))

@@ -1,0 +1,87 @@
+"""Take the secrets out of what etcd and systemd log. Every reader of a member's log passes its lines through here. Pure.
+
+Both repeat what they were given: variables, command lines, and the lines of a unit that they cannot parse. A value
+stays only if it belongs to a setting of etcd that holds no secret.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import suppress
+
+from ...desired.etcd import settings
+from ...values.secret import HIDDEN, redacted
+
+_MAY_HAVE_SECRET = re.compile(
+    r'(?i:password|secret|token|discovery|variable|ignoring)|"args"|[A-Z0-9_]{4}=|@'
+)
+_VARIABLE = re.compile(r"(?<![A-Za-z0-9_])([A-Z][A-Z0-9_]{3,})=")
+_PLACE = re.compile(r"': /\S+$")
+"""How systemd ends its complaint about a line in a file of variables."""
+_IGNORED_LINE = re.compile(r"^(/\S+:[0-9]+: .*?(?:[Ii]gnoring:|invalid environment assignment:?|: '|: \")).+")
+"""systemd's complaint about a line of a unit. The group is what comes before the quoted text."""
+_FLAG = re.compile(r"(?<![\w-])(--?([a-z][\w-]*)[= ])")
+_REJECTED_VALUE = re.compile(r'(?<=invalid value ").*(?=" for (?:flag )?-?([\w-]+))')
+_URL_PATH = re.compile(r"""(https?://[^/\s"']+/)[^\s"']+""")
+_WITH_TOKEN = ("path", "key", "memberKey", "clusterSizeKey", "membersKeyPrefix")
+"""The fields in which a discovery logs its token."""
+_SECRET_WORDS = re.compile("password|secret|token")
+
+
+def without_secrets(message: str) -> str:
+    """Return a message of the log, which may be etcd's JSON, with `…` in the place of each secret."""
+    if not _MAY_HAVE_SECRET.search(message):
+        return message
+    with suppress(ValueError, RecursionError):
+        if isinstance(fields := json.loads(message), dict):
+            shown = _in_fields(fields)
+            return (
+                message if shown == fields else json.dumps(shown, separators=(",", ":"), ensure_ascii=False)
+            )
+    return _in_text(message, of_discovery="discovery" in message.lower())
+
+
+def is_shown(flag: str) -> bool:
+    """Whether this is one of etcd's settings, and holds no password and no token of a discovery."""
+    return flag in settings.flags() and not _is_secret(flag)
+
+
+def _is_secret(name: str) -> bool:
+    if name in ("initial-cluster-token", "auth-token-ttl"):
+        return False
+    return name in ("discovery", "discovery-url", "discovery-user") or bool(_SECRET_WORDS.search(name))
+
+
+def _flag_of(variable: str) -> str:
+    return variable.removeprefix("ETCD_").lower().replace("_", "-")
+
+
+def _in_fields(fields: dict[str, object]) -> dict[str, object]:
+    """etcd also logs the token of a discovery as that of the cluster, so a secret is hidden in every field."""
+    of_discovery = any("discovery" in str(fields.get(name)) for name in ("msg", "caller"))
+    hidden = {"args", *filter(_is_secret, fields), *(_WITH_TOKEN if of_discovery else ())}
+    if not is_shown(_flag_of(str(fields.get("variable-name")))):
+        hidden.add("variable-value")
+    secrets = [fields[name] for name in hidden if fields.get(name)]
+
+    def shown(value: object) -> object:
+        if value in secrets:
+            return HIDDEN
+        return _in_text(value, of_discovery=of_discovery) if isinstance(value, str) else value
+
+    return {name: shown(value) for name, value in fields.items()}
+
+
+def _in_text(text: str, *, of_discovery: bool) -> str:
+    """Where a secret value ends is unknown, so the rest of the text goes with it."""
+    if of_discovery:
+        text = _URL_PATH.sub(rf"\1{HIDDEN}", text)
+    text = _IGNORED_LINE.sub(rf"\1 {HIDDEN}", redacted(text))
+    text = _REJECTED_VALUE.sub(lambda value: HIDDEN if _is_secret(_flag_of(value[1])) else value[0], text)
+    starts = [found.end() for found in _VARIABLE.finditer(text) if not is_shown(_flag_of(found[1]))]
+    starts += [found.end() for found in _FLAG.finditer(text) if _is_secret(found[2])]
+    if not starts:
+        return text
+    place = _PLACE.search(text)
+    return f"{text[: min(starts)]}{HIDDEN}{place[0] if place else ''}"

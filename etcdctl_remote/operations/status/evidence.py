@@ -1,0 +1,85 @@
+"""Give `status` the evidence on each member that does not serve. Only observes."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ...desired.inventory.abilities import allows
+from ...engine.session.session import Session
+from ...errors import split_answers
+from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
+from ...observed.diagnosis.start_obstacles import obstacles
+from ...observed.evidence import gather
+from ...observed.evidence.causes import cause_in
+from ...observed.evidence.clues import clues
+from ...observed.evidence.gather import MemberEvidence
+from ...observed.state import ClusterState, HostState
+from ...values.codes import Coded
+
+
+@dataclass(frozen=True)
+class StatusEvidence:
+    """What was seen on the hosts of the members that do not serve, or miss a peer."""
+
+    clues: Mapping[str, tuple[Clue, ...]] = field(default_factory=dict)
+    causes: tuple[StatusFinding, ...] = ()
+    not_serving: Collection[str] = ()
+
+    def added_to(self, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
+        """Put each member's evidence into the first finding about it.
+
+        Members that only wait for the others have no finding. The first of them stands for all, beside the cause.
+        """
+        named = {node for finding in findings for node in finding.nodes}
+        waiting = [node for node in self.not_serving if node not in named]
+        left = dict(self.clues)
+        completed = []
+        for finding in findings:
+            nodes = [node for node in finding.nodes if node in left]
+            if not nodes and _keeps_others_waiting(finding):
+                nodes = [node for node in waiting if node in left]
+            evidence = [left.pop(node) for node in nodes]
+            is_unclear = nodes and not finding.advice.startswith((f"{nodes[0]} ", f"{nodes[0]}:"))
+            where = (Clue("seen on", nodes[0]),) if is_unclear else ()
+            completed.append(replace(finding, evidence=(*where, *evidence[0])) if nodes else finding)
+        return tuple(completed)
+
+
+def _keeps_others_waiting(finding: StatusFinding) -> bool:
+    return finding.layer is Layer.CONNECTION or (finding.layer, finding.advice.code) == (
+        Layer.MEMBER,
+        "no-quorum",
+    )
+
+
+def read_evidence(session: Session, state: ClusterState, suspects: Collection[str]) -> StatusEvidence:
+    """Read all members, because those that work are the measure. A host that fails meanwhile is left out."""
+
+    def read(observed: HostState) -> MemberEvidence:
+        host = session.fleet.hosts[observed.node]
+        setup = session.observer.member_setup(observed.node, observed)
+        member = (gather.read_failing if observed.node in suspects else gather.read_working)(
+            host, observed, setup
+        )
+        if not any(member.flags):
+            return member
+        as_written = replace(observed, unit=replace(observed.unit, flags=member.flags))
+        return replace(member, setup=session.observer.member_setup(observed.node, as_written))
+
+    installed = {name: host for name, host in state.hosts.items() if host.installed}
+    members, _ = split_answers(session.fleet.spread(installed, read), "read the evidence")
+    working = [member for name, member in members.items() if name not in suspects]
+    found = {name: clues(member, working) for name, member in members.items() if name in suspects}
+    failing = [member for member in members.values() if not member.observed.health.ok]
+    return StatusEvidence(found, tuple(_causes(session, failing)), [member.node for member in failing])
+
+
+def _causes(session: Session, members: Sequence[MemberEvidence]) -> Iterator[StatusFinding]:
+    """For our own installation, the rules that know the inventory have the better fix."""
+    for member in members:
+        host = member.observed
+        has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)
+        if (cause := cause_in(member)) and not (has_own_rule and allows(session.cluster, "deploy")):
+            advice = Coded("unhealthy", f"{member.node}: {cause.symptom}").with_fix(cause.fix)
+            yield StatusFinding(advice, Layer.SYSTEMD, cause.basis, (member.node,))

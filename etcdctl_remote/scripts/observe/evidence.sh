@@ -1,0 +1,111 @@
+#!/bin/sh
+# Print what may explain why a member does not serve: its unit's state and options, and the state of some files.
+# Arguments: $1 its unit, or nothing; $2 a pattern of the options whose values may leave the host; $3 its data directory,
+# or nothing if only the options are wanted; $4 the paths that its log names, one a line; then the files that it loads.
+# Writes: nothing.
+
+. lib/as_user.sh
+. lib/etcd_processes.sh
+. lib/section.sh
+
+# Of a variable only the name is printed, and of an option that is not listed only that it has a value.
+print_options() {
+  grep -HnE '^[[:blank:]]*[A-Z][A-Za-z]+[[:blank:]]*=' -- "$@" /dev/null |
+    sed -E -e 's/^([^:]*:[0-9]+:)[[:blank:]]*([A-Za-z]+)[[:blank:]]*=[[:blank:]]*/\1\2=/' -e 's/[[:space:]]+$//' \
+      -e "/^[^:]*:[0-9]+:($shown)=/b" \
+      -e 's/^([^:]*:[0-9]+:Environment=)["'\'']?([A-Za-z0-9_]+=).*/\1\2.../' \
+      -e '/^[^:]*:[0-9]+:Environment=[A-Za-z0-9_]+=[.]{3}$/!s/^([^:]*:[0-9]+:[A-Za-z]+=).+/\1.../'
+}
+
+# $1 a unit's file. Prints its flags if `deploy` has written it.
+print_own_flags() {
+  grep -q ETCDCTL_REMOTE_DIGEST= -- "$1" && sed -nE 's/^ *"?(--[^"\\]*[^"\\ ])"?( \\)?$/\1/p' -- "$1"
+}
+
+# systemd complains of a line when it loads the unit, which may be long before the last start. And a step that fails
+# before etcd runs is not always found under the unit's name.
+print_complaints() {
+  edited=$(stat -L -c %Z -- "$@" | sort -n | tail -n 1)
+  timeout 2 journalctl -q --no-pager -o cat -p warning -n 200 --since "@$edited" _PID=1 "UNIT=$service" | grep '^/'
+  timeout 2 journalctl -q --no-pager -o cat -p err -n 20 "INVOCATION_ID=$(systemctl show -p InvocationID --value -- "$service")" |
+    sed -n 's/^[^ ]*[.]service: //p' | head -n 1
+}
+
+print_last_ready() {
+  timeout 2 journalctl -q --no-pager -r -o short-unix -n 20000 -u "$service" |
+    sed -n '/ready to serve client requests/{s/ .*//p;q;}'
+}
+
+# $1 a process id
+print_if_holder() {
+  for descriptor in "/proc/$1"/fd/*; do
+    [ "$descriptor" -ef "$data/member/snap/db" ] || continue
+    echo "$1 $(sed -n 's/^\(0:\|[0-9]*:name=systemd\)://p' "/proc/$1/cgroup" | tail -n 1)"
+    return
+  done
+}
+
+# $1 a path. Prints the first folder on the way to it that etcd's user cannot enter, or else the last entry that exists.
+describe_path() {
+  rest=${1#/}
+  reached=
+  verdict=open
+  while [ -n "$rest" ] && [ -e "$reached/${rest%%/*}" ]; do
+    reached=$reached/${rest%%/*}
+    rest=${rest#"${rest%%/*}"}
+    rest=${rest#/}
+    if [ -d "$reached" ] && [ -n "$user" ] && ! as_user "$user" test -x "$reached"; then
+      verdict=closed
+      break
+    fi
+  done
+  mounted=$(findmnt -n -O ro -o TARGET -T "${reached:-/}" | head -n 1)
+  echo "$verdict|$(stat -L -c '%U:%G|%a' -- "${reached:-/}")|$mounted|${reached:-/}|$1"
+}
+
+describe_unit() {
+  section unit
+  systemctl show -p LoadState -p ActiveState -p SubState -p Result -p ControlGroup -- "$service"
+  section complaints
+  print_complaints "$@"
+  section ready
+  print_last_ready
+  section holders
+  each_etcd_process print_if_holder
+  user=$(systemctl show -p User --value -- "$service")
+  id -- "$user" >/dev/null || user=
+  [ -z "$user" ] || user=$user:$(systemctl show -p Group -p SupplementaryGroups --value -- "$service" | tr -s ' \n' ::)
+  user=$(echo "$user" | sed 's/::*/:/g; s/:$//')
+}
+
+exec 2>/dev/null
+service=$1
+shown=$2
+data=$3
+named=$4
+shift 4
+user=
+unit_files=
+variable_files=
+own_flags=
+if [ -n "$service" ]; then
+  unit_files=$(systemctl show -p FragmentPath --value -- "$service" && systemctl show -p DropInPaths --value -- "$service")
+  variable_files=$(systemctl show -p EnvironmentFiles --value -- "$service" | sed 's/ (ignore_errors=.*//')
+  section options
+  # shellcheck disable=SC2086 # a list
+  print_options $unit_files
+  own_flags=$(print_own_flags "$(echo "$unit_files" | head -n 1)")
+  section flags
+  printf '%s\n' "$own_flags"
+fi
+[ -n "$data" ] || exit 0
+# shellcheck disable=SC2086 # a list
+[ -z "$service" ] || describe_unit $unit_files
+section changed
+# shellcheck disable=SC2046,SC2086 # lists
+stat -L -c '%Z %n' -- $unit_files $variable_files $(printf '%s\n' "$own_flags" | sed -n 's/^--[a-z-]*-file=//p') "$@"
+section paths
+printf '%s\n' "$named" | while IFS= read -r path; do
+  [ -z "$path" ] || describe_path "$path"
+done
+exit 0

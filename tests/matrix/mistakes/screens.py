@@ -1,0 +1,22 @@
+"""What a person sees of `status` on a terminal of the usual size."""
+
+from __future__ import annotations
+
+import math
+import re
+
+from tests.cluster import terminal
+
+WIDTH = 100
+HEIGHT = 30
+
+
+def screen(lab):
+    done = terminal.run(lab, "status", env={"COLUMNS": str(WIDTH), "NO_COLOR": "1"})
+    assert done.code == 0, done
+    text = re.sub(r"\x1b\[[0-9;?]*[A-Za-z]|\r", "", done.out)
+    return text[text.index(f"{lab.name} ") :].rstrip()
+
+
+def height(text):
+    return sum(max(1, math.ceil(len(line) / WIDTH)) for line in text.splitlines())

@@ -1,0 +1,172 @@
+"""`status` shows what systemd and etcd have said, names no other cause, and prints no secret."""
+
+from __future__ import annotations
+
+import re
+import ssl
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from cryptography.hazmat.primitives.serialization import (
+    BestAvailableEncryption,
+    Encoding,
+    PrivateFormat,
+    load_pem_private_key,
+)
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.plan.journal_entries import beside
+from tests.cluster import adopting, attached, drive, follow_advice
+from tests.lab.fixture_types import NEWEST
+from tests.matrix.mistakes import oracle
+from tests.matrix.mistakes.hand_made import plant
+from tests.matrix.mistakes.screens import HEIGHT, height, screen
+from tests.matrix.mistakes.setups import CA, DATA, PKI, USER
+from tests.matrix.mistakes.styles import PROGRAM, UNIT, VARIABLES
+from tests.waiting import until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+
+OLDEST = "3.4.23"
+SYSTEM_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
+ON_ONE_MEMBER = {
+    ("ProtectSystem=strict",): (
+        "n3: systemd makes the data directory read-only for etcd",
+        f"open {DATA}/.touch: read-only file system",
+        f"ProtectSystem=strict ({UNIT}:",
+        "not on n1, n2",
+        f"add ReadWritePaths={DATA}",
+        f"changed {UNIT}, since it last served",
+    ),
+    ("Type=forking",): ("n3: with Type=forking", f"set Type=notify in {UNIT}:"),
+    ("Type=forking", "TimeoutStartSec=2"): ("n3: with Type=forking",),
+    ("EnvironmentFile=", "EnvironmentFile=/etc/etcd/gone"): (
+        "Failed to load environment files",
+        "/etc/etcd/gone",
+    ),
+    ("User=nobody-here",): ("n3: systemd cannot run etcd", "Failed to determine user", "correct User in"),
+    ("[Unit]", "ConditionPathExists=/gone"): (
+        "n3: systemd cannot run etcd",
+        "correct ConditionPathExists in",
+    ),
+    ("ExecStartPre=/bin/false --password hunter2",): ("n3: systemd cannot run etcd", "ExecStartPre=…"),
+}
+
+
+def assert_one_block(cluster, *words):
+    shown = screen(cluster.lab)
+    print(shown)
+    assert shown.count("→") == 1, shown
+    assert height(shown) <= HEIGHT, shown
+    assert [word for word in words if word not in " ".join(shown.split())] == [], shown
+    assert "hunter2" not in shown
+
+
+def await_logged(node, text):
+    until(lambda: text in execute(node, "journalctl -q -u etcd -o cat"), text, pause=0.5)
+
+
+def test_each_mistake_in_a_unit_is_one_block_that_an_earlier_one_does_not_disturb(cluster):
+    cluster.create_working(NEWEST, "variables")
+    adopting.attach(cluster.lab)
+    for options, words in ON_ONE_MEMBER.items():
+        cluster.restart({"n3": cluster.working["n3"].with_options(*options)})
+        if "TimeoutStartSec=2" in options:
+            await_logged(cluster.lab.node("n3"), "restart counter is at 2")
+        oracle.settled(cluster)
+        assert_one_block(cluster, *words)
+
+
+@pytest.mark.parametrize("option", ["Type=forking", "User=nobody-here", "ExecStart=/bin/true"])
+def test_the_advised_command_ends_well_once_the_unit_is_corrected(cluster, option):
+    cluster.create_working(NEWEST, "variables")
+    adopting.attach(cluster.lab)
+    cluster.restart({"n3": cluster.working["n3"].with_options(option)})
+    oracle.settled(cluster)
+    command = follow_advice.next_command(attached.status(cluster.lab)["advice"], cluster.lab)
+    cluster.edit({"n3": cluster.working["n3"]})
+    if command.words[0] == "sudo":
+        execute(cluster.lab.node(command.host), command.text)
+        cluster.await_working()
+    else:
+        drive.must(cluster.lab, *command.words, "-y")
+    assert attached.status(cluster.lab)["advice"] == []
+
+
+def test_an_etcd_outside_its_unit_is_named(cluster):
+    cluster.create_working(NEWEST, "variables")
+    adopting.attach(cluster.lab)
+    n3 = cluster.lab.node("n3")
+    execute(n3, "systemctl stop etcd")
+    plant(n3, "runuser", "-u", USER, "--", "sh", "-c", f"set -a; . {VARIABLES}; {PROGRAM}; :")
+    cluster.await_working()
+    execute(n3, "systemctl start --no-block etcd")
+    await_logged(n3, "address already in use")
+    assert_one_block(cluster, "an etcd that etcd.service has not started", "planted.service")
+
+
+def test_a_unit_without_settings_is_found(cluster):
+    bare = replace(cluster.working["n1"], settings={}).with_options("WorkingDirectory=/gone")
+    cluster.create(OLDEST, "flags", dict.fromkeys(cluster.working, bare))
+    await_logged(cluster.lab.node("n3"), "CHDIR")
+    adopting.attach(cluster.lab)
+    shown = " ".join(screen(cluster.lab).split())
+    assert shown.count(f"WorkingDirectory=/gone ({UNIT}:") == 1, shown
+    assert "`recover" not in shown
+    assert "`restore" not in shown
+
+
+@pytest.mark.parametrize("version", [OLDEST, NEWEST])
+def test_a_failed_discovery_needs_no_recovery_and_shows_no_secret(cluster, version):
+    discovery = {"initial-cluster": None, "discovery": f"http://{cluster.client.address}:2999/t0ken-of-ours"}
+    options = ("Environment=ETCD_ROOT_PASSWORD=hunter2", "TimeoutStartSec=4")
+    changed = {
+        name: each.with_settings(discovery).with_options(*options) for name, each in cluster.working.items()
+    }
+    cluster.create(version, "variables", changed)
+    for node in cluster.lab.nodes:
+        await_logged(node, "restart counter is at 1")
+    adopting.attach(cluster.lab)
+    shown = screen(cluster.lab)
+    print(shown)
+    assert f"{cluster.client.address}:2999" in shown
+    assert "`recover" not in shown
+    assert "`restore" not in shown
+    tasks = (
+        ["status", "-o", "json"],
+        ["logs", "--lines", "300"],
+        ["logs", "-o", "json"],
+        ["check"],
+        ["start", "-y"],
+    )
+    runs = [drive.run(cluster.lab, *words) for words in tasks]
+    assert "ETCD_ROOT_PASSWORD=…" in runs[1].out
+    said = "".join([shown, *map(str, runs), beside(cluster.lab.inventory).read_text()])
+    assert not (leaks := re.findall(".{0,200}(?:hunter2|t0ken-of-ours)", said)), "\n".join(leaks[:9])
+
+
+def test_an_encrypted_key_and_the_bundle_of_the_system_print_nothing_of_their_own(cluster):
+    """`drive` fails on a prompt or a warning of a library."""
+    cluster.create_working(NEWEST, "flags")
+    adopting.attach(cluster.lab)
+    setup = cluster.working["n3"]
+    key = f"{PKI}/server-key.pem"
+    locked = replace(setup.files[key], content=encrypted(setup.files[key].content))
+    bundle = replace(setup.files[CA], content=setup.files[CA].content + with_serial_zero())
+    cluster.restart({"n3": setup.with_files({key: locked, CA: bundle})})
+    assert oracle.settled(cluster).broken
+    assert f"{key} (--key-file in {UNIT}) holds no key" in " ".join(screen(cluster.lab).split())
+
+
+def with_serial_zero():
+    """Return the CAs of Debian's bundle that our library warns of."""
+    blocks = re.findall("-----BEGIN.*?END CERTIFICATE-----\n", SYSTEM_BUNDLE.read_text(), re.S)
+    found = [pem for pem in blocks if bytes.fromhex("a003020102020100") in ssl.PEM_cert_to_DER_cert(pem)[:20]]
+    assert found
+    return "".join(found).encode()
+
+
+def encrypted(pem):
+    key = load_pem_private_key(pem, None)
+    return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(b"unknown to etcd"))

@@ -1,0 +1,36 @@
+"""Which findings `status` shows, and in which order."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.observed.basis import Basis
+from etcdctl_remote.observed.diagnosis.finding import ABOUT_DATA, Clue, Layer, StatusFinding, select
+from etcdctl_remote.values.codes import Coded
+
+
+def finding(code, layer, *nodes, evidence=()):
+    return StatusFinding(Coded(code, f"{code} in {layer.name}"), layer, Basis.SEEN, nodes, evidence)
+
+
+NOT_RUN = finding("unhealthy", Layer.SYSTEMD, "n3")
+
+
+def test_what_follows_from_a_start_that_systemd_could_not_make_is_left_out():
+    consequences = [
+        finding("needs-repair", Layer.CONNECTION, "n3"),
+        finding("told-to-stop", Layer.WRITES, "n3"),
+    ]
+    others = [finding("needs-repair", Layer.CONNECTION, "n2", "n3"), finding("no-quorum", Layer.MEMBER)]
+    assert select([*others, *consequences, NOT_RUN, NOT_RUN]) == (NOT_RUN, *others)
+
+
+@pytest.mark.parametrize("code", ABOUT_DATA)
+def test_a_member_without_its_data_is_not_helped_to_start(code):
+    lost = finding(code, Layer.MEMBER, "n3")
+    assert select([NOT_RUN, lost]) == (lost,)
+
+
+def test_the_line_for_scripts_has_the_evidence_and_the_code():
+    line = finding("unhealthy", Layer.MEMBER, "n3", evidence=(Clue("etcd says", "boom"),)).sentence
+    assert (line.code, line) == ("unhealthy", "unhealthy in MEMBER. Seen: etcd says: boom")

@@ -1,0 +1,89 @@
+"""The evidence on a member that does not serve, and the causes that it shows."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.diagnosis.log_reader import Excerpt, Failure, excerpt
+from etcdctl_remote.observed.evidence import gather
+from etcdctl_remote.observed.evidence.causes import cause_in
+from etcdctl_remote.observed.evidence.clues import clues
+from etcdctl_remote.observed.evidence.gather import MemberEvidence, NamedPath
+from etcdctl_remote.observed.evidence.unit_options import UnitOption, in_force
+from etcdctl_remote.observed.host.unit_state import UnitConfig
+from etcdctl_remote.observed.state import HostState
+from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
+from tests.unit.observed.failed_starts import entry, zap
+
+DROP_IN = "/etc/systemd/system/etcd.service.d/a.conf"
+CONFIG = UnitConfig("/var/lib/etcd", "", "", "", "")
+READ_ONLY = Excerpt(etcd=("open /var/lib/etcd/.touch: read-only file system",))
+TOUCH = NamedPath("/var/lib/etcd/.touch", "/var/lib/etcd", "etcd:etcd", "700")
+
+
+def member(node, *lines, **more):
+    options = (UnitOption(*line.split("=", 1), DROP_IN, number) for number, line in enumerate(lines, 1))
+    observed = HostState(node, installed=CONFIG, failure=Failure((), ended=True))
+    return MemberEvidence(observed, None, in_force(options), **more)
+
+
+def texts(found, label):
+    return [clue.text for clue in found if clue.label == label]
+
+
+def test_an_option_differs_only_where_the_working_members_agree():
+    working = [
+        member("n1", "User=etcd", "Nice=1", "UMask=077"),
+        member("n2", "User=etcd", "Nice=2", "UMask=077"),
+    ]
+    found = clues(member("n3", "User=etcd", "User=other", "Nice=3", "Description=n3"), working)
+    assert texts(found, "differs") == [
+        f"User=other   ({DROP_IN}:2; etcd on n1, n2)",
+        "no UMask=077   (set on n1, n2)",
+    ]
+
+
+def test_without_a_working_member_the_options_that_confine_etcd_are_shown():
+    found = clues(member("n3", "Restart=always", "PrivateNetwork=yes"), [])
+    assert texts(found, "unit sets") == [f"PrivateNetwork=yes   ({DROP_IN}:2)"]
+
+
+def test_the_sandbox_is_blamed_for_a_read_only_directory_unless_its_disk_is_mounted_so():
+    strict = member("n3", "ProtectSystem=strict", log=READ_ONLY, paths=(TOUCH,))
+    assert cause_in(strict).fix.startswith(f"add ReadWritePaths=/var/lib/etcd to {DROP_IN}")
+    assert cause_in(replace(strict, paths=(replace(TOUCH, read_only_mount="/var"),))) is None
+    assert cause_in(member("n3", "ProtectSystem=full", log=READ_ONLY, paths=(TOUCH,))) is None
+
+
+def test_the_most_frequent_errors_stand_for_a_member_without_a_fatal_line():
+    journal = [zap("warn", "rare"), *(zap("warn", f"dropped message {number}") for number in (1, 2, 3))]
+    assert excerpt(journal, None, 0).etcd == ('"warn: dropped message 3" (3 times)', "warn: rare")
+
+
+def test_a_plain_last_line_is_shown_although_no_rule_knows_it():
+    journal = [
+        entry("the moon is full"),
+        entry("etcd.service: Failed with result 'exit-code'.", systemd=True),
+    ]
+    assert excerpt(journal, None, 0) == Excerpt(("Failed with result 'exit-code'.",), ("the moon is full",))
+
+
+@runs("observe/evidence")
+def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
+    unit = tmp_path / "etcd.service"
+    unit.write_text(
+        '[Service]\n User = etcd\nExecStart=/bin/etcd \\\n --discovery-token=hunter2\nEnvironment="A_PW=hunter2" B=hunter2\n'
+        "SetCredential=x:hunter2\n#Nice=3\n"
+    )
+    (tmp_path / "systemctl").write_text(f'#!/bin/sh\ncase "$*" in *FragmentPath*) echo {unit} ;; esac\n')
+    (tmp_path / "systemctl").chmod(0o755)
+    host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
+    found = gather.read_working(host, HostState("n1", installed=CONFIG), None)
+    assert list(map(str, found.options)) == [
+        "User=etcd",
+        "ExecStart=…",
+        "Environment=A_PW=…",
+        "SetCredential=…",
+    ]
+    assert "hunter2" not in host.run(host.asked[0]).text

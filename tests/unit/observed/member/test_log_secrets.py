@@ -1,0 +1,59 @@
+"""No password or token of a discovery gets from a member's log to us."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from etcdctl_remote.observed.diagnosis.log_reader import parse
+from etcdctl_remote.observed.member.log_secrets import without_secrets
+
+
+def zap(msg, **fields):
+    return json.dumps(
+        {"level": "info", "msg": msg, **{name.replace("_", "-"): each for name, each in fields.items()}}
+    )
+
+
+WITH_SECRET = {
+    "unrecognized environment variable ETCD_ROOT_PASSWORD=hunter 2": "ETCD_ROOT_PASSWORD=…",
+    "unrecognized environment variable ETCD_ROOT_PW=hunter2": "ETCD_ROOT_PW=…",
+    "recognized and used environment variable ETCD_DISCOVERY=http://d.test/hunter2": "ETCD_DISCOVERY=…",
+    "discovery URL= https://d.test/hunter2": "https://d.test/…",
+    "dial https://me:hunter2@proxy.test failed": "https://…@proxy.test",
+    "Ignoring invalid environment assignment 'export ETCD_X=hunter2': /etc/etcd.env": "ETCD_X=…': /etc/etcd.env",
+    '/etc/e.service:7: Unbalanced quoting, ignoring: "/bin/login hunter2"': "/etc/e.service:7: Unbalanced quoting",
+    'invalid value "hunter2" for flag -discovery-password: too short': "for flag -discovery-password",
+    "etcd --discovery-token hunter2 --name n1": "--discovery-token …",
+    zap("unrecognized environment variable", environment_variable='ETCD_PW="hunter2'): "ETCD_PW=…",
+    zap(
+        "recognized", variable_name="ETCD_DISCOVERY_PASSWORD", variable_value="hunter2"
+    ): "ETCD_DISCOVERY_PASSWORD",
+    zap("Running: ", args=["etcd", "--discovery-password", "hunter2"]): "Running",
+    zap("starting", discovery_token="hunter2", initial_cluster_token="hunter2"): "initial-cluster-token",
+    zap("failed to get from discovery server", path="/hunter2/_config/size"): "discovery server",
+}
+
+
+@pytest.mark.parametrize(("message", "kept"), WITH_SECRET.items())
+def test_a_secret_is_hidden_and_its_name_is_kept(message, kept):
+    shown = parse(json.dumps({"MESSAGE": message})).text
+    assert "hunter" not in shown
+    assert kept in shown
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "recognized and used environment variable ETCD_DATA_DIR=/var/lib/etcd",
+        "recognized and used environment variable ETCD_INITIAL_CLUSTER_TOKEN=prod",
+        "skipped because of an unmet condition check (ConditionPathExists=/gone)",
+        "fatal error: malformed GOMEMLIMIT; see `go doc runtime/debug.SetMemoryLimit`",
+        zap("recognized", variable_name="ETCD_NAME", variable_value="n1"),
+        zap("discovery failed", error="open /var/lib/etcd/.touch: read-only file system"),
+        zap("starting", discovery_url="", initial_cluster_token="prod", name=""),
+    ],
+)
+def test_other_lines_stay_as_they_are(message):
+    assert without_secrets(message) == message
