@@ -104,7 +104,7 @@ def status(
         members=members,
         findings=advise(cluster, state, rows=members, served=served, pending=pending, explained=explained),
         unhealthy=_unhealthy(cluster, state, members),
-        not_starting=tuple(name for name, host in state.hosts.items() if fails_to_start(host)),
+        not_starting=tuple(row.name for row in members if _does_not_start(state, row)),
         alarms=tuple(sorted({kind for kinds in alarms_by_member(state).values() for kind in kinds})),
     )
 
@@ -125,6 +125,10 @@ def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[St
     return tuple(
         row.name for row in members if _ejected(state, row) or (member_of_row(state, row) and has_fault(row))
     )
+
+
+def _does_not_start(state: ClusterState, row: StatusRow) -> bool:
+    return row.name in state.hosts and fails_to_start(state.hosts[row.name]) and not _ejected(state, row)
 
 
 def _ejected(state: ClusterState, row: StatusRow) -> bool:

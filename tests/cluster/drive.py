@@ -183,7 +183,11 @@ def finish(process: Started, timeout: float = 4 * PATIENCE) -> Done:
 
 def unfolded(text: str) -> str:
     """Put each block of `status` on one line, so that a test can ask for words that belong together."""
-    return _BLOCK.sub(lambda block: " ".join(re.sub(r"\n  fix ", " ", block[0]).split()), text)
+
+    def as_line(block: re.Match[str]) -> str:
+        return " ".join(re.sub(r"\n +then ", ", then ", block[0].replace("\n  fix ", " ")).split())
+
+    return _BLOCK.sub(as_line, text)
 
 
 def without_inventory(inventory: Path, done: Done) -> Done:

@@ -47,8 +47,12 @@ def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
         telling = (
             clue.text for clue in block.evidence if clue.label in ("etcd says", "unit sets", "differs")
         )
-        texts = (block.problem, *block.fixes, *telling)
-        key = (block.finding.advice.code, *(_without_host(text, block.nodes) for text in texts))
+        described = (_without_numbers(_without_host(text, block.nodes)) for text in (block.problem, *telling))
+        key = (
+            block.finding.advice.code,
+            *described,
+            *(_without_host(fix, block.nodes) for fix in block.fixes),
+        )
         if key in alike and not set(block.nodes).isdisjoint(alike[key].nodes):
             key += (block.problem,)
         first = alike.setdefault(key, block)
@@ -77,23 +81,26 @@ def _block(finding: StatusFinding) -> Block:
     if finding.evidence:
         problem = QUOTATION.sub("", problem)
     fixes = (one_line(fix),) if fix else ()
-    return Block(finding, finding.nodes, one_line(problem), finding.evidence, fixes)
+    evidence = tuple(clue for clue in finding.evidence if clue.label != "differs" or clue.text not in problem)
+    return Block(finding, finding.nodes, one_line(problem), evidence, fixes)
 
 
 def _without_host(text: str, nodes: Sequence[str]) -> str:
-    if not nodes:
-        return text
-    names = "|".join(map(re.escape, nodes))
-    return re.sub(
-        rf"(?<![\w-])(?:{names})(?![\w-])|\b[0-9a-f]{{12,16}}\b|\b[0-9]+(?:\.[0-9]+){{3}}\b", "#", text
-    )
+    return _names(nodes).sub("#", text) if nodes else text
+
+
+def _names(nodes: Sequence[str]) -> re.Pattern[str]:
+    return re.compile(rf"(?<![\w-])(?:{'|'.join(map(re.escape, nodes))})(?![\w-])")
+
+
+def _without_numbers(text: str) -> str:
+    """Take out IDs, addresses and counts."""
+    return re.sub(r"\b[0-9a-f]{12,16}\b|\b[0-9]+(?:\.[0-9]+){3}\b|[0-9]+ times?", "#", text)
 
 
 def _lines(block: Block, advised: set[str], paint: Paint, width: int | None) -> Iterator[str]:
     heading, *details = fix_steps.sentences(block.problem)
-    unnamed = [
-        node for node in block.nodes if not re.search(rf"(?<![\w-]){re.escape(node)}(?![\w-])", block.problem)
-    ]
+    unnamed = [node for node in block.nodes if not _names([node]).search(block.problem)]
     yield ""
     yield from (paint(line, "yellow") for line in _wrapped(f"→ {heading}", width, 2))
     yield from (line for detail in details for line in _wrapped(f"  {detail}", width, 2))

@@ -14,7 +14,7 @@ _QUOTED = r'`[^`]*`|"[^"]*"|\([^()]*\)'
 _VERB = re.compile(r"(?:^|\s)((?:(?:then|or|and) )?(?:run|see|check)|then|or|and)$", re.I)
 """The words before a command that go into the column of the labels."""
 _END_OF_CLAUSE = re.compile(", (?=then|and|or|if)")
-_BEFORE_NEXT_COMMAND = re.compile(r", | (?=(?:or|and|then)\b|\()")
+_BEFORE_NEXT_COMMAND = re.compile(r", (?=then)|(?<=,) | (?=(?:or|and|then)\b|\()")
 _NAMES_NODE = re.compile("`(?!logs )")
 _PUNCTUATION = " ,.:;"
 
@@ -52,14 +52,13 @@ def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[tuple[str, str]]:
 
 
 def _once(text: str, advised: set[str]) -> str:
-    """A command for a host is repeated if the words after it, which name that host, differ."""
+    """Refer to a task that stands above. A shell command is repeated, because it may be meant for another host."""
     command = _COMMAND.match(text)
-    if command is None:
+    if command is None or text.startswith("`sudo "):
         return text
-    key = text if text.startswith("`sudo ") else command[1]
-    if key in advised:
-        return f"{command[1].strip('`').removeprefix('sudo ').split()[0]}, as above"
-    advised.add(key)
+    if command[1] in advised:
+        return f"{command[1].strip('`').split()[0]} (as above){text[command.end() :]}"
+    advised.add(command[1])
     return text
 
 

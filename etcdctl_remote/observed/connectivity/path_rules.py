@@ -255,7 +255,8 @@ def proxy(hop: Hop) -> ConnectionCause | None:
     )
     fix = f"remove {variable}, or add the members' addresses to NO_PROXY"
     cause = hop.cause(source.node, variable, problem.replace("`", "'"), fix)
-    return replace(cause, basis=Basis.INFERRED, restart=True)
+    has_failed = any("proxyconnect" in complaint.text for complaint in source.complaints)
+    return replace(cause, basis=Basis.SEEN if has_failed else Basis.INFERRED, restart=True)
 
 
 def no_room(member: MemberFacts) -> ConnectionCause | None:

@@ -162,7 +162,8 @@ def _mentioned(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionC
     fix = f"correct {' or '.join(map(member.setup.place, suspects))}"
     if failure.kind is not Topic.SETTINGS:
         fix = f"mend what the log names, or {fix}"
-    problem = f"its error concerns a setting{failure.quotation}. {values}"
+    means = failure.means if failure.kind in (Topic.SETTINGS, Topic.SETUP) else "its error concerns a setting"
+    problem = f"{means}{failure.quotation}. {values}"
     return _cause(member, " ".join(suspects), problem, fix)
 
 

@@ -70,9 +70,9 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
     return f"{first.fix}, then {wording.say(remedy, first.node if len(group) == 1 else '')}"
 
 
-def without_cause(evidence: ConnectionEvidence, nodes: Collection[str]) -> Coded:
+def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Coded:
     """Say what was tested and what could not be. `status` adds the evidence on the nodes that do not serve."""
-    lines = [f"no cause was found for {enumerated(nodes)}. Tested: {_describe_tested(evidence)}"]
+    lines = [f"no cause was {verb} for {enumerated(nodes)}. Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
         lines.append(f"Not tested: {'; '.join(gaps)}")
     return Coded("no-cause-found", ". ".join(lines))

@@ -311,6 +311,9 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         if able + len(state.unreachable) < needed:
             task = state.rebuild_advice or "run `recover`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
+    unseen = sorted(name for name, host in state.hosts.items() if host.data is Data.UNKNOWN)
+    if unseen and able + len(unseen) >= needed:
+        return f"the data of {', '.join(unseen)} could not be looked at: mend that first, then {task}"
     if _may_be_new(cluster, state):
         blocked = _blocked(state.hosts.values())
         fix = f"fix what keeps {', '.join(sorted(blocked))} from running, then {task}" if blocked else task
@@ -321,9 +324,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
 def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether nothing shows that the cluster has ever served. A first start makes its database before its log."""
     all_blank = all(
-        host.data.blank
-        or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE and not host.marker)
-        or (host.installed and host.installed.unread)
+        host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE and not host.marker)
         for host in state.hosts.values()
     )
     return all_blank and cluster.cluster_id is None and not state.formed

@@ -106,7 +106,8 @@ def _data_gone(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Sta
             yield row, Coded("disk-unmounted", f"{host.node} is down: {fix}")
         elif not host.unit.running:
             fix = data_loss.advise_replacement(cluster, state, host.node)
-            yield row, Coded("data-lost", f"{host.node} has no data: {loss}. {data_loss.NEVER_START} {fix}")
+            lost = Coded("data-lost", f"{host.node} has no data: {loss}")
+            yield row, lost.with_fix(f"{data_loss.NEVER_START} {fix}", ". ")
 
 
 def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:

@@ -9,7 +9,7 @@ from enum import IntEnum, auto
 from ...values.codes import Coded
 from ..basis import Basis
 
-ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "newer-data", "first-identity")
+ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
 """The codes that say that a member must not start with the data that it has."""
 _SYMPTOMS = ("unhealthy", "needs-repair", "never-started", "told-to-stop", "no-cause-found")
 """The codes of what follows when systemd cannot run etcd as its settings say."""
@@ -68,7 +68,7 @@ def select(findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
 
 def _without_unsafe_advice(findings: Sequence[StatusFinding]) -> list[StatusFinding]:
     """A member that has lost its data must not be helped to start. Our own unit refuses it on purpose."""
-    without_data = _nodes(finding for finding in findings if finding.advice.code in ABOUT_DATA)
+    without_data = _nodes(finding for finding in findings if _concerns_data(finding))
     return [
         finding
         for finding in findings
@@ -87,6 +87,10 @@ def _without_consequences(findings: Sequence[StatusFinding]) -> list[StatusFindi
         )
 
     return [finding for finding in findings if not follows(finding)]
+
+
+def _concerns_data(finding: StatusFinding) -> bool:
+    return finding.layer is Layer.DATA or finding.advice.code in ABOUT_DATA
 
 
 def _nodes(findings: Iterable[StatusFinding]) -> set[str]:

@@ -167,7 +167,8 @@ def excerpt(journal: Sequence[str], failure: Failure | None, now: float) -> Exce
     else:
         frequent = [each for each in _frequent(own, now) if not _START_WARNINGS.search(each.text)]
         said = [str(each) if each.count > 1 else each.text for each in frequent[:SHOWN]]
-        said = [*(text for text in decisive if not any(text in other for other in said)), *said][:SHOWN]
+        new = [text for text in decisive[-1:] if not any(_pattern(text) in _pattern(other) for other in said)]
+        said = [*new, *said][:SHOWN]
     if not said and _has_ended(lines):
         said = [_short(line) for line in own if not line.level][-1:]
     return Excerpt(tuple(map(_short, _systemd_lines(lines)[: SHOWN + 1])), tuple(said), _could_not_run(lines))
@@ -206,9 +207,13 @@ def _frequent(journal: Iterable[Line], now: float) -> tuple[LogComplaint, ...]:
             line.level in (*FATAL, "error", "warn") or _DIED.match(line.text) or "rejected conn" in line.text
         )
         if is_trouble and line.at >= now - 5 * RECENT and not NORMAL_STOP_ERRORS.search(line.summary):
-            alike.setdefault(re.sub(r"\b[0-9a-f]*[0-9][0-9a-z.]*", "#", line.summary), []).append(line)
+            alike.setdefault(_pattern(line.summary), []).append(line)
     found = (LogComplaint(_short(lines[-1]), len(lines)) for lines in alike.values())
     return tuple(sorted(found, key=lambda complaint: -complaint.count))
+
+
+def _pattern(text: str) -> str:
+    return re.sub(r"\b[0-9a-f]*[0-9][0-9a-z.]*", "#", text)
 
 
 def _error_lines(lines: Sequence[Line]) -> list[Line]:
@@ -244,7 +249,14 @@ def _starts(journal: Iterable[str]) -> list[list[Line]]:
         starts[-1].append(line)
     *before, last = starts
     is_repeated = bool(before) and any(_RESTARTED in line.text for line in (*before[-1], *last))
-    return [last, before[-1]] if is_repeated and _has_ended(before[-1]) and not _has_ended(last) else [last]
+    if not (is_repeated and _has_ended(before[-1])) or _could_not_run(last):
+        return [last]
+    if not _has_ended(last):
+        return [last, before[-1]]
+    has_lost_its_lines = all(
+        line.by_systemd for line in last
+    )  # journald misses those of a process that ends at once
+    return [before[-1] if has_lost_its_lines else last]
 
 
 def parse(entry: str) -> Line | None:

@@ -153,9 +153,6 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
             Basis.CERTAIN,
             by_deploy=True,
         )
-    elif host.installed and host.installed.unread:
-        fix = f"correct that, then {wording_on(host).say(Remedy.AFTER_EDIT, host.node)}"
-        yield Obstacle(host.installed.unread, fix, Basis.CERTAIN)
     elif host.installed and not host.installed.connect and host.unit.load in ("bad-setting", "error"):
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
         yield Obstacle("systemd rejects a setting of etcd.service", fix, Basis.CERTAIN, by_deploy=True)

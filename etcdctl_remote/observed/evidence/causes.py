@@ -28,7 +28,7 @@ def cause_in(member: MemberEvidence) -> Obstacle | None:
 
 def _other_process(member: MemberEvidence) -> tuple[str, str] | None:
     runner = runner_on(member.observed)
-    if not isinstance(runner, Unit) or member.observed.unit.running:
+    if not isinstance(runner, Unit) or member.observed.unit.active == "active":
         return None
     for pid, group in member.holders.items():
         if group and runner.name not in group.split("/"):

@@ -14,8 +14,9 @@ CONFINING = (
 """The options that take something away from etcd."""
 SHOWN = (
     *CONFINING, "Type", "User", "Group", "SupplementaryGroups", "UMask", "*Directory", "EnvironmentFile",
-    "StandardOutput", "StandardError", "Restart", "*Sec", "Condition*", "Assert*", "Nice", "OOMScoreAdjust", "Slice",
-    "NotifyAccess", "NoNewPrivileges", "AmbientCapabilities", "KillMode", "PIDFile", "Requi*", "BindsTo",
+    "StandardOutput", "StandardError", "Restart", "*Sec", "*PathExists*", "*PathIs*", "*NotEmpty", "Nice",
+    "OOMScoreAdjust", "Slice", "NotifyAccess", "NoNewPrivileges", "AmbientCapabilities",
+    "KillMode", "PIDFile", "Requi*", "BindsTo",
 )  # fmt: skip
 """The options whose values are shown. The others, such as command lines, may hold secrets, and stay on their host."""
 _NOT_COMPARED = ("Description", "Documentation", "ExecStart", "WantedBy", "Alias")
@@ -23,9 +24,9 @@ _NOT_COMPARED = ("Description", "Documentation", "ExecStart", "WantedBy", "Alias
 _CONCERNED = {
     "/CHDIR": "WorkingDirectory",
     "/CHROOT": "Root*",
-    r"/EXEC\b": "ExecStart *ExecPaths Root*",
+    r"Main process exited, \S+ \S+/EXEC\b": "ExecStart *ExecPaths Root*",
     "/USER": "User DynamicUser",
-    "/GROUP": "*Group* User",
+    "/GROUP": "*Group*",
     "/NAMESPACE": "*Paths TemporaryFileSystem Root*",
     "/NETWORK": "PrivateNetwork",
     "/STD(OUT|ERR)": "Standard*",
@@ -36,10 +37,9 @@ _CONCERNED = {
     r"/SYS\b|/SECCOMP": "SystemCall*",
     "Control process": "ExecStartP*",
     "environment files": "EnvironmentFile",
-    "exec-condition": "ExecCondition",
-    "[Cc]ondition check": "Condition*",
+    "[Cc]ondition": "ExecCondition Condition*",
     "Assertion|asserts": "Assert*",
-    "ExecStart": "ExecStart",
+    "ExecStart=": "ExecStart",
     "timed out|'timeout'|'protocol'": "Type Timeout*Sec RuntimeMaxSec",
     "[Ww]atchdog": "WatchdogSec",
     "OOM killer|oom-kill": "Memory*",
@@ -73,7 +73,9 @@ def in_force(options: Iterable[UnitOption]) -> tuple[UnitOption, ...]:
     """Drop the lines that a later one overrides. Lists add up, until a line without a value empties them."""
     kept: list[UnitOption] = []
     for option in options:
-        is_list = re.search("^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|s$", option.name)
+        is_list = re.search(
+            "^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|(Paths|Groups)$", option.name
+        )
         if not (option.value and is_list):
             kept = [earlier for earlier in kept if earlier.name != option.name]
         if option.value:

@@ -127,8 +127,6 @@ class UnitConfig:
     """Whether an API server of Kubernetes on its host uses only this member."""
     fellow_members: tuple[str, ...] = ()
     """The names of the cluster's other members on its host."""
-    unread: str = ""
-    """Why the settings of an attached member that is down are unknown."""
 
     @property
     def client(self) -> Client:

@@ -14,15 +14,18 @@ from ...desired.etcd import settings
 from ...values.secret import HIDDEN, redacted
 
 _MAY_HAVE_SECRET = re.compile(
-    r'(?i:password|secret|token|discovery|variable|ignoring)|"args"|[A-Z0-9_]{4}=|@'
+    r'(?i)password|secret|token|discovery|ignoring|etcd_|--user|"args"|@|^/|(?-i:[A-Z0-9_]{2}=)'
 )
-_VARIABLE = re.compile(r"(?<![A-Za-z0-9_])([A-Z][A-Z0-9_]{3,})=")
+_VARIABLE = re.compile(
+    r"(?:(?<![\w,])(?=ETCD_\w+=|[A-Z]+_[A-Z0-9_]+=|[A-Z]*PASS)|(?<=assignment ')(?:export )?)([^\s=]{1,99})="
+)
+"""What looks like a variable, or is called one by systemd."""
 _PLACE = re.compile(r"': /\S+$")
 """How systemd ends its complaint about a line in a file of variables."""
-_IGNORED_LINE = re.compile(r"^(/\S+:[0-9]+: .*?(?:[Ii]gnoring:|invalid environment assignment:?|: '|: \")).+")
-"""systemd's complaint about a line of a unit. The group is what comes before the quoted text."""
-_FLAG = re.compile(r"(?<![\w-])(--?([a-z][\w-]*)[= ])")
-_REJECTED_VALUE = re.compile(r'(?<=invalid value ").*(?=" for (?:flag )?-?([\w-]+))')
+_UNIT_LINE = re.compile(r"""^(/\S+:[0-9]+: .*?(?:: |specifiers in | ['"][\w-]*(?![\w'"-])))(?!$).+""")
+"""systemd's complaint about a line of a unit. The group ends where it begins to quote more than a name."""
+_FLAG = re.compile(r"""(?<![\w-])(?:--?([a-z][\w-]{0,99})[= ]|(password):)""")
+_REJECTED_VALUE = re.compile(r'(?<=invalid value ").{0,300}(?=" for (?:flag )?-?([\w-]+))')
 _URL_PATH = re.compile(r"""(https?://[^/\s"']+/)[^\s"']+""")
 _WITH_TOKEN = ("path", "key", "memberKey", "clusterSizeKey", "membersKeyPrefix")
 """The fields in which a discovery logs its token."""
@@ -68,6 +71,8 @@ def _in_fields(fields: dict[str, object]) -> dict[str, object]:
     def shown(value: object) -> object:
         if value in secrets:
             return HIDDEN
+        if isinstance(value, list):
+            return list(map(shown, value))
         return _in_text(value, of_discovery=of_discovery) if isinstance(value, str) else value
 
     return {name: shown(value) for name, value in fields.items()}
@@ -77,10 +82,14 @@ def _in_text(text: str, *, of_discovery: bool) -> str:
     """Where a secret value ends is unknown, so the rest of the text goes with it."""
     if of_discovery:
         text = _URL_PATH.sub(rf"\1{HIDDEN}", text)
-    text = _IGNORED_LINE.sub(rf"\1 {HIDDEN}", redacted(text))
+    text = _UNIT_LINE.sub(rf"\1{HIDDEN}", redacted(text))
     text = _REJECTED_VALUE.sub(lambda value: HIDDEN if _is_secret(_flag_of(value[1])) else value[0], text)
     starts = [found.end() for found in _VARIABLE.finditer(text) if not is_shown(_flag_of(found[1]))]
-    starts += [found.end() for found in _FLAG.finditer(text) if _is_secret(found[2])]
+    starts += [
+        found.end()
+        for found in _FLAG.finditer(text)
+        if found[1] == "user" or _is_secret(found[1] or found[2])
+    ]
     if not starts:
         return text
     place = _PLACE.search(text)

@@ -16,6 +16,7 @@ from ...observed.connectivity.setup import Port
 from ...observed.connectivity.wording import without_cause
 from ...observed.diagnosis.finding import Layer, StatusFinding, seen
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
+from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
 from ...plan import fault_tolerance
 from ...values.codes import Coded
@@ -34,6 +35,7 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     if victims and not state.has_quorum:
         victims.update(state.stalled)  # they wait for a quorum
     urgent = [cause for cause in new if cause.side is Port.PEER or cause.shuts_out or cause.victims & victims]
+    urgent = [cause for cause in urgent if cause.basis.is_decisive or not _fails_to_start(state, cause.node)]
     warnings = [cause for cause in new if cause not in urgent]
     proven = {node for cause in causes if cause.basis.is_decisive for node in cause.victims & victims}
     explained = {*(victims if proven else ()), *elsewhere, *known.expired, *known.readdressed}
@@ -64,6 +66,10 @@ def _is_said(cause: ConnectionCause, known: Known) -> bool:
     return cause.node in known.readdressed and cause.symptom.code != "needs-repair"
 
 
+def _fails_to_start(state: ClusterState, node: str) -> bool:
+    return node in state.hosts and fails_to_start(state.hosts[node])
+
+
 def _is_unhealthy(state: ClusterState, node: str) -> bool:
     return node not in state.hosts or not state.hosts[node].health.ok
 
@@ -89,15 +95,16 @@ def _without_cause(
     """Report the members and links that fail although enough members run, and nothing was found."""
     if explained or any(cause.side is Port.PEER and cause.basis.is_decisive for cause in test.causes):
         return []
+    verb = "confirmed" if any(cause.side is Port.PEER for cause in test.causes) else "found"
     running = sum(host.unit.running for host in state.hosts.values())
     enough = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
     stalled = [name for name in state.stalled if not state.hosts[name].may_serve_unasked]
     if stalled and enough:
-        return seen(Layer.WARNING, [without_cause(test.evidence, stalled)], *stalled)
+        return seen(Layer.WARNING, [without_cause(test.evidence, stalled, verb)], *stalled)
     if cut := fault_tolerance.broken_links(state):
         ends = sorted({name for link in cut for name in (link.first, link.second)})
         link = Coded("no-peer-link", fault_tolerance.describe(state))
-        return seen(Layer.WARNING, [link, without_cause(test.evidence, ends)], *ends)
+        return seen(Layer.WARNING, [link, without_cause(test.evidence, ends, verb)], *ends)
     return []
 
 

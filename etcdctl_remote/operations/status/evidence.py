@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from ...desired.inventory.abilities import allows
 from ...engine.session.session import Session
 from ...errors import split_answers
+from ...observed.diagnosis.data_loss import describe_damage
 from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.evidence import gather
@@ -76,10 +77,12 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
 
 
 def _causes(session: Session, members: Sequence[MemberEvidence]) -> Iterator[StatusFinding]:
-    """For our own installation, the rules that know the inventory have the better fix."""
+    """What forbids a start comes first. For our own installation, the rules that know the inventory have the better fix."""
     for member in members:
         host = member.observed
         has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)
-        if (cause := cause_in(member)) and not (has_own_rule and allows(session.cluster, "deploy")):
+        if host.overrides or describe_damage(host) or (has_own_rule and allows(session.cluster, "deploy")):
+            continue
+        if cause := cause_in(member):
             advice = Coded("unhealthy", f"{member.node}: {cause.symptom}").with_fix(cause.fix)
             yield StatusFinding(advice, Layer.SYSTEMD, cause.basis, (member.node,))

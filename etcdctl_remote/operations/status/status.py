@@ -18,7 +18,6 @@ from ...engine.session.client_urls import try_client_urls
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...local.background import start_in_background
-from ...observed.basis import Basis
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.unloadable_files import with_unusable
@@ -219,16 +218,21 @@ def _about_members(
 def _with_quorum_explained(
     cluster: ClusterSpec, found: _Findings, findings: Sequence[StatusFinding]
 ) -> list[StatusFinding]:
-    """Beside its causes, a lost quorum needs no advice. The finding stays, because scripts look for its code."""
+    """Put a lost quorum after its causes. Unless data is lacking, it needs no advice, but scripts look for its code."""
     state = found.state
     silent = [host for host in state.hosts.values() if not host.unit.running]
     all_fail = silent and not state.unreachable and all(map(fails_to_start, silent))
-    if not (found.network.explained or (all_fail and quorum_has_data(cluster, state))):
-        return list(findings)
-    waiting = StatusFinding(
-        Coded("no-quorum", "there is no quorum until that is corrected"), Layer.WARNING, Basis.SEEN
-    )
-    return [waiting if finding.advice.code == "no-quorum" else finding for finding in findings]
+    is_explained = found.network.explained or (all_fail and quorum_has_data(cluster, state))
+
+    def after_causes(finding: StatusFinding) -> StatusFinding:
+        waiting = Coded("no-quorum", "there is no quorum until that is corrected")
+        return replace(finding, layer=Layer.WARNING, advice=waiting if is_explained else finding.advice)
+
+    is_consequence = is_explained or (all_fail and not state.formed)
+    return [
+        after_causes(each) if is_consequence and each.advice.code == "no-quorum" else each
+        for each in findings
+    ]
 
 
 def _with_open_changes(
@@ -249,7 +253,7 @@ def _with_open_changes(
 
 def _about_data(cluster: ClusterSpec, found: _Findings) -> Iterator[StatusFinding]:
     doubt = found.doubt
-    yield from seen(Layer.DATA, doubt.choice)
+    yield from seen(Layer.DATA, doubt.choice, *doubt.ahead)
     if found.fall:
         yield from seen(
             Layer.DATA, [found.fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]

@@ -10,8 +10,10 @@
 
 # Of a variable only the name is printed, and of an option that is not listed only that it has a value.
 print_options() {
-  grep -HnE '^[[:blank:]]*[A-Z][A-Za-z]+[[:blank:]]*=' -- "$@" /dev/null |
-    sed -E -e 's/^([^:]*:[0-9]+:)[[:blank:]]*([A-Za-z]+)[[:blank:]]*=[[:blank:]]*/\1\2=/' -e 's/[[:space:]]+$//' \
+  grep -Hn '' -- "$@" /dev/null |
+    sed -E -e ':a' -e '/\\$/{N;s/\\\n[^:]*:[0-9]+:/ /;ta' -e '}' \
+      -e '/^[^:]*:[0-9]+:[[:blank:]]*[A-Z][A-Za-z]+[[:blank:]]*=/!d' \
+      -e 's/^([^:]*:[0-9]+:)[[:blank:]]*([A-Za-z]+)[[:blank:]]*=[[:blank:]]*/\1\2=/' -e 's/[[:space:]]+$//' \
       -e "/^[^:]*:[0-9]+:($shown)=/b" \
       -e 's/^([^:]*:[0-9]+:Environment=)["'\'']?([A-Za-z0-9_]+=).*/\1\2.../' \
       -e '/^[^:]*:[0-9]+:Environment=[A-Za-z0-9_]+=[.]{3}$/!s/^([^:]*:[0-9]+:[A-Za-z]+=).+/\1.../'
@@ -65,7 +67,7 @@ describe_path() {
 
 describe_unit() {
   section unit
-  systemctl show -p LoadState -p ActiveState -p SubState -p Result -p ControlGroup -- "$service"
+  systemctl show -p LoadState -p ActiveState -p SubState -p Result -- "$service"
   section complaints
   print_complaints "$@"
   section ready

@@ -61,7 +61,11 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
         execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
     for node in (n2, n3):
         execute(node, "systemctl start --no-block etcd")
-    until(lambda: drive.run(lab3, "status").out.count("member/snap/db") == 2, "both failed starts", pause=1.0)
+
+    def damaged():
+        return [line for line in drive.document(lab3, "status")["advice"] if "member/snap/db" in line]
+
+    until(lambda: len(damaged()) == 2, "both failed starts", pause=1.0)
 
     status, command = advised(lab3)
     revisions = {copy["name"]: copy["revision"] for copy in status["copies"]}

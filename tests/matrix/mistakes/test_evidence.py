@@ -23,7 +23,7 @@ from tests.matrix.mistakes import oracle
 from tests.matrix.mistakes.hand_made import plant
 from tests.matrix.mistakes.screens import HEIGHT, height, screen
 from tests.matrix.mistakes.setups import CA, DATA, PKI, USER
-from tests.matrix.mistakes.styles import PROGRAM, UNIT, VARIABLES
+from tests.matrix.mistakes.styles import CONFIG, PROGRAM, UNIT, VARIABLES
 from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
@@ -92,6 +92,17 @@ def test_the_advised_command_ends_well_once_the_unit_is_corrected(cluster, optio
     else:
         drive.must(cluster.lab, *command.words, "-y")
     assert attached.status(cluster.lab)["advice"] == []
+
+
+def test_a_member_whose_settings_we_cannot_read_is_not_started(cluster):
+    """etcd accepts the tab, and would make this member a cluster of its own."""
+    cluster.create_working(NEWEST, "file")
+    adopting.attach(cluster.lab)
+    n3 = cluster.lab.node("n3")
+    execute(n3, f"systemctl stop etcd; printf 'force-new-cluster:\\ttrue\\n' >>{CONFIG}")
+    assert_one_block(cluster, "n3 must not be started", CONFIG)
+    assert drive.run(cluster.lab, "start", "-y").code
+    assert execute(n3, "systemctl is-active etcd; :").strip() == "inactive"
 
 
 def test_an_etcd_outside_its_unit_is_named(cluster):

@@ -24,6 +24,12 @@ _FORCE = "force-new-cluster"
 
 def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
     """Find what forbids the next start. Nothing is known of a unit that starts etcd through a script."""
+    if etcd.unread:
+        yield Obstacle(
+            f"its settings are unknown, because {etcd.unread}",
+            "correct that, then run `start`",
+            Basis.CERTAIN,
+        )
     changed = set(etcd.undeclared if etcd.program else ())
     forced = etcd.flags.get(_FORCE) == "true"
     if _FORCE in changed and not etcd.config_file:

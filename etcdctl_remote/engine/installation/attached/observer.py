@@ -289,7 +289,6 @@ class AttachedObserver(Observer):
             if etcd.platform
             else isinstance(etcd.runner, StaticPod),
             fellow_members=etcd.fellow_members,
-            unread=etcd.unread,
         )
 
     def _ask(self, dials: Collection[str], opened: Opened) -> HostState:

@@ -60,7 +60,7 @@ def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
 
 
 def volume_warning(node: str, etcd: FoundEtcd) -> str:
-    return "" if etcd.has_volume else f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}"
+    return "" if etcd.has_volume or etcd.unread else f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}"
 
 
 def _shares_host(etcd: FoundEtcd) -> str:

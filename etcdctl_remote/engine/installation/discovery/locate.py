@@ -78,6 +78,8 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     if etcd is None and not scan.unsupported():
         last_resorts = [read_settings(host, unit) for unit in scan.last_resorts(place.run_by or "")]
         etcd = choose(cluster, host.name, last_resorts)
+        if etcd and not etcd.unread and place.data_dir not in (None, etcd.data):
+            etcd = etcd.without_settings(f"{etcd.runner} gives etcd none: it would not use {place.data_dir}")
     if etcd is None:
         if not place.data_dir:
             raise _not_found(host.name, scan, place, candidates)

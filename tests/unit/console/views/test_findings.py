@@ -36,11 +36,16 @@ def test_each_host_keeps_the_task_that_names_it():
     ]
 
 
+def test_fixes_with_different_addresses_are_not_merged():
+    lines = shown(down("n1", "set it to 10.0.0.1"), down("n2", "set it to 10.0.0.2"))
+    assert [line.split()[-1] for line in lines if "fix" in line] == ["10.0.0.1", "10.0.0.2"]
+
+
 def test_a_command_is_advised_once():
     lines = shown(down("n1"), down("n2", said="something else"))
     assert [line for line in lines if "then run" in line] == [
         "  then run      `start`",
-        "  then run      start, as above",
+        "  then run      start (as above)",
     ]
 
 

@@ -31,6 +31,11 @@ def test_a_member_without_its_data_is_not_helped_to_start(code):
     assert select([NOT_RUN, lost]) == (lost,)
 
 
+def test_a_doubt_about_the_data_is_never_taken_for_a_consequence():
+    doubt = finding("never-started", Layer.DATA, "n3")
+    assert select([NOT_RUN, doubt]) == (doubt,)
+
+
 def test_the_line_for_scripts_has_the_evidence_and_the_code():
     line = finding("unhealthy", Layer.MEMBER, "n3", evidence=(Clue("etcd says", "boom"),)).sentence
     assert (line.code, line) == ("unhealthy", "unhealthy in MEMBER. Seen: etcd says: boom")

@@ -73,7 +73,8 @@ def test_a_plain_last_line_is_shown_although_no_rule_knows_it():
 def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
     unit = tmp_path / "etcd.service"
     unit.write_text(
-        '[Service]\n User = etcd\nExecStart=/bin/etcd \\\n --discovery-token=hunter2\nEnvironment="A_PW=hunter2" B=hunter2\n'
+        "[Service]\n User = etcd\nExecStart=/bin/etcd \\\n User=root:hunter2\nConditionEnvironment=PW=hunter2\n"
+        'Environment="A_PW=hunter2" B=hunter2\n'
         "SetCredential=x:hunter2\n#Nice=3\n"
     )
     (tmp_path / "systemctl").write_text(f'#!/bin/sh\ncase "$*" in *FragmentPath*) echo {unit} ;; esac\n')
@@ -83,6 +84,7 @@ def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
     assert list(map(str, found.options)) == [
         "User=etcd",
         "ExecStart=…",
+        "ConditionEnvironment=…",
         "Environment=A_PW=…",
         "SetCredential=…",
     ]

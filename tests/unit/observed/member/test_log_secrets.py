@@ -25,6 +25,13 @@ WITH_SECRET = {
     "Ignoring invalid environment assignment 'export ETCD_X=hunter2': /etc/etcd.env": "ETCD_X=…': /etc/etcd.env",
     '/etc/e.service:7: Unbalanced quoting, ignoring: "/bin/login hunter2"': "/etc/e.service:7: Unbalanced quoting",
     'invalid value "hunter2" for flag -discovery-password: too short': "for flag -discovery-password",
+    "Ignoring invalid environment assignment 'export db_pw=hunter2': /etc/etcd.env": "db_pw=…': /etc/etcd.env",
+    "unrecognized environment variable ETCD_root_pw=hunter2": "ETCD_root_pw=…",
+    "/etc/e.service:7: Unknown key 'etcdctl --user root:hunter2 --a' in section [Service], ignoring.": "key 'etcdctl…",
+    "/etc/e.service:7: Failed to resolve unit specifiers in root:hunter%z": "unit specifiers in …",
+    "+ etcdctl --user root:hunter2 get a": "etcdctl --user …",
+    'request "name:root password:hunter2" took too long': "password:…",
+    zap("peers", urls=["https://me:hunter2@n1.test"]): "n1.test",
     "etcd --discovery-token hunter2 --name n1": "--discovery-token …",
     zap("unrecognized environment variable", environment_variable='ETCD_PW="hunter2'): "ETCD_PW=…",
     zap(
@@ -48,6 +55,8 @@ def test_a_secret_is_hidden_and_its_name_is_kept(message, kept):
     [
         "recognized and used environment variable ETCD_DATA_DIR=/var/lib/etcd",
         "recognized and used environment variable ETCD_INITIAL_CLUSTER_TOKEN=prod",
+        "/etc/e.service:9: Unknown key '--listen-peer-urls' in section [Service], ignoring.",
+        "x509: certificate for SERIALNUMBER=7,CN=n1 has expired",
         "skipped because of an unmet condition check (ConditionPathExists=/gone)",
         "fatal error: malformed GOMEMLIMIT; see `go doc runtime/debug.SetMemoryLimit`",
         zap("recognized", variable_name="ETCD_NAME", variable_value="n1"),
