@@ -42,13 +42,13 @@ def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator
         by_path = {file.path: file for file in (*on_node.owners, *on_node.other_clients) if file.is_used}
         for file in (file for path, file in by_path.items() if (node, path) not in blamed):
             for flaw in _flaws(survey, node, file):
-                text = f"{node}: {file.path}: {flaw.symptom}; {flaw.fix}"
+                problem = f"{node}: {file.path}: {flaw.symptom}"
                 if flaw.verdict is Validity.EXPIRED:
-                    yield Coded("certificate-expired", text)
+                    yield Coded("certificate-expired", problem).with_fix(flaw.fix)
                 elif flaw.verdict is Validity.EXPIRING:
-                    yield Coded("certificate-expiring", text)
+                    yield Coded("certificate-expiring", problem).with_fix(flaw.fix)
                 else:
-                    yield Coded("needs-repair", text)
+                    yield Coded("needs-repair", problem).with_fix(flaw.fix)
 
 
 def wrong_names(node: str, file: OwnersCertificate) -> Flaw:

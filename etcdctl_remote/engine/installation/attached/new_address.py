@@ -70,7 +70,7 @@ class AddressCheck:
         owners = self.certificates[name].owners if name in self.certificates else ()
         for file in {file.path: file for file in owners if file.lacks}.values():
             flaw = wrong_names(name, file)
-            advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.symptom}; {flaw.fix}")
+            advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.symptom}").with_fix(flaw.fix)
             for_clients = file.path == etcd.flags.get("cert-file")
             yield AddressFault(name, advice, _client_url(etcd, file.lacks) if for_clients else "")
 
