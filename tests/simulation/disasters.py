@@ -223,6 +223,7 @@ def new_rescuer(installation, folder, monkeypatch):
     monkeypatch.setattr(patroni, "serving", lambda session: [])
     monkeypatch.setattr(status_module, "write_faults", lambda *given: [])
     monkeypatch.setattr(status_module, "read_recent_logs", lambda *given: {})
+    monkeypatch.setattr(status_module, "_read_evidence", lambda *given: None)
     _connect_health(monkeypatch.setattr)
     _connect_backups(world, monkeypatch.setattr)
     return Rescuer(deployment, folder)

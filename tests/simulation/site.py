@@ -27,6 +27,7 @@ from tests.simulation.machine import IDENTITY, MARKER, Machine
 
 SEND_AUTH_REQUESTS = ChangeAuth.run
 FIND_NOTHING = (
+    "observe/evidence",
     "preflight/packages",
     "releases/read_v2",
     "etcdctl/read",
@@ -142,6 +143,10 @@ class SiteHost(NamedHost):
             if command.script == scripts.load(name):
                 return command_result(answer(*command.args))
         raise AssertionError(f"{self.name} knows no script to {command.about}")
+
+    def lines(self, command):
+        """Return an empty journal."""
+        return iter(())
 
     def stream(self, command, stdin, out, err) -> int:
         """Fail, because there is no file of etcd to send."""

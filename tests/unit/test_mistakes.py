@@ -39,7 +39,7 @@ def test_a_seed_draws_the_same_cases_again_and_covers_each_version_in_each_style
 
 def test_every_mistake_changes_its_host_and_names_no_address_outside_the_lab():
     for name in MISTAKES:
-        files = all_files(case(name).applied(SETUPS)["n2"], "flags")
+        files = all_files(case(name).applied(SETUPS)["n2"], MISTAKES[name].styles[0])
         text = "".join(file.content.decode() for file in files.values())
         for host in re.findall(r"://([^:]+)", text):
             assert re.fullmatch(r"192\.0\.2\.\d\d+|127\.0\.0\.1|etcd\.invalid", host), name

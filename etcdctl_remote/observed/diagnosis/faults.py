@@ -19,7 +19,7 @@ from ..state import ClusterState, Data, HostState
 from . import data_loss
 from .copied_data import describe_copy
 from .log_patterns import Topic
-from .member_cause import describe_cause, describe_unhealthy, find_cause
+from .member_cause import describe_problem, describe_unhealthy, find_cause
 from .new_address import describe_lost_address
 from .other_clusters import describe_clone, describe_other_data
 from .remedies import Remedy, runner_on, wording_of
@@ -216,11 +216,8 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return Coded("wrong-data", f"{name} {description}")
     if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost
-    if description := describe_cause(cluster, state, name):
-        cause = find_cause(cluster, state, name)
-        problem = description.removesuffix(f"; {cause.fix}") if cause else description
-        advice = _coded_cause(cluster, host, f"{name} {problem}")
-        return advice.with_fix(cause.fix) if cause and problem != description else advice
+    if cause := find_cause(cluster, state, name):
+        return _coded_cause(cluster, host, f"{name} {describe_problem(host, cause)}").with_fix(cause.fix)
     if host.may_serve_unasked:
         return Coded("unhealthy", f"{name} runs, but could not be asked: {host.endpoint_error}")
     if name in state.stalled and (

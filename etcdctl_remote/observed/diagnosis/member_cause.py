@@ -64,22 +64,25 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
 
 def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Put the result of `find_cause` into words that follow the member's name; empty if there is no cause."""
-    host = state.hosts[name]
     cause = find_cause(cluster, state, name)
-    if cause is None:
-        return ""
+    return f"{describe_problem(state.hosts[name], cause)}; {cause.fix}" if cause else ""
+
+
+def describe_problem(host: HostState, cause: Obstacle) -> str:
+    """Say what a cause means for a member, without its fix."""
+    symptom = cause.symptom
     if host.unit.frozen:
-        return f"does not respond: {cause}"
+        return f"does not respond: {symptom}"
     if cause in host.overrides:
         warning = "is running but must not be restarted" if host.unit.running else "must not be started"
-        return f"{warning}: {cause}"
+        return f"{warning}: {symptom}"
     if host.unit.running and host.unit.active == "active" and not obstacles(host):
-        return f"is running, but {cause}"
+        return f"is running, but {symptom}"
     if host.unit.running and host.unit.active == "active":
-        return f"is running but would not start again: {cause.symptom}. Do not restart it; {cause.fix}"
+        return f"is running but would not start again: {symptom}. Do not restart it"
     if host.unit.active == "activating":
-        return f"keeps crashing: {cause}"
-    return f"is down{' and cannot start' if obstacles(host) else ''}: {cause}"
+        return f"keeps crashing: {symptom}"
+    return f"is down{' and cannot start' if obstacles(host) else ''}: {symptom}"
 
 
 def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> str:

@@ -9,7 +9,7 @@ from ...desired.inventory.abilities import allows, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded, coded
 from ...values.quantities import size
-from ..basis import UNCONFIRMED, Basis
+from ..basis import Basis
 from ..data.quota import NEARLY_FULL_SHARE, advise_raising, running_quota
 from ..data.v2_store import leaving_v2
 from ..health import StatusRow
@@ -81,7 +81,8 @@ def advise(
 def _finding(advice: Coded, faults: Iterable[Diagnosis]) -> StatusFinding:
     own = [fault for fault in faults if fault.advice == advice]
     nodes = tuple(fault.row.node for fault in own if fault.row.node)
-    return StatusFinding(advice, Layer.MEMBER, Basis.INFERRED if UNCONFIRMED in advice else Basis.SEEN, nodes)
+    is_doubt = advice.code == "needs-repair" and any(fault.fault is Fault.RISK for fault in own)
+    return StatusFinding(advice, Layer.MEMBER, Basis.INFERRED if is_doubt else Basis.SEEN, nodes)
 
 
 def _advice_for(faults: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:

@@ -10,14 +10,14 @@ from ..diagnosis.next_start import Obstacle
 from ..diagnosis.remedies import Remedy, runner_on, wording_on
 from . import unit_options
 from .clues import is_ours, restricting
-from .gather import MemberEvidence
+from .gather import HostEvidence
 from .unit_options import UnitOption
 
 _NEVER_READY = ("forking", "dbus", "oneshot")
 """The types of a service for which systemd waits for something that etcd never does."""
 
 
-def cause_in(member: MemberEvidence) -> Obstacle | None:
+def cause_in(member: HostEvidence) -> Obstacle | None:
     found = _other_process(member) or _not_run(member) or _wrong_type(member) or _closed_path(member)
     if found is None:
         return None
@@ -26,7 +26,7 @@ def cause_in(member: MemberEvidence) -> Obstacle | None:
     return Obstacle(symptom, f"{fix}, then {then}", Basis.SEEN)
 
 
-def _other_process(member: MemberEvidence) -> tuple[str, str] | None:
+def _other_process(member: HostEvidence) -> tuple[str, str] | None:
     runner = runner_on(member.observed)
     if not isinstance(runner, Unit) or member.observed.unit.active == "active":
         return None
@@ -39,7 +39,7 @@ def _other_process(member: MemberEvidence) -> tuple[str, str] | None:
     return None
 
 
-def _not_run(member: MemberEvidence) -> tuple[str, str] | None:
+def _not_run(member: HostEvidence) -> tuple[str, str] | None:
     if not member.log.could_not_run:
         return None
     options = unit_options.concerned(member.options, (*member.log.systemd, *member.complaints))
@@ -49,7 +49,7 @@ def _not_run(member: MemberEvidence) -> tuple[str, str] | None:
     return "systemd cannot run etcd", fix
 
 
-def _wrong_type(member: MemberEvidence) -> tuple[str, str] | None:
+def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
     for option in unit_options.named(member.options, ("Type",)):
         if option.value in _NEVER_READY and (member.holders or member.unit.get("Result") == "timeout"):
             symptom = f"with {option}, systemd never counts etcd as started, and stops it after a timeout"
@@ -57,7 +57,7 @@ def _wrong_type(member: MemberEvidence) -> tuple[str, str] | None:
     return None
 
 
-def _closed_path(member: MemberEvidence) -> tuple[str, str] | None:
+def _closed_path(member: HostEvidence) -> tuple[str, str] | None:
     failure = member.observed.failure
     for state in member.paths if failure and failure.ended else ():
         option = None if state.read_only_mount else restricting(member, state.path)
@@ -68,7 +68,7 @@ def _closed_path(member: MemberEvidence) -> tuple[str, str] | None:
     return None
 
 
-def _restricted(member: MemberEvidence, path: str, option: UnitOption) -> tuple[str, str]:
+def _restricted(member: HostEvidence, path: str, option: UnitOption) -> tuple[str, str]:
     data = member.observed.installed.data if member.observed.installed else path
     is_in_data = f"{path}/".startswith(f"{data}/")
     place = "the data directory" if is_in_data else path

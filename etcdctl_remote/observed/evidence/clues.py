@@ -11,7 +11,7 @@ from ..connectivity import differences
 from ..diagnosis.finding import Clue
 from ..state import Data
 from . import unit_options
-from .gather import MemberEvidence, NamedPath
+from .gather import HostEvidence, NamedPath
 from .unit_options import UnitOption
 
 MOST = 3
@@ -20,7 +20,7 @@ _ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-clu
 _DENIED = "permission denied"
 
 
-def clues(member: MemberEvidence, working: Sequence[MemberEvidence]) -> tuple[Clue, ...]:
+def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
     """List the evidence. `working` are the members that serve."""
     odd_names = list(unit_options.differing(member.options, [other.options for other in working]))
     odd = [option for option in member.options if option.name in odd_names]
@@ -46,7 +46,7 @@ def _first(label: str, texts: Iterable[str]) -> list[Clue]:
     return [Clue(label, line) for line in lines]
 
 
-def _systemd(member: MemberEvidence) -> Iterator[str]:
+def _systemd(member: HostEvidence) -> Iterator[str]:
     if unit := member.unit:
         state = f"{unit.get('ActiveState')} ({unit.get('SubState')}), result {unit.get('Result')}"
         load = unit.get("LoadState")
@@ -54,7 +54,7 @@ def _systemd(member: MemberEvidence) -> Iterator[str]:
     yield from list(dict.fromkeys((*member.complaints[:2], *member.log.systemd)))[:MOST]
 
 
-def _describe_path(member: MemberEvidence, state: NamedPath) -> str:
+def _describe_path(member: HostEvidence, state: NamedPath) -> str:
     found = f"{state.entry} belongs to {state.owner}, with mode {state.mode}"
     if state.read_only_mount:
         found += f", and {state.read_only_mount} is mounted read-only"
@@ -64,11 +64,11 @@ def _describe_path(member: MemberEvidence, state: NamedPath) -> str:
     return f"{state.path} does not exist" if is_missed else found
 
 
-def _said(member: MemberEvidence) -> str:
+def _said(member: HostEvidence) -> str:
     return " ".join((*member.log.etcd, *member.log.systemd, *member.complaints)).lower()
 
 
-def restricting(member: MemberEvidence, path: str) -> UnitOption | None:
+def restricting(member: HostEvidence, path: str) -> UnitOption | None:
     """Find the option of the unit that hides a path from etcd, or makes it read-only."""
     values: dict[str, list[str]] = {}
     for option in member.options:
@@ -81,7 +81,7 @@ def restricting(member: MemberEvidence, path: str) -> UnitOption | None:
     return next(enclosing, options[-1] if options else None)
 
 
-def _notable_options(member: MemberEvidence, *, compared: bool) -> list[UnitOption]:
+def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption]:
     """Select the options that the messages concern. If no other unit can be compared, add all that confine etcd."""
     options = unit_options.concerned(member.options, (*member.log.systemd, *member.complaints))
     options += filter(None, (restricting(member, state.path) for state in member.paths))
@@ -93,13 +93,13 @@ def _notable_options(member: MemberEvidence, *, compared: bool) -> list[UnitOpti
     return list(dict.fromkeys(options))
 
 
-def is_ours(member: MemberEvidence, option: UnitOption) -> bool:
+def is_ours(member: HostEvidence, option: UnitOption) -> bool:
     """Whether `deploy` has written the option."""
     config = member.observed.installed
     return option.file == Layout.UNIT and not (config and config.connect)
 
 
-def _describe_option(member: MemberEvidence, working: Sequence[MemberEvidence], name: str) -> str:
+def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name: str) -> str:
     others = ", ".join(other.node for other in working)
     usual = unit_options.values_of(working[0].options, name)
     own = [option for option in member.options if option.name == name]
@@ -110,7 +110,7 @@ def _describe_option(member: MemberEvidence, working: Sequence[MemberEvidence], 
     return f"no {name}={' '.join(sorted(usual - unit_options.values_of(own, name)))}   (set on {others})"
 
 
-def _settings(member: MemberEvidence, working: Sequence[MemberEvidence]) -> Iterator[str]:
+def _settings(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator[str]:
     setup = member.setup
     others = [other.setup for other in working if other.setup]
     if setup is None:

@@ -41,7 +41,7 @@ class NamedPath:
 
 
 @dataclass(frozen=True)
-class MemberEvidence:
+class HostEvidence:
     """One member with its host. Of a member that works, only the settings and the options are read."""
 
     observed: HostState
@@ -66,11 +66,11 @@ class MemberEvidence:
         return self.observed.node
 
 
-def read_working(host: Host, observed: HostState, setup: MemberSetup | None) -> MemberEvidence:
-    return parse(MemberEvidence(observed, setup), _ask(host, observed, "", "").text)
+def read_working(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
+    return parse(HostEvidence(observed, setup), _ask(host, observed, "", "").text)
 
 
-def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> MemberEvidence:
+def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
     """Read the log first, because it says which paths to look at."""
     journal = list(runner_on(observed).log(host, LINES))
     log = excerpt(journal, observed.failure or failure_in(observed, journal), observed.clock)
@@ -78,7 +78,7 @@ def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> 
     paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:PATHS]
     data = observed.installed.data if observed.installed else "/"
     answer = _ask(host, observed, data, "\n".join(paths), *_loaded_files(setup))
-    return parse(MemberEvidence(observed, setup, log=log), answer.text)
+    return parse(HostEvidence(observed, setup, log=log), answer.text)
 
 
 def _ask(host: Host, observed: HostState, *more: str) -> Result:
@@ -95,7 +95,7 @@ def _loaded_files(setup: MemberSetup | None) -> list[str]:
     return list(dict.fromkeys(filter(None, files)))
 
 
-def parse(member: MemberEvidence, output: str) -> MemberEvidence:
+def parse(member: HostEvidence, output: str) -> HostEvidence:
     """Add the script's answer. What is not understood is left out."""
     sections = scripts.sections(output)
     holders = (re.fullmatch("([0-9]{1,9}) (.*)", line) for line in sections.get("holders", ()))

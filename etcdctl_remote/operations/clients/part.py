@@ -16,7 +16,7 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
 from .deliver import STEPS, deliver, departed, forecast, survey
-from .planner import PASSWORD_NOT_ACCEPTED
+from .planner import LacksUser
 from .state import Place, is_absent, observe_directories
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
@@ -108,7 +108,7 @@ def _finish(session: Session, job: Job) -> Mapping[Place, str]:
 
 
 def _advise_finishing(job: Job, reasons: Collection[str] = ()) -> str:
-    needs_users = job.sets_auth or PASSWORD_NOT_ACCEPTED in reasons
+    needs_users = job.sets_auth or any(isinstance(reason, LacksUser) for reason in reasons)
     return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
 
 

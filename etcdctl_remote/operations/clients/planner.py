@@ -23,9 +23,9 @@ from .state import ClientState, Place, places_of
 
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
 
-PASSWORD_NOT_ACCEPTED = (
-    "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"  # noqa: S105
-)
+
+class LacksUser(str):
+    """Why a client is left out, if only a task that sets auth can help it."""
 
 
 @dataclass(frozen=True)
@@ -128,7 +128,9 @@ def _would_lock_out(
     login = desired.logins.get(client.name)
     auth_enabled = observed.accounts.enabled
     if login and auth_enabled and login not in observed.accounts.logins:
-        return PASSWORD_NOT_ACCEPTED
+        return LacksUser(
+            "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"
+        )
     if not login and PASSWORD in delivered.files and (auth_enabled or observed.admin is None):
         return "the certificate store lacks its password; restore the newer certs folder, or run `deploy` with `auth: true`"
     return ""

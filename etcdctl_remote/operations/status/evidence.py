@@ -14,7 +14,7 @@ from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.evidence import gather
 from ...observed.evidence.causes import cause_in
 from ...observed.evidence.clues import clues
-from ...observed.evidence.gather import MemberEvidence
+from ...observed.evidence.gather import HostEvidence
 from ...observed.state import ClusterState, HostState
 from ...values.codes import Coded
 
@@ -57,7 +57,7 @@ def _keeps_others_waiting(finding: StatusFinding) -> bool:
 def read_evidence(session: Session, state: ClusterState, suspects: Collection[str]) -> StatusEvidence:
     """Read all members, because those that work are the measure. A host that fails meanwhile is left out."""
 
-    def read(observed: HostState) -> MemberEvidence:
+    def read(observed: HostState) -> HostEvidence:
         host = session.fleet.hosts[observed.node]
         setup = session.observer.member_setup(observed.node, observed)
         member = (gather.read_failing if observed.node in suspects else gather.read_working)(
@@ -76,7 +76,7 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
     return StatusEvidence(found, tuple(_causes(session, failing)), [member.node for member in failing])
 
 
-def _causes(session: Session, members: Sequence[MemberEvidence]) -> Iterator[StatusFinding]:
+def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[StatusFinding]:
     """What forbids a start comes first. For our own installation, the rules that know the inventory have the better fix."""
     for member in members:
         host = member.observed

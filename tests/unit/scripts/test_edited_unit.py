@@ -33,6 +33,7 @@ def install(host, folder, unit, drop_in="", noticed="yes"):
     host.add(
         "systemctl",
         f"""cd {folder}; case $* in
+        *"-p Id"*) cat shown ;;
         *LoadState*) echo loaded ;;
         *--value*) ;;
         show*) cat shown ;;

@@ -8,7 +8,7 @@ from etcdctl_remote.observed.diagnosis.log_reader import Excerpt, Failure, excer
 from etcdctl_remote.observed.evidence import gather
 from etcdctl_remote.observed.evidence.causes import cause_in
 from etcdctl_remote.observed.evidence.clues import clues
-from etcdctl_remote.observed.evidence.gather import MemberEvidence, NamedPath
+from etcdctl_remote.observed.evidence.gather import HostEvidence, NamedPath
 from etcdctl_remote.observed.evidence.unit_options import UnitOption, in_force
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import HostState
@@ -25,7 +25,7 @@ TOUCH = NamedPath("/var/lib/etcd/.touch", "/var/lib/etcd", "etcd:etcd", "700")
 def member(node, *lines, **more):
     options = (UnitOption(*line.split("=", 1), DROP_IN, number) for number, line in enumerate(lines, 1))
     observed = HostState(node, installed=CONFIG, failure=Failure((), ended=True))
-    return MemberEvidence(observed, None, in_force(options), **more)
+    return HostEvidence(observed, None, in_force(options), **more)
 
 
 def texts(found, label):

@@ -140,7 +140,7 @@ def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
     world.stop_all()
     now = seen(want, world)
     advice = status(want.cluster, now, {}).advice
-    assert advice[0].startswith("no member responds: run `start`.")
+    assert advice[0] == "no member responds: run `start`"
     with pytest.raises(Refused) as caught:
         converge.plan(want, now)
     assert caught.value.hint == "run `start`"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
+from etcdctl_remote.engine.installation.attached.next_start import overrides
 from etcdctl_remote.engine.installation.discovery.candidates import OPENSHIFT_MANIFEST
 from etcdctl_remote.engine.installation.discovery.listeners import endpoint_of, metrics_endpoint_of
 from etcdctl_remote.errors import Failed, Refused
@@ -117,7 +118,13 @@ def test_another_container_does_not_stand_in_for_one_that_is_gone():
 
 def test_a_unit_that_has_lost_its_settings_is_not_offered_for_a_start():
     etcd = find(unit("/usr/bin/etcd"), run_by="store.service", data_dir="/d")
-    assert isinstance(etcd.runner, MissingRunner)
+    assert (etcd.runner.key, etcd.data) == ("store.service", "/d")
+    assert "its settings are unknown" in next(overrides(etcd)).symptom
+
+
+def test_a_unit_without_settings_is_found_if_nothing_else_is():
+    etcd = find(unit("/usr/bin/etcd"))
+    assert (etcd.runner.key, etcd.data, etcd.unread) == ("store.service", "/default.etcd", "")
 
 
 @pytest.mark.parametrize(
