@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Sequence
 
 from ...values.quantities import enumerated
-from ..diagnosis.log_reader import quoted
+from ..diagnosis.journal_lines import quoted
 from ..member.log_secrets import is_shown
 from .setup import MemberSetup
 

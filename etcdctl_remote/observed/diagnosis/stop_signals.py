@@ -77,19 +77,22 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
         return None
     if evidence.host.unit.running and not _stops_continue(evidence.host, stops):
         return None
-    if any(event.at >= stops[max(-2, -len(stops))] for event in evidence.log.of(EventKind.TIMED_OUT)):
-        return (
-            ToldToStop(
-                f"{_how_often(evidence.host, stops)}, by systemd after a timeout",
-                f"check Type, TimeoutStartSec and RuntimeMaxSec in {evidence.runner}",
-            )
-            if evidence.host.health.ok
-            else None
-        )
+    if any(event.at >= min(stops[-2:]) for event in evidence.log.of(EventKind.TIMED_OUT)):
+        return _by_timeout(evidence, stops)
     return ToldToStop(
         f"{_how_often(evidence.host, stops)}, by a signal that did not come from systemctl",
         f"look on {evidence.host.node} for a cron job, timer or watchdog that kills etcd. "
         f"{_advise_journal(stops[-1])}",
+    )
+
+
+def _by_timeout(evidence: StopEvidence, stops: Sequence[float]) -> ToldToStop | None:
+    """A member that does not serve has systemd's own words in its evidence."""
+    if not evidence.host.health.ok:
+        return None
+    return ToldToStop(
+        f"{_how_often(evidence.host, stops)}, by systemd after a timeout",
+        f"check Type, TimeoutStartSec and RuntimeMaxSec in {evidence.runner}",
     )
 
 

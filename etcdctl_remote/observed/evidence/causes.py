@@ -8,6 +8,7 @@ from ...remote.runners import Unit
 from ..basis import Basis
 from ..diagnosis.next_start import Obstacle
 from ..diagnosis.remedies import Remedy, runner_on, wording_on
+from ..diagnosis.start_obstacles import fails_to_start
 from . import unit_options
 from .clues import is_ours, restricting
 from .gather import HostEvidence
@@ -58,8 +59,7 @@ def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
 
 
 def _closed_path(member: HostEvidence) -> tuple[str, str] | None:
-    failure = member.observed.failure
-    for state in member.paths if failure and failure.ended else ():
+    for state in member.paths if fails_to_start(member.observed) else ():
         option = None if state.read_only_mount else restricting(member, state.path)
         if option:
             return _restricted(member, state.path, option)

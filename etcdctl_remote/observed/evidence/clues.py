@@ -9,6 +9,7 @@ from ...desired.layout import Layout
 from ...values.quantities import enumerated
 from ..connectivity import differences
 from ..diagnosis.finding import Clue
+from ..diagnosis.start_obstacles import fails_to_start
 from ..state import Data
 from . import unit_options
 from .gather import HostEvidence, NamedPath
@@ -87,7 +88,7 @@ def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption
     options += filter(None, (restricting(member, state.path) for state in member.paths))
     if _DENIED in _said(member):
         options += unit_options.named(member.options, ("User",))
-    if not compared and member.observed.failure and member.observed.failure.ended:
+    if not compared and fails_to_start(member.observed):
         confining = unit_options.named(member.options, unit_options.CONFINING)
         options += (option for option in confining if not is_ours(member, option))
     return list(dict.fromkeys(options))

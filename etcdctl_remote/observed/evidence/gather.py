@@ -12,10 +12,11 @@ from ...values import untrusted
 from ...values.secret import HIDDEN, redacted
 from ..connectivity.setup import MemberSetup
 from ..diagnosis.examine import LINES, failure_in
-from ..diagnosis.log_reader import Excerpt, excerpt, quoted
+from ..diagnosis.journal_lines import quoted
 from ..diagnosis.remedies import runner_on
 from ..member.log_secrets import without_secrets
 from ..state import HostState
+from .excerpt import Excerpt, excerpt
 from .unit_options import SHOWN, UnitOption, in_force
 
 PATHS = 2
@@ -73,7 +74,8 @@ def read_working(host: Host, observed: HostState, setup: MemberSetup | None) -> 
 def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
     """Read the log first, because it says which paths to look at."""
     journal = list(runner_on(observed).log(host, LINES))
-    log = excerpt(journal, observed.failure or failure_in(observed, journal), observed.clock)
+    observed = replace(observed, failure=observed.failure or failure_in(observed, journal))
+    log = excerpt(journal, observed)
     named = _PATH.findall(_SANDBOX_ROOT.sub("", " ".join((*log.etcd, *log.systemd))))
     paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:PATHS]
     data = observed.installed.data if observed.installed else "/"

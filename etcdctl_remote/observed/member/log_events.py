@@ -12,7 +12,7 @@ from ... import scripts
 from ...remote.host import Command, Host
 from ...remote.runners import OUR_UNIT, Runner, Unit
 from ...values import untrusted
-from ..diagnosis import log_reader
+from ..diagnosis import journal_lines
 from . import plain_log
 from .log_entry import LogEntry
 from .log_secrets import without_secrets
@@ -109,7 +109,7 @@ class Log:
 def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
     """Read the last `since` seconds of a member's log."""
     if not isinstance(runner, Unit):
-        lines = list(filter(None, map(log_reader.parse, runner.log(host, LINES, since=since))))
+        lines = list(filter(None, map(journal_lines.parse, runner.log(host, LINES, since=since))))
         events = filter(None, (_event_at(line.at, line.text, systemd=False) for line in lines))
         return Log(tuple(events), lines[0].at if len(lines) == LINES else 0.0)
     words = (str(since), str(SECONDS), "|".join(_TEXTS), runner.name)

@@ -9,46 +9,38 @@ from typing import TYPE_CHECKING
 
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec, TlsSpec
-from ...desired.layout import Layout
-from ...engine.rollout import lost_certificates, pending_change
-from ...engine.rollout.checks.host_setup import unguarded
-from ...engine.rollout.checks.member_list import misnamed
+from ...engine.rollout import pending_change
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.client_urls import try_client_urls
 from ...engine.session.session import Session
-from ...errors import NotOurs
 from ...local.background import start_in_background
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
-from ...observed.diagnosis.data_loss import never_deployed, quorum_has_data
+from ...observed.diagnosis.data_loss import quorum_has_data
 from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.finding import Layer, StatusFinding, seen, select
-from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.member.log_events import SLOW, Log
 from ...observed.report import Status
 from ...observed.report import status as report
 from ...observed.state import ClusterState, Data
-from ...pki.generation import Generation, State
+from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...pki.rotation import unfinished_ca_notes
 from ...plan import fault_tolerance
-from ...values.codes import Coded, coded
+from ...values.codes import Coded
 from ..backups.baselines import Fall, local_baselines, observed_fall, remember_fall
 from ..backups.newer_records import remembered
 from ..compare.revisions import RevisionGap, observed_gap
-from ..deploy.former_backups import backups_note
-from ..deploy.past_destroys import destroyed_note
-from ..team import inventory_check, store_check
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .connection_faults import ConnectionFaults, Known, connection_faults
 from .during_restore import advise_during_restore
+from .own_installation import not_ours, with_own_advice
 from .rejected_clients import rejected_clients
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
@@ -200,12 +192,12 @@ def _about_members(
     findings = _with_open_changes(cluster, found, _with_quorum_explained(cluster, found, on_members))
     if has_store(cluster):
         learners = (change for change in found.unfinished if change.code == "learner")
-        findings = seen(Layer.MEMBER, _not_ours(session, state)) or findings
+        findings = seen(Layer.MEMBER, not_ours(session, state)) or findings
         findings += seen(Layer.MEMBER, learners)
     causes = found.evidence.causes if found.evidence and not restoring else ()
     findings = [*causes, *found.network.findings, *seen(Layer.CONNECTION, member_changes), *findings]
     if has_store(cluster):
-        findings = _with_own_advice(session, found.generation, state, findings)
+        findings = with_own_advice(session, found.generation, state, findings)
     if member_changes:
         findings = [finding for finding in findings if finding.advice.code not in IN_PASSING]
     if found.auth.unasked:
@@ -315,38 +307,6 @@ def _urgent_changes(state: ClusterState, unfinished: Iterable[Coded]) -> list[Co
     return [change for change in unfinished if change.code in urgent]
 
 
-def _not_ours(session: Session, state: ClusterState) -> list[Coded]:
-    """Name the hosts of another installation. This replaces the usual advice, as a deploy would replace their etcd."""
-    theirs = [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]
-    return [] if state.formed else [Coded("not-ours", " ".join(line.split())) for line in theirs]
-
-
-def _with_own_advice(
-    session: Session, generation: Generation | None, state: ClusterState, findings: list[StatusFinding]
-) -> list[StatusFinding]:
-    """Add what concerns our installation, our store and our unfinished tasks."""
-    ca_reminders = coded("ca-replacement-unfinished", _rotation_reminders(generation))
-    first = tuple(_first_advice(session, state))
-    if any(line.code == "destroyed" for line in first):  # that line also says what `deploy` would do
-        findings = [finding for finding in findings if finding.advice.code != "not-installed"]
-    last = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
-    return [*seen(Layer.INSTALLATION, first), *findings, *seen(Layer.WARNING, (*ca_reminders, *last))]
-
-
-def _folder_advice(session: Session) -> Iterator[Coded]:
-    """Say where this folder, or the shared store, is behind the hosts."""
-    last = session.records.last
-    if session.access.behind:
-        yield Coded(
-            "store-outdated", f"{store_check.describe(session)}. To catch up, {store_check.advise(session)}"
-        )
-    elif session.cluster.pki.shared and last and last.unshared:
-        yield Coded(
-            "store-not-shared", "`pki.shared.at` lacks the newest certificate store: `deploy` writes it"
-        )
-    yield from coded("inventory-outdated", map(str, inventory_check.unseen_changes(session)))
-
-
 def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> None:
     def is_slow(name: str) -> bool:
         since = state.hosts[name].clock - MINUTE
@@ -354,69 +314,6 @@ def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str,
 
     if names := ", ".join(filter(is_slow, logs)):
         session.ui.tell(f"note: {names} logged slow work in the last minute: `diagnose` looks for the cause")
-
-
-def _schedule_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
-    if any(host.scheduled for host in state.hosts.values()):
-        from .schedule import schedule_faults  # noqa: PLC0415 (slow to load)
-
-        yield from schedule_faults(session, state)
-
-
-def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
-    """Warn of an adopted cluster's plain ports, and name the next step."""
-    if cluster.tls.plain_peers:
-        message = (
-            "members talk without TLS, so anything that reaches the peer port can read and change the data"
-        )
-        yield Coded("no-tls", f"{message}: set `tls.peers: on` in the inventory, then run `deploy`")
-    if cluster.tls.clients != "on":
-        step = (
-            "set `tls.clients: both`"
-            if cluster.tls.plain_clients
-            else "once all clients use https, set `tls.clients: on`"
-        )
-        message = "clients can connect without TLS, so anything that reaches the client port can read and change the data"
-        yield Coded("no-tls", f"{message}: {step} in the inventory, then run `deploy`")
-
-
-def _rotation_reminders(generation: Generation | None) -> tuple[str, ...]:
-    """Remind the operator of a CA replacement in which the new CAs are trusted, but do not sign yet.
-
-    There is no reminder once the new CAs sign, because the old ones may be kept on purpose.
-    """
-    return (
-        unfinished_ca_notes(generation)
-        if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
-        else ()
-    )
-
-
-def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
-    """Yield the most urgent advice: wrong names, lost certificates, blank hosts with backups."""
-    wrong_names = misnamed(session.cluster, state).items()
-    yield from (
-        Coded("wrong-name", f"{name} {problem}")
-        for name, problem in wrong_names
-        if not describe_clone(state, name)
-    )
-    yield from (Coded("start-unguarded", f"{name}: {problem}") for name, problem in unguarded(state).items())
-    if state.formed and lost_certificates.store_is_lost(session):
-        fix = lost_certificates.advise_restore(session.cluster)
-        message = f"the certificates of {session.cluster.name} are missing on this computer"
-        yield Coded("store-missing", f"{message}: {fix}")
-    if state.has_quorum and lost_certificates.ca_key_is_lost(session):
-        message = "the CA keys are lost, or were never imported, so no certificate can be issued"
-        adopted = session.cluster.paths.config == Layout.ADOPTED_CONFIG
-        keep = (
-            ". To keep the present CA instead, give its key to `adopt --import CERT,KEY`" if adopted else ""
-        )
-        yield Coded("ca-keys-lost", f"{message}: {lost_certificates.NEW_KEYS}{keep}")
-    all_blank = state.hosts and len(never_deployed(state)) == len(state.hosts)
-    if all_blank and (destroyed := destroyed_note(session, state)):
-        yield Coded("destroyed", destroyed)
-    elif all_blank and (backups := backups_note(session.cluster)):
-        yield Coded("backups-exist", backups)
 
 
 def _formed_record(generation: Generation | None, state: ClusterState) -> str:

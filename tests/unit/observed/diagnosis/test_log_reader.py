@@ -9,8 +9,9 @@ import pytest
 
 from etcdctl_remote.errors import Failed, TimedOut
 from etcdctl_remote.observed.diagnosis.examine import read_failure
+from etcdctl_remote.observed.diagnosis.journal_lines import parse
 from etcdctl_remote.observed.diagnosis.log_patterns import KNOWN
-from etcdctl_remote.observed.diagnosis.log_reader import find_failure, parse
+from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.state import ClusterState, HostState

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.diagnosis.log_reader import Excerpt, Failure, excerpt
+from etcdctl_remote.observed.diagnosis.log_reader import Failure, find_failure
 from etcdctl_remote.observed.evidence import gather
 from etcdctl_remote.observed.evidence.causes import cause_in
 from etcdctl_remote.observed.evidence.clues import clues
+from etcdctl_remote.observed.evidence.excerpt import Excerpt, excerpt
 from etcdctl_remote.observed.evidence.gather import HostEvidence, NamedPath
 from etcdctl_remote.observed.evidence.unit_options import UnitOption, in_force
-from etcdctl_remote.observed.host.unit_state import UnitConfig
-from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.observed.state import Data, HostState
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.failed_starts import entry, zap
@@ -58,7 +59,7 @@ def test_the_sandbox_is_blamed_for_a_read_only_directory_unless_its_disk_is_moun
 
 def test_the_most_frequent_errors_stand_for_a_member_without_a_fatal_line():
     journal = [zap("warn", "rare"), *(zap("warn", f"dropped message {number}") for number in (1, 2, 3))]
-    assert excerpt(journal, None, 0).etcd == ('"warn: dropped message 3" (3 times)', "warn: rare")
+    assert excerpt(journal, HostState("n3")).etcd == ('"warn: dropped message 3" (3 times)', "warn: rare")
 
 
 def test_a_plain_last_line_is_shown_although_no_rule_knows_it():
@@ -66,7 +67,20 @@ def test_a_plain_last_line_is_shown_although_no_rule_knows_it():
         entry("the moon is full"),
         entry("etcd.service: Failed with result 'exit-code'.", systemd=True),
     ]
-    assert excerpt(journal, None, 0) == Excerpt(("Failed with result 'exit-code'.",), ("the moon is full",))
+    assert excerpt(journal, HostState("n3")) == Excerpt(
+        ("Failed with result 'exit-code'.",), ("the moon is full",)
+    )
+
+
+def test_a_failed_start_is_no_evidence_once_the_next_has_got_further():
+    failed = [
+        entry(f"etcd.service: {text}", "a", systemd=True)
+        for text in ("Main process exited, code=exited, status=217/USER", "Scheduled restart job")
+    ]
+    journal = [*failed, entry("Starting etcd.service...", "b", systemd=True)]
+    host = HostState("n3", data=Data.MEMBER, failure=find_failure("n3", journal))
+    assert excerpt(journal, host).could_not_run
+    assert excerpt(journal, replace(host, unit=UnitState("activating", pid=7, age=20))) == Excerpt()
 
 
 @runs("observe/evidence")

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from etcdctl_remote.observed.diagnosis.log_reader import parse
+from etcdctl_remote.observed.diagnosis.journal_lines import parse
 from etcdctl_remote.observed.member.log_secrets import without_secrets
 
 

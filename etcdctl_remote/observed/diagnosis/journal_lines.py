@@ -1,0 +1,147 @@
+"""Read a unit's journal into lines, tell etcd's from systemd's, and group them by start. Pure."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ...values import untrusted
+from ..member.log_entry import LogEntry
+from ..member.log_secrets import without_secrets
+
+FATAL = ("fatal", "panic", "dpanic")
+_USUAL = {"level", "ts", "logger", "caller", "msg", "error", "reason", "stacktrace"}
+"""The fields that are not appended when a fatal line is shown."""
+_PLACES = {"remote-peer-id", "remote-addr", "ip-addresses", "dir", "path", "environment-variable"}
+"""The only fields that are appended when a warning is shown."""
+_PRIORITIES = {"2": "fatal", "3": "error", "4": "warn"}
+_FAILED = re.compile("Failed with result")
+_DECLINED = re.compile(
+    r"condition check|Condition check|asserts failed|Refusing\.|configuration has fatal error"
+)
+"""What systemd logs instead of a start."""
+_NOT_RUN = re.compile(r"status=2[0-4][0-9]/[A-Z]|Failed at step|result 'resources'|'exec-condition'")
+"""What systemd logs when a start ends before etcd's program runs."""
+_ROUTINE = re.compile(
+    r"^(?:Start|Stopp)(?:ing|ed) |^Failed to start |Scheduled restart|Consumed |restart counter|^/"
+)
+_OWN_UNIT = re.compile(r"^\S+\.service: ")
+_RESTARTED = "Scheduled restart"
+
+
+@dataclass(frozen=True)
+class Line:
+    """One entry of the journal: etcd's JSON taken apart, or plain text."""
+
+    start: str
+    """systemd's invocation id: which start of the unit it belongs to."""
+    text: str
+    level: str = ""
+    fields: Mapping[str, object] = field(default_factory=dict)
+    at: float = 0.0
+    """Unix time on the host."""
+    by_systemd: bool = False
+
+    @property
+    def summary(self) -> str:
+        """The text that patterns are matched against: `msg: error` for etcd's JSON, else the whole line."""
+        if not self.fields:
+            return self.text
+        parts = (self.fields.get("msg"), self.fields.get("error"), self.fields.get("reason"))
+        return ": ".join(str(part) for part in parts if part)
+
+
+def has_ended(lines: Sequence[Line]) -> bool:
+    return any(_FAILED.search(line.text) for line in lines) or could_not_run(lines)
+
+
+def could_not_run(lines: Sequence[Line]) -> bool:
+    said = " ".join(line.text for line in lines if line.by_systemd)
+    has_logged = any(line.level and not line.by_systemd for line in lines)
+    failed_before = "Control process exited" in said and not has_logged
+    return bool(_DECLINED.search(said) or _NOT_RUN.search(said) or failed_before)
+
+
+def systemd_lines(lines: Iterable[Line]) -> list[Line]:
+    """Select what systemd says beyond its routine. Of similar lines, such as one for each variable, the first stands."""
+    first: dict[str, Line] = {}
+    for line in lines:
+        if line.by_systemd and not _ROUTINE.search(line.text):
+            first.setdefault(line.text.partition("'")[0], line)
+    said = list(first.values())
+    return [line for line in said if not _FAILED.search(line.text)] or said
+
+
+def last_starts(journal: Iterable[str]) -> list[list[Line]]:
+    """Group entries by start of the unit. Return the last start, and the one before if systemd has repeated that.
+
+    A unit in a restart loop may have only just started, so the start before has the answer. If a person has started it
+    since, the cause may be another one. Lines of a process that exited before journald looked have no id; they are
+    assigned by their position. A start that systemd declines gets no id of its own.
+    """
+    starts: list[list[Line]] = [[]]
+    start = ""
+    for line in filter(None, map(parse, journal)):
+        is_declined = line.by_systemd and _DECLINED.search(line.text)
+        if starts[-1] and (is_declined or (start and line.start not in ("", start))):
+            starts.append([])
+        start = line.start or start
+        starts[-1].append(line)
+    *before, last = starts
+    is_repeated = bool(before) and any(_RESTARTED in line.text for line in (*before[-1], *last))
+    if not (is_repeated and has_ended(before[-1])) or could_not_run(last):
+        return [last]
+    if not has_ended(last):
+        return [last, before[-1]]
+    has_lost_its_lines = all(
+        line.by_systemd for line in last
+    )  # journald misses those of a process that ends at once
+    return [before[-1] if has_lost_its_lines else last]
+
+
+def parse(entry: str) -> Line | None:
+    """Read one journal entry; None if it carries no message."""
+    try:
+        record = json.loads(entry)
+        message = record["MESSAGE"]
+        if isinstance(message, list):  # not UTF-8: journald gives it as numbers
+            message = bytes(message).decode("utf-8", "replace")
+        at = untrusted.digits(record.get("__REALTIME_TIMESTAMP", "0")) / 1e6
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return None
+    if not (message and isinstance(message, str)):
+        return None
+    message = without_secrets(message)
+    start = str(record.get("_SYSTEMD_INVOCATION_ID") or "")
+    try:
+        fields = json.loads(message) if message.startswith("{") else {}
+    except (ValueError, RecursionError):
+        fields = {}
+    if "INVOCATION_ID" in record or record.get("_PID") == "1":
+        return Line(str(record.get("INVOCATION_ID", "")), message, at=at, by_systemd=True)
+    level = str(fields.get("level", "")) if fields else _plain_level(message, record)
+    return Line(start, message, level, fields, at)
+
+
+def _plain_level(message: str, record: Mapping[str, object]) -> str:
+    """Find the level of a warning or error of etcd 3.4. It gives the level to journald, or else writes it as a letter."""
+    plain = LogEntry.read(message)
+    if plain.text != message:
+        return plain.level if plain.reaches("warn") else ""
+    return _PRIORITIES.get(str(record.get("PRIORITY")), "")
+
+
+def shortened(line: Line) -> str:
+    """Show a line as a person reads it: level, message, and the fields that matter."""
+    if not line.fields:
+        return quoted(_OWN_UNIT.sub("", line.text) if line.by_systemd else line.text, 300)
+    shown_fields = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
+    extra = "".join(f" {key}={line.fields[key]}" for key in sorted(shown_fields))
+    return quoted(f"{line.level}: {line.summary}{extra}", 400)
+
+
+def quoted(text: str, most: int) -> str:
+    """Take text from the log. Backticks would make it look like a command of ours."""
+    return untrusted.line(text, most).replace("`", "'")
