@@ -8,10 +8,12 @@ from dataclasses import dataclass, field, replace
 
 from ... import scripts
 from ...remote.host import Command, Host, Result
+from ...remote.runners import StaticPod
 from ...values import untrusted
 from ...values.secret import HIDDEN, redacted
 from ..connectivity.setup import MemberSetup
 from ..diagnosis.examine import LINES, failure_in
+from ..diagnosis.journal_lines import parse as parse_line
 from ..diagnosis.journal_lines import quoted
 from ..diagnosis.remedies import runner_on
 from ..member.log_secrets import without_secrets
@@ -25,6 +27,7 @@ _SHOWN = "|".join(SHOWN).replace("*", "[A-Za-z]*")
 _OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")
 _PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)
 _PATH_STATE = re.compile(r"(open|closed)\|([\w.:@-]+)\|([0-7]{1,4})\|([^|]*)\|([^|]+)\|([^|]+)")
+_READY = "ready to serve client requests"
 _SANDBOX_ROOT = re.compile("/run/systemd/(?:unit-root|mount-rootfs)")
 
 
@@ -80,7 +83,8 @@ def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> 
     paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:PATHS]
     data = observed.installed.data if observed.installed else "/"
     answer = _ask(host, observed, data, "\n".join(paths), *_loaded_files(setup))
-    return parse(HostEvidence(observed, setup, log=log), answer.text)
+    ready = max((line.at for line in map(parse_line, journal) if line and _READY in line.text), default=0.0)
+    return parse(HostEvidence(observed, setup, log=log), answer.text, ready)
 
 
 def _ask(host: Host, observed: HostState, *more: str) -> Result:
@@ -93,12 +97,17 @@ def _ask(host: Host, observed: HostState, *more: str) -> Result:
 def _loaded_files(setup: MemberSetup | None) -> list[str]:
     if setup is None:
         return []
-    files = (setup.config_file, *(path for flag, path in setup.flags.items() if flag.endswith("-file")))
+    manifest = setup.runner.manifest if isinstance(setup.runner, StaticPod) else ""
+    files = (
+        manifest,
+        setup.config_file,
+        *(path for flag, path in setup.flags.items() if flag.endswith("-file")),
+    )
     return list(dict.fromkeys(filter(None, files)))
 
 
-def parse(member: HostEvidence, output: str) -> HostEvidence:
-    """Add the script's answer. What is not understood is left out."""
+def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence:
+    """Add the script's answer. `ready` is when etcd last began to serve, for a log that is not in the journal."""
     sections = scripts.sections(output)
     holders = (re.fullmatch("([0-9]{1,9}) (.*)", line) for line in sections.get("holders", ()))
     return replace(
@@ -110,7 +119,7 @@ def parse(member: HostEvidence, output: str) -> HostEvidence:
         ),
         flags=tuple(map(untrusted.line, sections.get("flags", ()))),
         paths=tuple(_paths(sections.get("paths", ()))),
-        changed=tuple(dict.fromkeys(_changed(sections))),
+        changed=tuple(dict.fromkeys(_changed(sections, ready))),
         holders={int(holder[1]): _text(holder[2]) for holder in holders if holder},
     )
 
@@ -131,9 +140,9 @@ def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
         yield NamedPath(path, entry, owner, mode, verdict == "closed", mount)
 
 
-def _changed(sections: Mapping[str, Sequence[str]]) -> Iterator[str]:
-    ready = untrusted.seconds("".join(sections.get("ready", ())))
+def _changed(sections: Mapping[str, Sequence[str]], ready: float) -> Iterator[str]:
+    ready = untrusted.seconds("".join(sections.get("ready", ()))) or ready
     for line in sections.get("changed", ()) if ready else ():
         changed, path = untrusted.name_and_value(line, " ")
-        if (untrusted.seconds(changed) or 0) > (ready or 0):
+        if (untrusted.seconds(changed) or 0) > ready:
             yield _text(path)

@@ -83,6 +83,13 @@ def test_a_failed_start_is_no_evidence_once_the_next_has_got_further():
     assert excerpt(journal, replace(host, unit=UnitState("activating", pid=7, age=20))) == Excerpt()
 
 
+def test_a_file_counts_as_changed_only_after_a_known_start_that_served():
+    answer = "@@changed\n100 /etc/old\n300 /etc/new\n"
+    assert gather.parse(member("n3"), answer, ready=200).changed == ("/etc/new",)
+    assert gather.parse(member("n3"), f"@@ready\n50.5\n{answer}").changed == ("/etc/old", "/etc/new")
+    assert gather.parse(member("n3"), answer).changed == ()
+
+
 @runs("observe/evidence")
 def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
     unit = tmp_path / "etcd.service"
