@@ -75,7 +75,9 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
     from ..console.views.reports import status_document, status_table
 
     out = screen(output)
-    return out.result(status_table(report, terminal=bool(out.width)), status_document(report))
+    return out.result(
+        status_table(report, terminal=bool(out.width), commands=out.commands), status_document(report)
+    )
 
 
 def _watch(inventory: str, output: str) -> None:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from ...observed.diagnosis.finding import Clue, StatusFinding
 from ...observed.diagnosis.log_reader import QUOTATION
 from ..terminal.clean import one_line
-from ..terminal.lines import wrapped
+from ..terminal.commands import Commands
+from ..terminal.lines import visible, wrapped
 from ..terminal.style import Paint
 from . import fix_steps
 
@@ -34,10 +35,17 @@ class Blocks:
     """All findings. A command is spelled out only where it is first advised."""
 
     blocks: tuple[Block, ...]
+    commands: Commands = field(default_factory=Commands)
+    """Completes the commands before their lines are wrapped."""
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         advised: set[str] = set()
-        return "\n".join(line for block in self.blocks for line in _lines(block, advised, paint, width))
+        completed = (self._completed(block) for block in self.blocks)
+        return "\n".join(line for block in completed for line in _lines(block, advised, paint, width))
+
+    def _completed(self, block: Block) -> Block:
+        complete = self.commands.completed
+        return replace(block, problem=complete(block.problem), fixes=tuple(map(complete, block.fixes)))
 
 
 def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
@@ -111,7 +119,11 @@ def _lines(block: Block, advised: set[str], paint: Paint, width: int | None) -> 
     for label, text in rows:
         first, *rest = _wrapped(text, width and width - LABELS, 0)
         shown = "" if label == previous and not text.startswith("`") else label
-        yield f"  {paint(shown, 'dim')}{' ' * (LABELS - 2 - len(shown))}{first}"
+        if width and visible(first) > width - LABELS:  # a command, which is never broken
+            yield from ([f"  {paint(shown, 'dim')}"] if shown else [])
+            yield f"    {first}"
+        else:
+            yield f"  {paint(shown, 'dim')}{' ' * (LABELS - 2 - len(shown))}{first}"
         yield from (" " * LABELS + line for line in rest)
         previous = label
 

@@ -12,6 +12,7 @@ from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, ordered
 from ...observed.report import Status
 from ...values.quantities import counted, enumerated, size
+from ..terminal.commands import Commands
 from ..terminal.output import Renderable
 from ..terminal.tables import GAP, Cell, Table
 from .copies import copies_document, copies_table
@@ -44,12 +45,12 @@ _MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
 _GRADE_STYLES = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
 
-def status_table(status: Status, *, terminal: bool = False) -> Table:
+def status_table(status: Status, *, terminal: bool = False, commands: Commands | None = None) -> Table:
     """Show one row for each member, then how many more may fail, then what to do. A terminal also gets the endpoints."""
     urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
-    blocks = blocks_of(status.findings)
+    blocks = replace(blocks_of(status.findings), commands=commands or Commands())
     below: Renderable | None = blocks if blocks.blocks else None
     if status.copies:
         below = replace(copies_table(status.copies), followed_by=below)

@@ -20,6 +20,7 @@ from ...values.secret import Secret
 from ..certificates.pem_files import CertificateFile, parse_bundle, read_certificate_file, read_key
 from ..certificates.verification import anchors
 from ..diagnosis import log_reader
+from ..diagnosis.start_obstacles import fails_to_start
 from ..host.owners_files import UNREACHABLE, read_files
 from ..member.member_state import Member
 from ..member.own_list import ask_own_list
@@ -133,7 +134,8 @@ def _read_complaints(
     """Read the log of an unhealthy member, before our own connections leave lines in it."""
     if not observed.health.ok:
         with suppress(Problem):
-            return log_reader.complaints(setup.runner.log(host, LOG_LINES), observed.clock)
+            runs = observed.unit.running and not fails_to_start(observed)
+            return log_reader.complaints(setup.runner.log(host, LOG_LINES), observed.clock, runs=runs)
     return ()
 
 

@@ -13,7 +13,6 @@ from .journal_lines import (
     could_not_run,
     has_ended,
     last_starts,
-    parse,
     quoted,
     shortened,
     systemd_lines,
@@ -106,9 +105,13 @@ def find_failure(
     return None
 
 
-def complaints(journal: Iterable[str], now: float) -> tuple[LogComplaint, ...]:
-    """Count the warnings and errors of the last minutes, the most frequent first. Their numbers may differ."""
-    return frequent_complaints(filter(None, map(parse, journal)), now)
+def complaints(journal: Iterable[str], now: float, *, runs: bool) -> tuple[LogComplaint, ...]:
+    """Count the warnings and errors of the last minutes, the most frequent first. Their numbers may differ.
+
+    For a member that `runs`, the errors of earlier starts do not count.
+    """
+    starts = last_starts(journal)[: 1 if runs else None]
+    return frequent_complaints((line for start in reversed(starts) for line in start), now)
 
 
 def frequent_complaints(journal: Iterable[Line], now: float) -> tuple[LogComplaint, ...]:

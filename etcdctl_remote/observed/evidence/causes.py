@@ -10,7 +10,7 @@ from ..diagnosis.next_start import Obstacle
 from ..diagnosis.remedies import Remedy, runner_on, wording_on
 from ..diagnosis.start_obstacles import fails_to_start
 from . import unit_options
-from .clues import is_ours, restricting
+from .clues import concerned_options, is_ours, restricting
 from .gather import HostEvidence
 from .unit_options import UnitOption
 
@@ -27,6 +27,12 @@ def cause_in(member: HostEvidence) -> Obstacle | None:
     return Obstacle(symptom, f"{fix}, then {then}", Basis.SEEN)
 
 
+def blames_own_account(member: HostEvidence) -> bool:
+    """Whether systemd fails at a user or a group that a drop-in names. That is more likely a typo than a lost account."""
+    accounts = unit_options.named(concerned_options(member), ("User", "*Group*"))
+    return any(not is_ours(member, option) for option in accounts)
+
+
 def _other_process(member: HostEvidence) -> tuple[str, str] | None:
     runner = runner_on(member.observed)
     if not isinstance(runner, Unit) or member.observed.unit.active == "active":
@@ -35,7 +41,7 @@ def _other_process(member: HostEvidence) -> tuple[str, str] | None:
         if group and runner.name not in group.split("/"):
             return (
                 f"an etcd that {runner} has not started uses its data: process {pid} in {posixpath.basename(group)}",
-                f"find out who has started it. If {runner} is to take over, stop that process",
+                f"it may be serving clients, so find out who has started it. If {runner} is to take over, stop that process",
             )
     return None
 
@@ -43,10 +49,12 @@ def _other_process(member: HostEvidence) -> tuple[str, str] | None:
 def _not_run(member: HostEvidence) -> tuple[str, str] | None:
     if not member.log.could_not_run:
         return None
-    options = unit_options.concerned(member.options, (*member.log.systemd, *member.complaints))
+    options = concerned_options(member)
     fix = "mend what systemd names"
     if 0 < len(options) <= 2 and not any(is_ours(member, option) for option in options):
         fix += f", or correct {' or '.join(f'{option.name} in {option.place}' for option in options)}"
+    if member.unit.get("NeedDaemonReload") == "yes":
+        fix = "check that the last edit of the unit mends what systemd names"
     return "systemd cannot run etcd", fix
 
 

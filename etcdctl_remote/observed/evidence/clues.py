@@ -18,12 +18,15 @@ from .unit_options import UnitOption
 MOST = 3
 """Lines of one kind. More would push the others off the screen."""
 _ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
+_OF_OUR_GUARD = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
 _DENIED = "permission denied"
 
 
 def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
     """List the evidence. `working` are the members that serve."""
     odd_names = list(unit_options.differing(member.options, [other.options for other in working]))
+    if is_deployed(member):
+        odd_names = [name for name in odd_names if not _is_only_in_our_units(name, (member, *working))]
     odd = [option for option in member.options if option.name in odd_names]
     notable = [option for option in _notable_options(member, compared=bool(working)) if option not in odd]
     differing = (
@@ -49,9 +52,13 @@ def _first(label: str, texts: Iterable[str]) -> list[Clue]:
 
 def _systemd(member: HostEvidence) -> Iterator[str]:
     if unit := member.unit:
-        state = f"{unit.get('ActiveState')} ({unit.get('SubState')}), result {unit.get('Result')}"
+        state = f"{unit.get('ActiveState')} ({unit.get('SubState')})"
+        if unit.get("SubState") != "start":  # a start resets the result
+            state += f", result {unit.get('Result')}"
         load = unit.get("LoadState")
         yield state if load == "loaded" else f"{load}, {state}"
+    if unit.get("NeedDaemonReload") == "yes":
+        yield "the unit's files have changed since it was loaded"
     yield from list(dict.fromkeys((*member.complaints[:2], *member.log.systemd)))[:MOST]
 
 
@@ -82,9 +89,16 @@ def restricting(member: HostEvidence, path: str) -> UnitOption | None:
     return next(enclosing, options[-1] if options else None)
 
 
+def concerned_options(member: HostEvidence) -> list[UnitOption]:
+    """Select the options that systemd's messages are about, except the checks by which our unit guards the data."""
+    guards = unit_options.named(member.options, ("Assert*", *_OF_OUR_GUARD))
+    others = [option for option in member.options if not (option in guards and is_ours(member, option))]
+    return unit_options.concerned(others, (*member.log.systemd, *member.complaints))
+
+
 def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption]:
     """Select the options that the messages concern. If no other unit can be compared, add all that confine etcd."""
-    options = unit_options.concerned(member.options, (*member.log.systemd, *member.complaints))
+    options = concerned_options(member)
     options += filter(None, (restricting(member, state.path) for state in member.paths))
     if _DENIED in _said(member):
         options += unit_options.named(member.options, ("User",))
@@ -94,10 +108,20 @@ def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption
     return list(dict.fromkeys(options))
 
 
+def is_deployed(member: HostEvidence) -> bool:
+    config = member.observed.installed
+    return not (config and config.connect)
+
+
 def is_ours(member: HostEvidence, option: UnitOption) -> bool:
     """Whether `deploy` has written the option."""
-    config = member.observed.installed
-    return option.file == Layout.UNIT and not (config and config.connect)
+    return option.file == Layout.UNIT and is_deployed(member)
+
+
+def _is_only_in_our_units(name: str, members: Iterable[HostEvidence]) -> bool:
+    """Whether an option is a part of our guard of the first start, which only the founding members have."""
+    lines = ((member, option) for member in members for option in member.options if option.name == name)
+    return name in _OF_OUR_GUARD and all(is_ours(*line) for line in lines)
 
 
 def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name: str) -> str:
@@ -116,7 +140,7 @@ def _settings(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator
     others = [other.setup for other in working if other.setup]
     if setup is None:
         return
-    has_data = member.observed.data is Data.MEMBER
+    is_past_first_start = member.observed.data is Data.MEMBER or is_deployed(member)
     for flag in differences.odd_flags(setup, others):
-        if not (has_data and flag in _ONLY_AT_FIRST_START):
+        if not (is_past_first_start and flag in _ONLY_AT_FIRST_START):
             yield differences.describe(setup, others, [flag])

@@ -45,9 +45,10 @@ def excerpt(journal: Sequence[str], host: HostState) -> Excerpt:
     decisive = (
         [text for text in host.failure.lines if text not in of_systemd] if host.failure and is_current else []
     )
+    is_stopped = host.unit.result == "success" and host.unit.stopped and not has_failed
     return Excerpt(
         systemd=tuple(map(shortened, systemd_lines(lines)[: SHOWN + 1])),
-        etcd=tuple(_words_of_etcd(lines, decisive, host.clock)),
+        etcd=() if is_stopped else tuple(_words_of_etcd(lines, decisive, host.clock)),
         could_not_run=has_failed and could_not_run(lines),
     )
 

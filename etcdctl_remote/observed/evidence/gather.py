@@ -28,7 +28,8 @@ _OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")
 _PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)
 _PATH_STATE = re.compile(r"(open|closed)\|([\w.:@-]+)\|([0-7]{1,4})\|([^|]*)\|([^|]+)\|([^|]+)")
 _READY = "ready to serve client requests"
-_SANDBOX_ROOT = re.compile("/run/systemd/(?:unit-root|mount-rootfs)")
+_NO_CAUSE = re.compile(r"/run/systemd/(?:unit-root|mount-rootfs)|(?<!EXEC) spawning \S+")
+"""The root of systemd's sandbox, and the program that it names whichever step has failed."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +80,7 @@ def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> 
     journal = list(runner_on(observed).log(host, LINES))
     observed = replace(observed, failure=observed.failure or failure_in(observed, journal))
     log = excerpt(journal, observed)
-    named = _PATH.findall(_SANDBOX_ROOT.sub("", " ".join((*log.etcd, *log.systemd))))
+    named = _PATH.findall(_NO_CAUSE.sub("", " ".join((*log.etcd, *log.systemd))))
     paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:PATHS]
     data = observed.installed.data if observed.installed else "/"
     answer = _ask(host, observed, data, "\n".join(paths), *_loaded_files(setup))

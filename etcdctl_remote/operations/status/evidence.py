@@ -12,7 +12,7 @@ from ...observed.diagnosis.data_loss import describe_damage
 from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.evidence import gather
-from ...observed.evidence.causes import cause_in
+from ...observed.evidence.causes import blames_own_account, cause_in
 from ...observed.evidence.clues import clues
 from ...observed.evidence.gather import HostEvidence
 from ...observed.state import ClusterState, HostState
@@ -72,7 +72,7 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
     members, _ = split_answers(session.fleet.spread(installed, read), "read the evidence")
     working = [member for name, member in members.items() if name not in suspects]
     found = {name: clues(member, working) for name, member in members.items() if name in suspects}
-    failing = [member for member in members.values() if not member.observed.health.ok]
+    failing = [member for _, member in sorted(members.items()) if not member.observed.health.ok]
     return StatusEvidence(found, tuple(_causes(session, failing)), [member.node for member in failing])
 
 
@@ -81,7 +81,10 @@ def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[Statu
     for member in members:
         host = member.observed
         has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)
-        if host.overrides or describe_damage(host) or (has_own_rule and allows(session.cluster, "deploy")):
+        is_left_to_rule = (
+            has_own_rule and allows(session.cluster, "deploy") and not blames_own_account(member)
+        )
+        if host.overrides or describe_damage(host) or is_left_to_rule:
             continue
         if cause := cause_in(member):
             advice = Coded("unhealthy", f"{member.node}: {cause.symptom}").with_fix(cause.fix)

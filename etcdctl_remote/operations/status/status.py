@@ -194,7 +194,9 @@ def _about_members(
         learners = (change for change in found.unfinished if change.code == "learner")
         findings = seen(Layer.MEMBER, not_ours(session, state)) or findings
         findings += seen(Layer.MEMBER, learners)
+    changing = pending_change.advice(cluster, state)
     causes = found.evidence.causes if found.evidence and not restoring else ()
+    causes = tuple(cause for cause in causes if changing.keys().isdisjoint(cause.nodes))
     findings = [*causes, *found.network.findings, *seen(Layer.CONNECTION, member_changes), *findings]
     if has_store(cluster):
         findings = with_own_advice(session, found.generation, state, findings)

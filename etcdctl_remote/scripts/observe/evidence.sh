@@ -67,7 +67,7 @@ describe_path() {
 
 describe_unit() {
   section unit
-  systemctl show -p LoadState -p ActiveState -p SubState -p Result -- "$service"
+  systemctl show -p LoadState -p ActiveState -p SubState -p Result -p NeedDaemonReload -- "$service"
   section complaints
   print_complaints "$@"
   section ready

@@ -64,7 +64,7 @@ def test_a_sentence_without_parts_is_split_at_its_first_command():
 def test_a_quotation_is_wrapped_and_a_command_never():
     command = "`sudo mount -o remount,rw /var/lib/etcd`"
     lines = shown(down("n1", f"run {command}", said='"one two three four five six seven"'), width=40)
-    assert [line for line in lines if len(line) > 40] == [f"  run           {command}"]
+    assert [line for line in lines if len(line) > 40] == [f"    {command}"]
 
 
 def test_json_has_the_parts():

@@ -11,7 +11,7 @@ from etcdctl_remote.errors import Failed, TimedOut
 from etcdctl_remote.observed.diagnosis.examine import read_failure
 from etcdctl_remote.observed.diagnosis.journal_lines import parse
 from etcdctl_remote.observed.diagnosis.log_patterns import KNOWN
-from etcdctl_remote.observed.diagnosis.log_reader import find_failure
+from etcdctl_remote.observed.diagnosis.log_reader import complaints, find_failure
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.state import ClusterState, HostState
@@ -109,6 +109,18 @@ def test_start_without_output_yet_is_explained_by_the_previous_start() -> None:
     repeated = entry("etcd.service: Scheduled restart job, restart counter is at 1.", "a", systemd=True)
     assert "--x" in explain_node("n1", [*failed, repeated, begun])[0]
     assert explain_node("n1", [*failed, begun]) == ("", ""), "a person has started it, and may have mended it"
+
+
+def test_a_running_member_has_no_complaints_from_its_earlier_starts() -> None:
+    repeated = entry("etcd.service: Scheduled restart job, restart counter is at 1.", systemd=True)
+    journal = [
+        zap("fatal", "a wrong setting"),
+        FAILED,
+        repeated,
+        entry("Starting etcd...", "b", systemd=True),
+    ]
+    assert complaints(journal, 0, runs=True) == ()
+    assert [each.text for each in complaints(journal, 0, runs=False)] == ["fatal: a wrong setting"]
 
 
 def test_a_start_that_systemd_declines_is_not_explained_by_the_one_before() -> None:
