@@ -9,7 +9,8 @@ from tests.waiting import until
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DROP_IN = "/etc/systemd/system/etcd.service.d/mine.conf"
-PLANT = 'mkdir -p "${1%/*}"; printf "[Service]\\n%s\\n" "$2" >"$1"; systemctl daemon-reload; systemctl restart --no-block etcd'
+PLANT = """mkdir -p "${1%/*}"; printf '[Service]\\n%s\\n' "$2" >"$1"
+systemctl daemon-reload; systemctl restart --no-block etcd"""
 FIXES = {
     "User=etcdd": "correct User in",
     "WorkingDirectory=/srv/nope": "correct WorkingDirectory in",
