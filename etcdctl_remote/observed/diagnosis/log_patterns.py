@@ -263,7 +263,7 @@ KNOWN: tuple[Cause, ...] = (
     ),
     _cause(
         r"listen tcp (?P<address>\S+): bind: cannot assign requested address",
-        "{address} is not an address of this host",
+        "etcd cannot listen on {address}, because it sees no such address",
         "run `readdress` if the inventory already has an address that `ip addr` shows on {node}; otherwise fix "
         "`nodes.{node}` (etcd listens on `address`, and other members connect to `advertise`)",
         Topic.SETUP,

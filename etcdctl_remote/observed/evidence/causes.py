@@ -19,7 +19,8 @@ _NEVER_READY = ("forking", "dbus", "oneshot")
 
 
 def cause_in(member: HostEvidence) -> Obstacle | None:
-    found = _other_process(member) or _not_run(member) or _wrong_type(member) or _closed_path(member)
+    rules = (_other_process, _not_run, _wrong_type, _closed_path, _own_network)
+    found = next(filter(None, (rule(member) for rule in rules)), None)
     if found is None:
         return None
     symptom, fix = found
@@ -63,6 +64,13 @@ def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
         if option.value in _NEVER_READY and (member.holders or member.unit.get("Result") == "timeout"):
             symptom = f"with {option}, systemd never counts etcd as started, and stops it after a timeout"
             return symptom, f"set Type=notify in {option.place}"
+    return None
+
+
+def _own_network(member: HostEvidence) -> tuple[str, str] | None:
+    for option in unit_options.named(member.options, ("PrivateNetwork",)):
+        if option.value in ("yes", "true", "on", "1") and "bind: " in " ".join(member.log.etcd):
+            return "systemd hides the host's network from etcd", f"remove {option.name} from {option.place}"
     return None
 
 

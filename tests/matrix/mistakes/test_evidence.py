@@ -39,6 +39,7 @@ ON_ONE_MEMBER = {
         f"add ReadWritePaths={DATA}",
         f"changed {UNIT}, since it last served",
     ),
+    ("PrivateNetwork=yes",): ("n3: systemd hides the host's network", "remove PrivateNetwork from"),
     ("Type=forking",): ("n3: with Type=forking", f"set Type=notify in {UNIT}:"),
     ("Type=forking", "TimeoutStartSec=2"): ("n3: with Type=forking",),
     ("EnvironmentFile=", "EnvironmentFile=/etc/etcd/gone"): (

@@ -95,7 +95,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
                 "listen tcp 10.99.99.99:2380: bind: cannot assign requested address",
             )
         ],
-        "10.99.99.99:2380 is not an address of this host",
+        "cannot listen on 10.99.99.99:2380, because it sees no such address",
         "nodes.n1",
     ),
     (
