@@ -28,10 +28,13 @@ def cause_in(member: HostEvidence) -> Obstacle | None:
     return Obstacle(symptom, f"{fix}, then {then}", Basis.SEEN)
 
 
-def blames_own_account(member: HostEvidence) -> bool:
-    """Whether systemd fails at a user or a group that a drop-in names. That is more likely a typo than a lost account."""
-    accounts = unit_options.named(concerned_options(member), ("User", "*Group*"))
-    return any(not is_ours(member, option) for option in accounts)
+def doubts_account(member: HostEvidence) -> bool:
+    """Whether systemd fails at a user or a group that a drop-in names or has named. That may well be a typo."""
+    accounts = unit_options.named(
+        unit_options.concerned(member.options, member.log.systemd), ("User", "*Group*")
+    )
+    is_edited = member.unit.get("NeedDaemonReload") == "yes"
+    return any(is_edited or not is_ours(member, option) for option in accounts)
 
 
 def _other_process(member: HostEvidence) -> tuple[str, str] | None:

@@ -12,7 +12,7 @@ from ...observed.diagnosis.data_loss import describe_damage
 from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.evidence import gather
-from ...observed.evidence.causes import blames_own_account, cause_in
+from ...observed.evidence.causes import cause_in, doubts_account
 from ...observed.evidence.clues import clues
 from ...observed.evidence.gather import HostEvidence
 from ...observed.state import ClusterState, HostState
@@ -81,9 +81,7 @@ def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[Statu
     for member in members:
         host = member.observed
         has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)
-        is_left_to_rule = (
-            has_own_rule and allows(session.cluster, "deploy") and not blames_own_account(member)
-        )
+        is_left_to_rule = has_own_rule and allows(session.cluster, "deploy") and not doubts_account(member)
         if host.overrides or describe_damage(host) or is_left_to_rule:
             continue
         if cause := cause_in(member):
