@@ -30,6 +30,8 @@ class WriteFault:
     node: str
     symptom: str
     fix: str
+    skips_entries: bool = False
+    """Whether it is seen to skip the log. That also explains why its revision differs."""
 
     @property
     def advice(self) -> Coded:
@@ -56,7 +58,7 @@ def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
     for name, cut_log in timeouts.cut_logs.items():
         if name in skipping:
             fix = _advise_repair(cluster, timeouts.before, name, skipping)
-            faults.append(WriteFault(name, _describe_skipping(cut_log), fix))
+            faults.append(WriteFault(name, _describe_skipping(cut_log), fix, skips_entries=True))
         else:
             faults.append(_unanswered_fault(name))
     return faults

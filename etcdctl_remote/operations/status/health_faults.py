@@ -45,9 +45,11 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
         answers = _with_former_addresses(session, former, answers)
         if doubts_client_urls(state, trying_urls.result()):
             answers = _with_client_faults(session, state, answers, [fault.node for fault in former])
-    faults = {fault.node: fault.advice for fault in write_faults(session, state)}
+    no_writes = write_faults(session, state)
+    faults = {fault.node: fault.advice for fault in no_writes}
     if gap := comparing.result():
-        faults |= dict.fromkeys(gap.minority, gap.advice)
+        skipping = {fault.node for fault in no_writes if fault.skips_entries}
+        faults |= {name: gap.advice for name in gap.minority if name not in skipping}
     if state.has_quorum and (
         state.serving.keys() != state.hosts.keys() or remembered(session.cluster, state)
     ):

@@ -253,7 +253,9 @@ def _about_data(cluster: ClusterSpec, found: _Findings) -> Iterator[StatusFindin
             Layer.DATA, [found.fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
         )
     if found.gap:
-        yield from seen(Layer.DATA, [found.gap.advice])
+        skipping = {fault.node for fault in found.write_faults if fault.skips_entries}
+        follows_skipping = skipping and skipping.issuperset(found.gap.minority)
+        yield from seen(Layer.MEMBER if follows_skipping else Layer.DATA, [found.gap.advice])
     for name, advice in doubt.replacements.items():
         yield from seen(Layer.DATA, [advice], name)
 
