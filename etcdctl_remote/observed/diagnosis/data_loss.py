@@ -28,7 +28,7 @@ BLANK = (
 )
 _UNLESS_NEW = (
     "no member has a write-ahead log. If this cluster has ever served, start nothing: "
-    "mount its disks, or restore a backup"
+    "keep its files, and mount its disks, salvage its databases, or restore a backup"
 )
 
 HOLDS = {

@@ -96,7 +96,7 @@ def test_the_advised_command_ends_well_once_the_unit_is_corrected(cluster, optio
 
 
 def test_a_member_whose_settings_we_cannot_read_is_not_started(cluster):
-    """etcd accepts the tab, and would make this member a cluster of its own."""
+    """Our parser rejects the tab, so it cannot see the setting that forbids a start."""
     cluster.create_working(NEWEST, "file")
     adopting.attach(cluster.lab)
     n3 = cluster.lab.node("n3")
