@@ -8,7 +8,7 @@ from pathlib import Path
 
 from .bbolt import Database, Malformed
 
-_BUCKETS = (b"members", b"cluster", b"auth")
+_BUCKETS = (b"members", b"cluster", b"auth", b"alarm")
 _PEER_URL = re.compile(rb'"peerURLs":\["([!#-~]{1,300})"')
 _MINOR = re.compile(rb"3\.([0-9]{1,3})")
 
@@ -22,6 +22,7 @@ class StoredCluster:
     minor: int = 0
     """The minor version that the members had agreed on: 6 for etcd 3.6."""
     auth: bool = False
+    has_alarm: bool = False
 
 
 def stored_cluster(path: Path) -> StoredCluster:
@@ -35,10 +36,11 @@ def stored_cluster(path: Path) -> StoredCluster:
             }
     except Malformed:
         return StoredCluster()
-    members, cluster, auth = (buckets.get(name, {}) for name in _BUCKETS)
+    members, cluster, auth, alarms = (buckets.get(name, {}) for name in _BUCKETS)
     minor = _MINOR.match(cluster.get(b"clusterVersion", b""))
     return StoredCluster(
         peer_urls=frozenset(url[1].decode() for url in map(_PEER_URL.search, members.values()) if url),
         minor=int(minor[1]) if minor else 0,
         auth=auth.get(b"authEnabled") == b"\x01",
+        has_alarm=bool(alarms),
     )

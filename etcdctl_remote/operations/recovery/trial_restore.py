@@ -6,8 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...backups.drill import DrillResult, NoRoom
+from ...desired.inventory.model import Version
 from ...engine.session.progress import single_stage
 from ...errors import Refused
+from ...etcd_files.stored_cluster import stored_cluster
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
 
@@ -18,6 +20,10 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
     If the test lacks etcd or free space, return None in a dry run or if no member runs. Otherwise raise that problem, so
     that no running member is stopped for an untested backup.
     """
+    if earlier := _earlier_drill(source, site.version):
+        return earlier
+    if not site.possible:
+        return None
     session = site.session
     version = site.version
     manifest = source.manifest
@@ -39,6 +45,24 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
             "choose another backup from `backup.list`",
         )
     return restored
+
+
+def _earlier_drill(source: FetchedBackup, version: Version) -> DrillResult | None:
+    """Return the manifest's last drill, if another one could only repeat it.
+
+    The manifest must be provably ours. Its checksum then shows that the same bytes were restored, by the same version
+    of etcd. A manifest does not list alarms, so a backup with an alarm is tested again.
+    """
+    manifest = source.manifest
+    if manifest is None or manifest.content is None or source.doubt:
+        return None
+    if not manifest.drilled or manifest.version != str(version):
+        return None
+    stored = stored_cluster(source.path)
+    if stored.has_alarm:
+        return None
+    drill = manifest.drills[-1]
+    return DrillResult(manifest.content, (), auth=stored.auth, where=drill.where, seconds=drill.seconds)
 
 
 def trial_notes(source: FetchedBackup, trial: DrillResult | None) -> Iterator[str]:

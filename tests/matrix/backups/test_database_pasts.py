@@ -147,13 +147,14 @@ def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member
     member.write()
     until(lambda: not member.etcdctl("put", "/large", "x" * 100_000, check=False))
     assert "NOSPACE" in member.etcdctl("alarm", "list")
-    member.assert_read()
+    assert stored_cluster(member.assert_read()).has_alarm
     member.compact()
     for words in ("defrag", "alarm disarm", "user add root:x", "user grant-role root root", "auth enable"):
         member.etcdctl(*words.split())
     member.login = ("--user=root:x",)
     stored = stored_cluster(member.assert_read_after_upkeep())
     assert (stored.auth, stored.minor) == (True, int(version.split(".")[1]))
+    assert not stored.has_alarm
     member.etcdctl("auth", "disable")
     member.login = ()
 

@@ -12,6 +12,7 @@ from etcdctl_remote.backups.drill import DrillResult, NoRoom
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Problem, Refused
+from etcdctl_remote.etcd_files.bbolt_writer import write_database
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
@@ -43,6 +44,7 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
         *,
         running: bool = True,
         dry_run: bool = False,
+        doubt: str = "it is not signed",
     ) -> DrillResult | None:
         def restore(at: DrillSite, snapshot: Path, sent: object) -> DrillResult:
             if isinstance(ends, Problem):
@@ -51,10 +53,11 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
             return DrillResult(ends.content, (), False, "laptop", 1.0)
 
         monkeypatch.setattr(DrillSite, "restore", restore)
+        monkeypatch.setattr(DrillSite, "possible", True)
         now: ClusterState = live if running else blank
         session = replace(fake_session(), ui=UserInterface(listen=events.append))
         site = DrillSite(session, now, want.cluster.version)
-        return trial_restore(site, FetchedBackup(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
+        return trial_restore(site, FetchedBackup(tmp_path / "x.db", "x.db", known, doubt=doubt), dry_run=dry_run)
 
     return run
 
@@ -74,6 +77,30 @@ def test_backup_that_does_not_match_its_manifest_is_refused(trial: Try) -> None:
             Refused, match=r"x\.db does not match its manifest: it has 56 keys at revision 1234"
         ):
             trial(known, replace(known, content=lie))
+
+
+def test_drill_is_not_repeated_for_our_own_backup_of_this_version(trial: Try, events: list[Event]) -> None:
+    known = manifest()
+    result = trial(Refused("no drill may run"), known, doubt="")
+    assert result
+    assert result.content == known.content
+    assert not events
+
+
+@pytest.mark.parametrize(
+    "known",
+    [manifest(drilled=None), manifest(drilled=False), replace(manifest(), version="3.5.16")],
+    ids=["never tested", "failed its drill", "another version"],
+)
+def test_our_own_backup_is_tested_if_its_manifest_proves_too_little(trial: Try, known: Manifest) -> None:
+    with pytest.raises(Refused, match="the drill ran"):
+        trial(Refused("the drill ran"), known, doubt="")
+
+
+def test_backup_with_an_alarm_is_tested_again_so_that_the_plan_names_it(trial: Try, tmp_path: Path) -> None:
+    write_database(tmp_path / "x.db", {b"alarm": [(b"\x08\x01\x10\x01", b"")]})
+    with pytest.raises(Refused, match="the drill ran"):
+        trial(Refused("the drill ran"), manifest(), doubt="")
 
 
 def test_hash_mismatch_is_tolerated_for_a_backup_of_another_release(trial: Try) -> None:
