@@ -64,7 +64,7 @@ def main() -> None:
     print(f"the table of {versions.date()} ends at {', '.join(versions.table()['newest'].values())}")
     found = appeared()
     for line, releases in found.items():
-        known = str(versions.newest(line if line in versions.lines() else None))
+        known = str(versions.newest(line if line in versions.minor_versions() else None))
         old = source(known)
         new = source(releases[-1])
         before = options(old)

@@ -67,7 +67,7 @@ def kill_guarded_run():
 
 
 def main():
-    version = versions.newest(max(versions.lines()))
+    version = versions.newest(max(versions.minor_versions()))
     with tempfile.TemporaryDirectory() as cache:
         programs = unpack_local_programs(ReleaseSpec(), version, Path(cache), print)
         assert programs, f"etcd {version} is not available for this computer"

@@ -61,7 +61,7 @@ def put(path: Path, content: bytes) -> None:
         new.write(content)
 
 
-def forget(path: Path) -> None:
+def delete_key(path: Path) -> None:
     """Delete a file, durably; nothing to do if there is none."""
     if path.exists():
         path.unlink()

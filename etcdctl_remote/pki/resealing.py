@@ -100,7 +100,7 @@ def _reseal_key(store: Store, path: Path) -> None:
     key = key or reading.read_authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":
         disk.put(plain, key.reveal)
-        disk.forget(sealed)
+        disk.delete_key(sealed)
     else:
         _encrypt(store, plain, key)
 
@@ -113,4 +113,4 @@ def _encrypt(store: Store, plain: Path, key: Secret) -> None:
     if sealed.read_bytes() != content:
         raise Failed(f"{sealed} differs from what was written, so {plain.name} was kept", "check the disk")
     store.keys.prove(content, key, str(sealed))
-    disk.forget(plain)
+    disk.delete_key(plain)

@@ -16,9 +16,9 @@ import paramiko
 from ..errors import ConnectionLost, Failed, Unreachable
 from ..local.background import start_thread
 from .exchange import Channel
-from .privilege import waiting_line
 from .spare_shells import SpareShells
 from .ssh_config import Server
+from .sudo import waiting_line
 from .transport import SharedTransport
 from .wire import CountingSocket, Timeouts
 

@@ -27,9 +27,9 @@ from ..values.secret import Secret
 from .host import Host
 from .jump_hosts import Gateways, open_route
 from .login import SshKeys, refuse_passphrase_prompt
-from .privilege import SudoPassword
 from .ssh_config import KnownKey, route
 from .ssh_host import SshHost
+from .sudo import SudoPassword
 from .wire import Timeouts, Unanswered
 
 T = TypeVar("T")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from ..errors import Failed
 from .exchange import MAX_OUTPUT_BYTES, CapturedOutput, Channel, Endless, pump
 from .host import Command
-from .privilege import mark, prompt
+from .sudo import mark, prompt
 
 
 @dataclass

@@ -16,9 +16,9 @@ from ..local.debug_log import log, logged
 from .connection import Link
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, HeldCommand, Listener, Result, Tunnel
-from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, script, streaming, sudo_error
 from .resolver import Resolver
 from .running_command import RunningCommand
+from .sudo import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, script, streaming, sudo_error
 from .sudo_log import DETECT_RECORDING, recording
 from .tunnels import SshListener, SshTunnel
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from .. import scripts
 from .host import Command
-from .privilege import SUDOERS, in_sudoers
+from .sudo import SUDOERS, in_sudoers
 
 DETECT_RECORDING = Command(
     scripts.load("ssh/recorded"),

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..engine.session.cache import work_folder
-from ..engine.session.duties import Duties
+from ..engine.session.task_policy import TaskPolicy
 from ..errors import Failed, UsageError
 from .certificate_store import passphrase_from
 from .runner.flags import choose_inventory, command, helps
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from ..operations.certificates.init import Imports
     from ..pki.keyring import Passphrase
 
-ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)
+ADOPT = TaskPolicy("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)
 
 
 @command
@@ -193,11 +193,11 @@ def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
     from ..operations.adoption.finish import finish
     from ..operations.adoption.undo import undo as give_back
 
-    duties = replace(ADOPT, writes_units=False)
+    policy = replace(ADOPT, writes_units=False)
     if undo:
-        change(duties, give_back, flags, "every member runs from its old unit", journal_flags={"undo": True})
+        change(policy, give_back, flags, "every member runs from its old unit", journal_flags={"undo": True})
     else:
-        change(duties, finish, flags, "done", journal_flags={"finish": True})
+        change(policy, finish, flags, "done", journal_flags={"finish": True})
 
 
 def _take_backup(session: Session) -> None:

@@ -10,7 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..engine.session.cache import work_folder
-from ..engine.session.duties import looking
+from ..engine.session.task_policy import read_policy
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import changing_without_question, screen, user_interface
 from .schedule import backup_schedule
@@ -65,7 +65,7 @@ def backup_save(
     journal_flags = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        with open_session(path, looking("backup", "command"), ui=ui, arguments=journal_flags) as session:
+        with open_session(path, read_policy("backup", "command"), ui=ui, arguments=journal_flags) as session:
             request = BackupRequest(drill, node, pki, accept, partial)
             result = operation(session, stores, folder, request)
             if result.problems and session.journal:
@@ -104,7 +104,7 @@ def backup_verify(
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with open_session(
-            path, looking("backup.verify", "command"), ui=ui, arguments=journal_flags
+            path, read_policy("backup.verify", "command"), ui=ui, arguments=journal_flags
         ) as session:
             verification = operation(
                 session, open_backup_stores(session.cluster, ui.password), folder, name, everything=all_

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
-from ..engine.session.duties import StoreUse, looking
+from ..engine.session.task_policy import StoreUse, read_policy
 from ..engine.session.user_interface import UserInterface
 from ..errors import UsageError
 from ..values.quantities import counted
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..pki.keyring import Ask, Passphrase
 
-RESTORE = looking("certs.restore", "command", StoreUse.REPLACES)
+RESTORE = read_policy("certs.restore", "command", StoreUse.REPLACES)
 
 
 @changing_without_question
@@ -61,7 +61,7 @@ def certs_init(
     with changing_store(path, "certs.init", journal_flags, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
         if store.load() is None and was_deployed(cluster):
-            with open_session(path, looking("certs.init"), ui=ui) as session:
+            with open_session(path, read_policy("certs.init"), ui=ui) as session:
                 refuse_second_ca(session)
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:

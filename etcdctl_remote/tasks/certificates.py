@@ -12,7 +12,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
-from ..engine.session.duties import Duties, StoreUse, looking, refuse_attached
+from ..engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refuse_attached
 from ..engine.session.user_interface import UserInterface
 from ..errors import UsageError, collecting, refuse_mistakes
 from .certificate_store import certs_backup, certs_init, certs_restore
@@ -190,7 +190,9 @@ def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: U
     from ..operations.certificates.auth_state import with_auth_state
     from .runner.open_session import open_session
 
-    return with_auth_state(cluster, issuance, lambda: open_session(path, looking("read auth state"), ui=ui))
+    return with_auth_state(
+        cluster, issuance, lambda: open_session(path, read_policy("read auth state"), ui=ui)
+    )
 
 
 @changing
@@ -227,7 +229,11 @@ def certs_revoke(
     on_success = "on new connections, every member rejects the revoked certificate and accepts a valid one"
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
     change(
-        Duties("certs.revoke", store=store, clients=None), run, flags, on_success, journal_flags=journal_flags
+        TaskPolicy("certs.revoke", store=store, clients=None),
+        run,
+        flags,
+        on_success,
+        journal_flags=journal_flags,
     )
 
 

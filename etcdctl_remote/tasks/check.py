@@ -8,7 +8,7 @@ from functools import partial
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..engine.session.duties import looking
+from ..engine.session.task_policy import read_policy
 from ..errors import UsageError
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import look, screen, user_interface
@@ -46,7 +46,7 @@ def _check_hosts(inventory: str, output: str) -> bool:
     out = screen(output)
     with progress(out) as listen:
         ui = user_interface(out, listen)
-        with open_session(choose_inventory(inventory), looking("check", "command"), ui=ui) as session:
+        with open_session(choose_inventory(inventory), read_policy("check", "command"), ui=ui) as session:
             on_hosts = (
                 check_managed(session) if allows(session.cluster, "deploy") else check_attached(session)
             )

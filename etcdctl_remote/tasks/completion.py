@@ -112,9 +112,9 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
 
         return ["latest", *local_names(cluster)] if task == "restore" else list(local_names(cluster))
     if flag == "to" and task in ("upgrade", "downgrade"):
-        from ..desired.etcd.versions import lines, newest
+        from ..desired.etcd.versions import minor_versions, newest
 
-        patches = map(newest, lines())
+        patches = map(newest, minor_versions())
         if task == "upgrade":
             return [str(patch) for patch in patches if patch > cluster.version]
         return [str(patch) for patch in patches if patch < cluster.version]

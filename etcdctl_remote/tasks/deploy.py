@@ -10,7 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
-from ..engine.session.duties import Duties, Job, StoreUse, rebuilding, upkeep
+from ..engine.session.task_policy import ClientUpdate, StoreUse, TaskPolicy, rebuild_policy, upkeep_policy
 from ..errors import UsageError
 from .check import check
 from .runner.deferred import Deferred
@@ -21,9 +21,9 @@ from .runner.running import ChangeFlags, change, changing, consent_on, screen, s
 if TYPE_CHECKING:
     from .runner.running import Operation
 
-DEPLOY = Duties("deploy", clients=Job(sets_auth=True), sets_recipients=True, ends_rebuild=True)
+DEPLOY = TaskPolicy("deploy", clients=ClientUpdate(sets_auth=True), sets_recipients=True, ends_rebuild=True)
 _ALL_MEMBERS = dataclasses.replace(
-    upkeep("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True
+    upkeep_policy("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True
 )
 START = dataclasses.replace(_ALL_MEMBERS, during_adoption=True, ends_rebuild=True)
 
@@ -91,9 +91,9 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     from .runner.open_session import open_session
 
     out = screen(output)
-    duties = dataclasses.replace(DEPLOY, task="plan", mode="read", needs_users=False)
-    with open_session(choose_inventory(inventory), duties, ui=user_interface(out)) as session:
-        deploy_plan = perform(session, consent_on(out, yes=False, dry_run=True), duties, operation)
+    policy = dataclasses.replace(DEPLOY, task="plan", mode="read", needs_users=False)
+    with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
+        deploy_plan = perform(session, consent_on(out, yes=False, dry_run=True), policy, operation)
     show_plan(out, deploy_plan)
     if deploy_plan:
         raise Exit(code=5)
@@ -125,8 +125,8 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False, replace
     on_success = (
         "every member is healthy. Next: `health`, `status`; `certs.backup` saves a copy of the certs folder"
     )
-    duties = dataclasses.replace(DEPLOY, unshared=unshared, replaces_other=replace)
-    change(duties, operation, flags, on_success, journal_flags={"replace": True} if replace else None)
+    policy = dataclasses.replace(DEPLOY, unshared=unshared, replaces_other=replace)
+    change(policy, operation, flags, on_success, journal_flags={"replace": True} if replace else None)
 
 
 @command
@@ -211,7 +211,7 @@ def restart(
 
     refuse_unknown(node, load(choose_inventory(flags.inventory)))
     on_success = "every restarted member is healthy"
-    change(upkeep("restart"), run, flags, on_success, journal_flags={"node": node, "again": again})
+    change(upkeep_policy("restart"), run, flags, on_success, journal_flags={"node": node, "again": again})
 
 
 @changing
@@ -249,7 +249,7 @@ def reboot(
     journal_flags = {"node": node, "run": bool(run), "if_needed": if_needed}
     on_success = "every member is back and healthy"
     reboot_hosts = functools.partial(operation, request=request)
-    change(upkeep("reboot"), reboot_hosts, flags, on_success, journal_flags=journal_flags)
+    change(upkeep_policy("reboot"), reboot_hosts, flags, on_success, journal_flags=journal_flags)
 
 
 @command
@@ -285,8 +285,8 @@ def destroy(
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
-    duties = dataclasses.replace(
-        rebuilding("destroy", outdated=outdated),
+    policy = dataclasses.replace(
+        rebuild_policy("destroy", outdated=outdated),
         keeps_schedule=False,
         unshared=True,
         during_adoption=False,
@@ -297,7 +297,7 @@ def destroy(
             "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
         )
         change(
-            duties,
+            policy,
             functools.partial(undo_destroy, date=date),
             flags,
             on_success,
@@ -309,7 +309,7 @@ def destroy(
     )
     run = functools.partial(operation, delete_data=delete_data, outdated=outdated)
     change(
-        dataclasses.replace(duties, writes_units=False, clients=None),
+        dataclasses.replace(policy, writes_units=False, clients=None),
         run,
         flags,
         on_success,

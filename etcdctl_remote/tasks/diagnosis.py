@@ -10,7 +10,7 @@ from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from ..engine.session.cache import work_folder
-from ..engine.session.duties import looking
+from ..engine.session.task_policy import read_policy
 from ..errors import Problem, UsageError
 from .recovery import choose_backup
 from .runner.flags import choose_inventory, command, helps
@@ -110,7 +110,7 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
     path = choose_inventory(inventory)
     with (
         progress(out) as listen,
-        open_session(path, looking("usage", "command"), ui=user_interface(out, listen)) as session,
+        open_session(path, read_policy("usage", "command"), ui=user_interface(out, listen)) as session,
     ):
         return at_hand(session, chosen)
 
@@ -125,7 +125,7 @@ def _take_snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tup
     refuse_unknown_names(inventory, node)
     with (
         progress(out) as listen,
-        open_session(inventory, looking("usage", "command"), ui=user_interface(out, listen)) as session,
+        open_session(inventory, read_policy("usage", "command"), ui=user_interface(out, listen)) as session,
     ):
         session.require_a_host()
         source, path = save_fresh_snapshot(session, folder, node)
@@ -154,7 +154,7 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
 
     out = screen(output)
     with open_session(
-        choose_inventory(inventory), looking("compare", "command"), ui=user_interface(out)
+        choose_inventory(inventory), read_policy("compare", "command"), ui=user_interface(out)
     ) as session:
         session.require_a_host()
         comparison = operation(session, observe_stable(session))

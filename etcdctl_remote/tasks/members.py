@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..engine.session.duties import Duties, Job, upkeep
+from ..engine.session.task_policy import ClientUpdate, TaskPolicy, upkeep_policy
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
 
@@ -19,8 +19,10 @@ if TYPE_CHECKING:
     from ..plan.step import Plan
 
 
-def _member_change(task: str, leaving: str = "") -> Duties:
-    return Duties(task, needs_all_hosts=False, changes_members=True, clients=Job(leaving=leaving))
+def _member_change(task: str, leaving: str = "") -> TaskPolicy:
+    return TaskPolicy(
+        task, needs_all_hosts=False, changes_members=True, clients=ClientUpdate(leaving=leaving)
+    )
 
 
 @command
@@ -56,8 +58,8 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), to)
     run = functools.partial(operation, to=to)
     on_success = f"{to or 'another member'} is the leader"
-    duties = replace(upkeep("move-leader"), repairs_data=True)
-    change(duties, run, flags, on_success, journal_flags={"to": to})
+    policy = replace(upkeep_policy("move-leader"), repairs_data=True)
+    change(policy, run, flags, on_success, journal_flags={"to": to})
 
 
 @changing
@@ -100,8 +102,8 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), name)
     run = functools.partial(operation, name=name)
-    duties = replace(_member_change("promote"), writes_units=False)
-    change(duties, run, flags, "the member is a voter", journal_flags={"name": name})
+    policy = replace(_member_change("promote"), writes_units=False)
+    change(policy, run, flags, "the member is a voter", journal_flags={"name": name})
 
 
 @changing
@@ -123,8 +125,8 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     run = functools.partial(operation, name=name)
     journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
-    duties = replace(_member_change("remove-node", leaving=name), writes_units=False, repairs_data=True)
-    change(duties, run, flags, on_success, journal_flags=journal_flags)
+    policy = replace(_member_change("remove-node", leaving=name), writes_units=False, repairs_data=True)
+    change(policy, run, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -150,10 +152,10 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     journal_flags = {"name": name, "with": with_}
     on_success = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""
-    duties = replace(
+    policy = replace(
         _member_change("replace-node", leaving=leaving), during_adoption=not leaving, repairs_data=True
     )
-    change(duties, run, flags, on_success, journal_flags=journal_flags)
+    change(policy, run, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -187,7 +189,9 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
         "Next: give the new endpoints to applications that are not under `clients`"
     )
     with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
-        change(Duties("readdress", ends_rebuild=True), run, flags, on_success, journal_flags=journal_flags)
+        change(
+            TaskPolicy("readdress", ends_rebuild=True), run, flags, on_success, journal_flags=journal_flags
+        )
 
 
 TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

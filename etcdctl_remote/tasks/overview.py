@@ -9,7 +9,7 @@ from pathlib import Path
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..engine.session.duties import looking, refuse_attached
+from ..engine.session.task_policy import read_policy, refuse_attached
 from ..errors import Problem, UsageError
 from .runner.flags import choose_inventory, command, helps
 from .runner.printed_commands import commands, naming
@@ -40,7 +40,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
 
     def show_cluster(path: Path) -> Summary:
         try:
-            with open_session(choose_inventory(str(path)), looking("overview")) as session:
+            with open_session(choose_inventory(str(path)), read_policy("overview")) as session:
                 result = summary(session, path)
         except Problem as problem:
             result = Summary(path, problem=problem)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..engine.session.cache import work_folder
-from ..engine.session.duties import rebuilding, upkeep
+from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
@@ -113,10 +113,12 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
         def run(session: Session, consent: Consent) -> Plan:
             return operation(session, consent, at_hand(session, chosen, dry_run=consent.dry_run), folder)
 
-        duties = replace(rebuilding("restore", outdated=outdated, backup=chosen.record), unshared=unshared)
+        policy = replace(
+            rebuild_policy("restore", outdated=outdated, backup=chosen.record), unshared=unshared
+        )
         on_success = "every member is healthy and serves the restored data. Next: `health`, `backup`"
         with hint_on_lost_host("restore", choose_inventory(flags.inventory)):
-            change(duties, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign})
+            change(policy, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign})
 
 
 def _selection(prefixes: list[str], keys: list[str]) -> Selection:
@@ -164,7 +166,7 @@ def _restore_keys(
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
         journal_flags = {"from": name, "overwrite": overwrite}
         on_success = functools.partial(describe_success, wanted)
-        change(upkeep("restore keys"), run, flags, on_success, journal_flags=journal_flags)
+        change(upkeep_policy("restore keys"), run, flags, on_success, journal_flags=journal_flags)
 
 
 def choose_backup(
@@ -219,7 +221,7 @@ def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
     with work_folder() as folder, hint_on_lost_host("restore --undo", choose_inventory(flags.inventory)):
         run = functools.partial(operation, folder=folder)
         change(
-            rebuilding("restore", outdated=outdated),
+            rebuild_policy("restore", outdated=outdated),
             run,
             flags,
             describe_success,
@@ -262,10 +264,10 @@ def recover(
     arguments.refuse_unknown_names(path, node)
     with work_folder() as folder, hint_on_lost_host("recover", path):
         run = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)
-        duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not flags.dry_run)
+        policy = replace(rebuild_policy("recover", outdated=outdated), needs_all_hosts=not flags.dry_run)
         on_success = "every member is healthy. Next: `health`, `backup`"
         change(
-            duties,
+            policy,
             run,
             flags,
             on_success,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
-from ..engine.session.duties import Duties
+from ..engine.session.task_policy import TaskPolicy
 from ..errors import UsageError
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
@@ -73,7 +73,7 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
     target = parse_upgrade_target(to)
     load(choose_inventory(flags.inventory))  # refuses an invalid inventory
     run = functools.partial(operation, request=UpgradeRequest(target, pause))
-    change(Duties("upgrade", clients=None), run, flags, "done", journal_flags={"to": to, "pause": pause})
+    change(TaskPolicy("upgrade", clients=None), run, flags, "done", journal_flags={"to": to, "pause": pause})
 
 
 @changing
@@ -100,7 +100,9 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
         return operation(session, consent, target, exact=names_patch)
 
-    change(Duties("downgrade", clients=None), run, flags, "done. Next: `backup`", journal_flags={"to": to})
+    change(
+        TaskPolicy("downgrade", clients=None), run, flags, "done. Next: `backup`", journal_flags={"to": to}
+    )
 
 
 TASKS = (versions, upgrade, downgrade)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..desired.inventory.durations import parse_duration
-from ..engine.session.duties import Duties, Job
+from ..engine.session.task_policy import ClientUpdate, TaskPolicy
 from ..errors import UsageError, collecting, refuse_mistakes
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, helps
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from ..pki.generation import Due
     from .runner.running import Operation
 
-RENEWAL = Duties("rotate-certs", needs_all_hosts=False, writes_units=False, keeps_schedule=False)
+RENEWAL = TaskPolicy("rotate-certs", needs_all_hosts=False, writes_units=False, keeps_schedule=False)
 CA_NAMES = ("client", "peer")
 """The values of --ca-only."""
 
@@ -90,8 +90,8 @@ def rotate_certs(
     if passwords:
         from ..operations.clients.part import change_passwords
 
-        duties = replace(RENEWAL, unshared=unshared, clients=Job(sets_auth=True, new_passwords=True))
-        change(duties, change_passwords, flags, "done", journal_flags={"passwords": True})
+        policy = replace(RENEWAL, unshared=unshared, clients=ClientUpdate(sets_auth=True, new_passwords=True))
+        change(policy, change_passwords, flags, "done", journal_flags={"passwords": True})
         return
     if replaces_ca:
         from ..operations.certificates.replace_ca import replace_ca
@@ -100,20 +100,22 @@ def rotate_certs(
             ca_only, pause_before_leaves=pause_before_leaves, pause_before_drop=pause_before_drop
         )
         run = functools.partial(replace_ca, task=replace(request, fresh=fresh))
-        duties = Duties("rotate-certs", clients=Job(new_ca="client" in request.which), unshared=unshared)
-        change(duties, run, flags, "done", journal_flags={"ca": ca_only or "all", "pause": request.pause})
+        policy = TaskPolicy(
+            "rotate-certs", clients=ClientUpdate(new_ca="client" in request.which), unshared=unshared
+        )
+        change(policy, run, flags, "done", journal_flags={"ca": ca_only or "all", "pause": request.pause})
         return
     journal_flags = {"only": only, "node": node, "within": within, "force": force, "back": back}
     due = _due(only, node, within, force=force)
     includes_clients = not node and (not only or "client" in _split_kinds(only))
-    duties = replace(
+    policy = replace(
         RENEWAL,
         unshared=unshared,
         writes_units=back,
-        clients=Job(due=due if includes_clients and not back else None),
+        clients=ClientUpdate(due=due if includes_clients and not back else None),
     )
     change(
-        duties,
+        policy,
         Deferred(lambda: _renewal(due, back=back)),
         flags,
         "done",

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..engine.session.duties import upkeep
+from ..engine.session.task_policy import upkeep_policy
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, look, screen
 
@@ -71,7 +71,7 @@ def backup_schedule(
     )
     journal_flags = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
     flags = ChangeFlags(inventory, output, yes, dry_run)
-    change(upkeep("backup.schedule"), run, flags, on_success, journal_flags=journal_flags)
+    change(upkeep_policy("backup.schedule"), run, flags, on_success, journal_flags=journal_flags)
     if not remove:
         cron_line = operation.cron(load(choose_inventory(inventory)), _program())
         screen(output).note(

@@ -11,7 +11,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
-from ..engine.session.duties import StoreUse, looking
+from ..engine.session.task_policy import StoreUse, read_policy
 from ..errors import UsageError
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
@@ -92,7 +92,7 @@ def _watch(inventory: str, output: str) -> None:
     passwords = Passwords(ui.password)
     ui = replace(ui, password=passwords.ask if ui.password else None)
     with (
-        open_session(choose_inventory(inventory), looking("status"), ui=ui) as session,
+        open_session(choose_inventory(inventory), read_policy("status"), ui=ui) as session,
         watch_members(session, passwords.repeat) as watch,
     ):
         show(out, watch)
@@ -157,7 +157,10 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     has_no_input = sys.stdin is None or sys.stdin.isatty()
     stdin = None if has_no_input else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
     with open_session(
-        path, looking("etcdctl", "command", StoreUse.UNCHECKED), ui=user_interface(out), arguments=arguments
+        path,
+        read_policy("etcdctl", "command", StoreUse.UNCHECKED),
+        ui=user_interface(out),
+        arguments=arguments,
     ) as session:
         code = operation(
             session, words, node, stdin=stdin, out=passthrough(sys.stdout), err=passthrough(sys.stderr)
@@ -212,7 +215,7 @@ def logs(
         lines = SEARCHED_LINES if since else 100
     log_filter = LogFilter(lines, follow, level, seconds)
     with open_session(
-        choose_inventory(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
+        choose_inventory(inventory), read_policy("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
     ) as session:
         from ..console.views import logs as view
 

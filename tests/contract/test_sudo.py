@@ -16,7 +16,7 @@ from etcdctl_remote.errors import LoginFailed, Refused, Unreachable
 from etcdctl_remote.plan.key_uploads import refuse_recorded
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import WriteFiles
-from etcdctl_remote.remote import privilege
+from etcdctl_remote.remote import sudo as sudo_module
 from etcdctl_remote.remote.files import build_write_command
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host
@@ -82,7 +82,7 @@ def prepare(server: Sshd, connect: Connect, tmp_path: Path, monkeypatch: pytest.
     (tmp_path / "bin" / "sudo").write_text(SUDO.format(folder=tmp_path))
     (tmp_path / "bin" / "sudo").chmod(0o755)
     monkeypatch.setattr(
-        privilege, "ENVIRONMENT", f"/usr/bin/env -i PATH={tmp_path}/bin:{privilege.PATH} LC_ALL=C"
+        sudo_module, "ENVIRONMENT", f"/usr/bin/env -i PATH={tmp_path}/bin:{sudo_module.PATH} LC_ALL=C"
     )
 
     def begin(mode: str, *names: str, password: object = None) -> list[Host]:
@@ -227,7 +227,7 @@ def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp
     (tried,) = (host for host, seen in caught.value.hosts.items() if "not tried here" not in seen)
     assert messages[1:] == [f"{messages[0]} on {tried}, so it was not tried here"] * 2
     assert not any(seen.startswith(("n1:", "n2:", "n3:")) for seen in messages)
-    assert caught.value.hint == privilege.RETYPE
+    assert caught.value.hint == sudo_module.RETYPE
 
 
 @pytest.mark.parametrize(
@@ -279,7 +279,7 @@ def test_missing_sudo_is_reported_as_not_installed(
     (tmp_path / "bin" / "sudo").unlink()
     for name in ("sh", "timeout", "dd"):
         (tmp_path / "bin" / name).symlink_to(f"/usr/bin/{name}")
-    monkeypatch.setattr(privilege, "ENVIRONMENT", f"/usr/bin/env -i PATH={tmp_path}/bin LC_ALL=C")
+    monkeypatch.setattr(sudo_module, "ENVIRONMENT", f"/usr/bin/env -i PATH={tmp_path}/bin LC_ALL=C")
     with pytest.raises(LoginFailed, match="sudo is not installed"):
         host.run(CAT)
 

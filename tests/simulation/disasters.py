@@ -15,7 +15,7 @@ from etcdctl_remote.backups.folder import folder_of
 from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.engine.carry_out import carry_out
 from etcdctl_remote.engine.installation.attached.connections import AttachedConnections
-from etcdctl_remote.engine.session.duties import upkeep
+from etcdctl_remote.engine.session.task_policy import upkeep_policy
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
 from etcdctl_remote.observed.health import EndpointHealth
@@ -160,7 +160,7 @@ class Rescuer(Operator):
                 name = max(each for each in self.backups if ":" not in each) if name == "latest" else name
                 return self._run(RESTORE, restore.restore, self.backups[name], self.folder)
             case ["replace-node", "--name", node]:
-                return self._run(upkeep("replace-node"), self._replace, node)
+                return self._run(upkeep_policy("replace-node"), self._replace, node)
         raise AssertionError(f"no operator can type `{command}`")
 
     def _replace(self, session, consent, node):

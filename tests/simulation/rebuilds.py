@@ -14,8 +14,8 @@ import pytest
 from etcdctl_remote.engine.installation.attached.record import read_restores
 from etcdctl_remote.engine.installation.choice import installation_of
 from etcdctl_remote.engine.rollout import apply
-from etcdctl_remote.engine.session.duties import rebuilding, upkeep
 from etcdctl_remote.engine.session.records import Records
+from etcdctl_remote.engine.session.task_policy import rebuild_policy, upkeep_policy
 from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.operations.backups import copy_survey, drill, newer_advice, newer_data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
@@ -44,7 +44,7 @@ from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.settling import skip_settling
 from tests.simulation.snapshots import SnapshotWorld
 
-RESTORE = rebuilding("restore", outdated=False)
+RESTORE = rebuild_policy("restore", outdated=False)
 LOG_READERS = (
     recover,
     from_survivor,
@@ -88,14 +88,14 @@ class Operator:
 
     def recover(self, node="", **options):
         return self._run(
-            rebuilding("recover", outdated=False), partial(recover.recover, **options), self.folder, node
+            rebuild_policy("recover", outdated=False), partial(recover.recover, **options), self.folder, node
         )
 
     def start(self):
         return self._run(START, start)
 
     def restart(self):
-        return self._run(upkeep("restart"), restart, ())
+        return self._run(upkeep_policy("restart"), restart, ())
 
     def wait(self, **span):
         self.waits.append(timedelta(**span))
@@ -138,12 +138,12 @@ class Operator:
             reported_by_status = read_restores(self.session()).returned_hosts if killed_at_end else ()
             assert self.world.tools.keys() <= set(reported_by_status)
 
-    def _run(self, duties, operation, *arguments):
+    def _run(self, policy, operation, *arguments):
         session = self.session()
         if session.cluster.managed:
             session = replace(session, records=self._records(session.cluster.paths.restore_note))
         consent = unattended_consent([], confirm="demo")
-        return perform(session, consent, duties, lambda *given: operation(*given, *arguments))
+        return perform(session, consent, policy, lambda *given: operation(*given, *arguments))
 
     def _records(self, path):
         """Read the hosts' notes, as a login does."""

@@ -211,7 +211,7 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
 
     patch(Fleet, "connect", connect)
     patch(other_owners, "_observe_hosts", observe_owners)
-    patch(checked_session, "_hold_lock", lambda session, duties: nullcontext(session))
+    patch(checked_session, "_hold_lock", lambda session, policy: nullcontext(session))
     patch(Observer, "observe", observe)
     patch(Observer, "examine", lambda observer, state: state)
     patch(Observer, "certificates", lambda observer: {})

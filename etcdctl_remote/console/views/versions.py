@@ -60,7 +60,7 @@ def _advisories(report: Versions) -> list[Cell]:
 
 def _published(site: PublishedPatches) -> Iterator[Cell]:
     for version in site.newer:
-        needs = "" if version.line in versions.lines() else ", and it needs a newer etcdctl-remote"
+        needs = "" if version.line in versions.minor_versions() else ", and it needs a newer etcdctl-remote"
         yield Cell(
             f"{site.url} has etcd {version}: it may fix problems that the built-in list lacks{needs}",
             "yellow",

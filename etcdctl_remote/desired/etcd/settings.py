@@ -313,7 +313,7 @@ def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
 
 def _why_absent(flag: Flag, version: Version) -> str:
     """Say why this version does not have the flag: it was removed earlier, or added later."""
-    lines = [line for line in versions.lines() if line in flag.lines]
+    lines = [line for line in versions.minor_versions() if line in flag.lines]
     if version.line in flag.lines:
         return f"`{flag.name}` needs etcd {version.line}.{flag.lines[version.line]} or newer, not {version}"
     if earlier := [line for line in lines if (3, int(line.split(".")[1])) < (version.major, version.minor)]:

@@ -39,8 +39,8 @@ def parse_upgrade_target(text: str) -> Version:
 def parse_downgrade_target(text: str) -> Version:
     """Read `--to` of a downgrade, a minor version, and return its newest patch. UsageError on anything else."""
     line = text.removeprefix("v")
-    if line not in versions.lines():
-        known_lines = ", ".join(versions.lines())
+    if line not in versions.minor_versions():
+        known_lines = ", ".join(versions.minor_versions())
         raise UsageError(f"--to {text}: unknown minor version", f"expected one of {known_lines}")
     return versions.newest(line)
 
@@ -68,7 +68,7 @@ def find_upgrade_path(
         )
     if lowest == highest == target:
         return ()
-    lines = versions.lines()
+    lines = versions.minor_versions()
     between = lines[lines.index(lowest.line) + 1 : lines.index(target.line)]
     _refuse_too_far_apart(running, lowest, highest)
     stops = [*_required_patch(lowest, highest, target)]
@@ -112,16 +112,16 @@ def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
     unknown = {
         node: f"runs etcd {version}, a minor version that etcdctl-remote does not know"
         for node, version in running.items()
-        if version.line not in versions.lines()
+        if version.line not in versions.minor_versions()
     }
     if unknown:
-        hint = f"known minor versions: {', '.join(versions.lines())}"
+        hint = f"known minor versions: {', '.join(versions.minor_versions())}"
         raise Refused("not every member runs a known etcd version; nothing was changed", hint, unknown)
 
 
 def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highest: Version) -> None:
     """Refuse a mix of versions from which no upgrade is safe."""
-    lines = versions.lines()
+    lines = versions.minor_versions()
     apart = lines.index(highest.line) - lines.index(lowest.line)
     by_node = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
     if apart > 1:
@@ -144,7 +144,7 @@ def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highe
 def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
     """Whether a downgrade to a minor version has anything to do; Refused if it is not possible."""
     _refuse_unknown_lines(running)
-    lines = versions.lines()
+    lines = versions.minor_versions()
     lowest = min(running.values())
     highest = max(running.values())
     apart = lines.index(highest.line) - lines.index(target.line)

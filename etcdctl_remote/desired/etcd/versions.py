@@ -27,7 +27,7 @@ def table() -> dict[str, Any]:
 
 
 @cache
-def lines() -> tuple[str, ...]:
+def minor_versions() -> tuple[str, ...]:
     """List the known minor versions, oldest first: 3.4, 3.5, …"""
     return tuple(sorted(table()["newest"], key=_numbers))
 
@@ -35,7 +35,7 @@ def lines() -> tuple[str, ...]:
 @cache
 def newest(line: str | None = None) -> Version:
     """Return the newest known patch of a minor version, by default of the newest one."""
-    return Version.parse(table()["newest"][line or lines()[-1]])
+    return Version.parse(table()["newest"][line or minor_versions()[-1]])
 
 
 def date() -> str:
@@ -45,16 +45,16 @@ def date() -> str:
 
 def listed(version: Version) -> bool:
     """Whether the table covers a version. Of a newer one, nothing is known."""
-    return version.line in lines() and version <= newest(version.line)
+    return version.line in minor_versions() and version <= newest(version.line)
 
 
 def parse_known(text: str) -> Version:
     """Read the inventory's `version`; ValueError says what is wrong and what was expected."""
-    newest_patches = ", ".join(str(newest(line)) for line in lines())
+    newest_patches = ", ".join(str(newest(line)) for line in minor_versions())
     try:
         version = Version.parse(text)
     except ValueError:
-        if text.removeprefix("v") in lines():
+        if text.removeprefix("v") in minor_versions():
             full = newest(text.removeprefix("v"))
             raise ValueError(
                 f'{text!r} has no patch number; expected a full version such as "{full}"'
@@ -62,14 +62,14 @@ def parse_known(text: str) -> Version:
         raise ValueError(
             f"{text!r} is not a version number; expected X.Y.Z, for example {newest_patches}"
         ) from None
-    if version.line not in lines():
+    if version.line not in minor_versions():
         raise ValueError(f"etcd {version.line} is not known; expected one of {newest_patches}")
     return version
 
 
 def after(line: str) -> str | None:
     """Return the next minor version, if one is known."""
-    following = [other for other in lines() if _numbers(other) > _numbers(line)]
+    following = [other for other in minor_versions() if _numbers(other) > _numbers(line)]
     return following[0] if following else None
 
 

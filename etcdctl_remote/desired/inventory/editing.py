@@ -111,7 +111,7 @@ def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
 
     parent = document.root if is_only_setting else _map_of(document.top("settings"))
     entry = find_entry(parent, "settings" if is_only_setting else setting)
-    text_edits = [yaml_edits.dropped(document.text, parent, entry)] if parent and entry else []
+    text_edits = [yaml_edits.remove_key(document.text, parent, entry)] if parent and entry else []
     return Edit(
         change_data,
         (*edit.text_edits, *text_edits),
@@ -155,7 +155,7 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
 
     nodes = document.top("nodes")
     entry = document.listed(name)
-    text_edits = [yaml_edits.dropped(document.text, nodes.value, entry)] if nodes and entry else []
+    text_edits = [yaml_edits.remove_key(document.text, nodes.value, entry)] if nodes and entry else []
     text_edits += client_hosts.text_edits(document.root, name, for_clients)
     by_hand = [f"`nodes` without `{name}`"]
     by_hand += (
@@ -228,7 +228,7 @@ def _address_edits(
     if names_entry is None:
         return [*text_edits, yaml_edits.inserted(text, node_map, address_entry, f"names: {names_text}")]
     if not names:
-        return [*text_edits, yaml_edits.dropped(text, node_map, names_entry)]
+        return [*text_edits, yaml_edits.remove_key(text, node_map, names_entry)]
     return [*text_edits, *yaml_edits.relisted(text, names_entry, names_text)]
 
 
@@ -260,7 +260,7 @@ def _map_of(entry: MapEntry | None) -> MappingNode | None:
 def _value_edits(entry: MapEntry | None, text: str) -> list[TextEdit]:
     """Give a key another value, if it has one plain value."""
     value = entry.value if entry else None
-    return [yaml_edits.reworded(value, text)] if isinstance(value, ScalarNode) else []
+    return [yaml_edits.replace_value(value, text)] if isinstance(value, ScalarNode) else []
 
 
 def _names(node: object) -> list[str]:

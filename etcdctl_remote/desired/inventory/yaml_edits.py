@@ -79,7 +79,7 @@ def _end(node: Node) -> int:
     return max(map(_end, last if isinstance(last, tuple) else (last,)))
 
 
-def reworded(scalar: ScalarNode, word: str) -> TextEdit:
+def replace_value(scalar: ScalarNode, word: str) -> TextEdit:
     """Replace a scalar, in the quotes it has."""
     mark = scalar.style if scalar.style in ("'", '"') else ""
     new = f"{mark}{word}{mark}" if mark else quoted(word)
@@ -91,7 +91,7 @@ def replaced(node: Node, text: str) -> TextEdit:
     return TextEdit(node.start_mark.index, _end(node), text)
 
 
-def dropped(text: str, node: Node, entry: MapEntry) -> TextEdit:
+def remove_key(text: str, node: Node, entry: MapEntry) -> TextEdit:
     """Remove an entry from its map or list: its lines in block style, or the entry and its comma in flow style."""
     if getattr(node, "flow_style", False):
         comma = _COMMA.match(text, entry.end)

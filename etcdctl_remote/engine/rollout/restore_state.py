@@ -1,7 +1,7 @@
 """The note that a restore or recovery leaves on every host: the stamp of the old data, and how far the run has come.
 
 1. *Switching.* The note is written before any member stops. The hosts may now hold data of two clusters, so every task
-   that changes hosts is refused, except the one that wrote the note and those with `Duties.during_restore`.
+   that changes hosts is refused, except the one that wrote the note and those with `TaskPolicy.during_restore`.
 2. *Serving.* The data is in place and has had a quorum. Repairs may run again, but the run still owes its ending: the
    verification, auth, the clients' files and Patroni (`recovery/ending.py`).
 3. *Done.* The note only serves an undo. An undo has the same phases up to here.
@@ -38,8 +38,8 @@ from ...plan.steps.restore import IDENTITY
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import age
-from ..session.duties import Duties
 from ..session.session import Session
+from ..session.task_policy import TaskPolicy
 from .host_notes import HostNote, RunPhase, newest_notes, time_of
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
@@ -259,9 +259,9 @@ def note_at_login(session: Session) -> RestoreNote | None:
     return _merged(notes_at_login(session))
 
 
-def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, duties: Duties) -> None:
+def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, policy: TaskPolicy) -> None:
     """Refuse a task that changes hosts while a note is switching."""
-    if note and not duties.during_restore and duties.task != note.task:
+    if note and not policy.during_restore and policy.task != note.task:
         refuse_unfinished(cluster, note)
 
 

@@ -1,1 +1,1 @@
-"""What every operation works with: its session, its observer, its duties, and the operator's consent."""
+"""What every operation works with: its session, its observer, its policy, and the operator's consent."""

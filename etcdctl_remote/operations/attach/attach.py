@@ -165,7 +165,7 @@ def _read_stored_version(session: Session, members: Members) -> Version:
             scripts.load("attach/stored_version"), (member.data,), "read etcd's version", writes=False
         )
         line = session.fleet.hosts[name].run(read, check=False).text.strip()
-        if line in versions.lines():
+        if line in versions.minor_versions():
             version = versions.newest(line)
             session.ui.warn(f"the data tells only that this is etcd {line}, so the inventory says {version}")
             return version

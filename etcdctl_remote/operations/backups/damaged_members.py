@@ -118,7 +118,7 @@ def examine_files(session: Session, node: str, places: tuple[str, str], folder: 
 def replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:
     """Prefer the inventory's version, unless another minor version has written the data."""
     preferred = (session.cluster.version, version_on(session.cluster, state.hosts[node]))
-    candidates = (*preferred, *map(versions.newest, versions.lines()))
+    candidates = (*preferred, *map(versions.newest, versions.minor_versions()))
     return next((version for version in candidates if version.minor == minor), session.cluster.version)
 
 

@@ -28,7 +28,7 @@ from ...backups.spool import refuse_full
 from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec, Version
-from ...engine.session.duties import BackupRecord
+from ...engine.session.task_policy import BackupRecord
 from ...errors import Damaged, Problem, Refused, UsageError, message_without_host, unchanged
 from ...etcd_files.stored_cluster import stored_cluster
 from ...pki.archive import MAX_BYTES

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.carry_out import allow_announced
-from ...engine.session.duties import Job
 from ...engine.session.session import Session
+from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed
 from ...pki import rotation
 from ...pki.generation import Generation, State
@@ -47,7 +47,7 @@ def deliver_for_ca_state(session: Session, reached: Generation) -> None:
     """
     if not session.cluster.clients or "client" not in rotation.ports_being_replaced(reached):
         return
-    behind = deliver(allow_announced(session, *STEPS), Job())
+    behind = deliver(allow_announced(session, *STEPS), ClientUpdate())
     if behind and rotation.require_rotation(reached).state is not State.TRUST_NEW:
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "

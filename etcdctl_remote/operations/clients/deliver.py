@@ -15,9 +15,9 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import NoReturn, cast
 
-from ...engine.session.duties import Job
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
+from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, UsageError
 from ...observed.state import ClusterState
 from ...pki.clients import client_certificates
@@ -43,36 +43,38 @@ STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)
 """The kinds of steps that `deliver` runs."""
 
 
-def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:
+def survey(
+    session: Session, update: ClientUpdate, *, ahead: bool = False
+) -> tuple[DesiredClients, ClientState]:
     """Observe the clients, and work out what they should have.
 
     With `ahead`, work it out for the time after the task, when the members are those of the inventory.
     """
     cluster = session.cluster
-    desired = read_desired_clients(session, job)
+    desired = read_desired_clients(session, update)
     logins = [*desired.logins.values(), *desired.retired.values()]
     if own_login := session.certs.login():
         logins.append(own_login)
     observed = state.observe(session, logins)
-    nodes = [node for node in cluster.nodes if node.name != job.leaving]
+    nodes = [node for node in cluster.nodes if node.name != update.leaving]
     inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     member_urls = _voter_urls(observed.cluster_state, inventory_urls)
     urls = inventory_urls if ahead or not member_urls else member_urls
     configurations = (
-        [cluster] if ahead and job.sets_auth else [session.observer.running(node.name) for node in nodes]
+        [cluster] if ahead and update.sets_auth else [session.observer.running(node.name) for node in nodes]
     )
     # With `tls.clients: both`, members serve https but still advertise http.
     if not any(configuration.tls.plain_clients for configuration in configurations):
         urls = {name: url.replace("http://", "https://", 1) for name, url in urls.items()}
     staying = [node.name for node in nodes]
-    staying += [name for name in member_urls if name != job.leaving]
+    staying += [name for name in member_urls if name != update.leaving]
     desired = replace(
         desired,
         nodes=tuple(dict.fromkeys(staying)),
         endpoints=dict(sorted(urls.items())),
-        new_ca=ahead and job.new_ca,
+        new_ca=ahead and update.new_ca,
     )
-    return with_logins(desired, observed.accounts, renew=job.new_passwords), observed
+    return with_logins(desired, observed.accounts, renew=update.new_passwords), observed
 
 
 def _voter_urls(cluster_state: ClusterState, inventory_urls: Mapping[str, str]) -> dict[str, str]:
@@ -114,20 +116,20 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
     return plan.then(patroni.warnings(session, desired.cluster.version, auth=True))
 
 
-def deliver(session: Session, job: Job) -> dict[Place, str]:
+def deliver(session: Session, update: ClientUpdate) -> dict[Place, str]:
     """Grant access, deliver the files, then restrict access. Call this within `carry_out`.
 
     Return the places that still lack their files, each with the reason. Failed if auth is not as the inventory says.
     """
-    desired, observed = survey(session, job)
-    if observed.denied and (desired.auth is not None or job.rebuilds):
+    desired, observed = survey(session, update)
+    if observed.denied and (desired.auth is not None or update.rebuilds):
         raise observed.denied
     desired = issue_and_save(session, desired)
     _change_auth(session, observed, _access_title(desired), planner.access(desired, observed))
     files = planner.deliveries(desired, observed)
     failed = _deliver_files(session, desired, observed, files)
 
-    without_renewals = replace(job, due=None, new_passwords=False)
+    without_renewals = replace(update, due=None, new_passwords=False)
     desired, observed = survey(session, without_renewals)
     behind = planner.deliveries(desired, observed).behind | failed
     restrictions = planner.restrictions(desired, observed, behind)
@@ -204,9 +206,11 @@ def _refuse_denied(
         raise Failed(f"{consequence}, because not every client has access", "fix that", failures)
 
 
-def _verify_auth(session: Session, job: Job, behind: Iterable[Place], *, just_enabled: bool) -> None:
+def _verify_auth(
+    session: Session, update: ClientUpdate, behind: Iterable[Place], *, just_enabled: bool
+) -> None:
     """Observe again: nothing may be left to change. If auth was `just_enabled`, every client must have access."""
-    desired, observed = survey(session, job)
+    desired, observed = survey(session, update)
     if just_enabled:
         try:
             _refuse_denied(session, desired, observed, "etcd's auth was turned off again")

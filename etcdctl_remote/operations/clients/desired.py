@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 
 from ...desired.client_files import ClientFiles, ClientSecrets, client_files
 from ...desired.inventory.model import ClientSpec, ClusterSpec
-from ...engine.session.duties import Job
 from ...engine.session.session import Session
+from ...engine.session.task_policy import ClientUpdate
 from ...observed.clients.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
 from ...observed.member.auth import client_of
 from ...pki import shared_secrets
@@ -99,17 +99,17 @@ def _uses_keys(client: ClientSpec) -> bool:
     return client.kind == "apiserver" or bool(client.prefixes)
 
 
-def read_desired_clients(session: Session, job: Job) -> DesiredClients:
+def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
     cluster = session.cluster
     generation = session.certs.load()
     store = session.certs.store()
     newest = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
-    due = client_certificates.due(cluster, generation, newest, datetime.now(UTC), job.due or EXPIRED)
+    due = client_certificates.due(cluster, generation, newest, datetime.now(UTC), update.due or EXPIRED)
     all_logins = passwords.read(store) if cluster.clients else {}
     logins = {name: login for name, login in all_logins.items() if not name.endswith(RETIRED)}
     retired = {name.removesuffix(RETIRED): login for name, login in all_logins.items() if name not in logins}
-    auth = cluster.auth if job.sets_auth else None
+    auth = cluster.auth if update.sets_auth else None
     return DesiredClients(
         cluster,
         generation,
@@ -117,7 +117,7 @@ def read_desired_clients(session: Session, job: Job) -> DesiredClients:
         logins=logins,
         certificates=newest,
         due=due,
-        was_on=job.rebuilds,
+        was_on=update.rebuilds,
         retired=retired,
     )
 

@@ -22,9 +22,9 @@ from ...desired.client_files import ENDPOINTS
 from ...engine.carry_out import allow_announced, confirmed_session
 from ...engine.change import Part
 from ...engine.rollout.stability import observe_stable
-from ...engine.session.duties import Job
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
+from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Refused, unchanged
 from ...observed.clients.connections import read_client_addresses
 from ...observed.clients.delivered import Delivered
@@ -216,7 +216,7 @@ def _deliver_first(session: Session, state: ClusterState, name: str) -> None:
     ]
     if not (stranded := _stranded(session, other_urls)):
         return
-    behind = deliver(allow_announced(confirmed_session(session, Plan("")), *STEPS), Job())
+    behind = deliver(allow_announced(confirmed_session(session, Plan("")), *STEPS), ClientUpdate())
     if failed := {str(place): behind[place] for place in stranded if place in behind}:
         raise Failed(
             f"{name} keeps its endpoint, because it may be the last that some clients know; the cluster keeps working",

@@ -9,8 +9,8 @@ from ...engine import tokens
 from ...engine.carry_out import allow_announced
 from ...engine.change import ChangeRun, Part
 from ...engine.session.consent import Consent
-from ...engine.session.duties import Job
 from ...engine.session.session import Session
+from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
@@ -23,11 +23,11 @@ AFTERWARDS = Fact("at the end, any client whose files or user are out of date is
 
 
 class ClientsPart(Part):
-    """Does a task's `Job`: the clients' files, users and reloads, and etcd's auth."""
+    """Does a task's `ClientUpdate`: the clients' files, users and reloads, and etcd's auth."""
 
-    def __init__(self, session: Session, job: Job) -> None:
+    def __init__(self, session: Session, update: ClientUpdate) -> None:
         self._session = session
-        self._job = job
+        self._update = update
 
     def forecast(self, plan: Plan) -> Plan:
         """Plan the clients' steps that follow the task's own plan.
@@ -38,12 +38,12 @@ class ClientsPart(Part):
         own = Plan("")
         try:
             if _has_clients_or_auth(session):
-                own = forecast(session, *survey(session, self._job, ahead=bool(plan)))
+                own = forecast(session, *survey(session, self._update, ahead=bool(plan)))
             changes_users = any(isinstance(step, ChangeAuth) for step in (*plan.steps, *own.steps))
             if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
                 own = own.then(patroni.stale_token_warnings(session))
         except Problem as problem:
-            if self._job.sets_auth and not self._job.rebuilds:
+            if self._update.sets_auth and not self._update.rebuilds:
                 raise
             why = f"the clients' part cannot be planned now: {problem.what}"
             own = Plan("", notes=(why,), incomplete=True)
@@ -58,11 +58,11 @@ class ClientsPart(Part):
         has_work = _has_clients_or_auth(self._session) if change.asked else bool(shown)
         if not has_work:
             change.holds_rebuild_open |= shown.incomplete and not self._lacks_only_absent_hosts(shown)
-            advice = [f"when that is fixed, {_advise_finishing(self._job)}"] if shown.left_out else []
+            advice = [f"when that is fixed, {_advise_finishing(self._update)}"] if shown.left_out else []
             return shown.with_notes(advice)
-        behind = _finish(allow_announced(change.confirm(self, plan), *announced_steps), self._job)
+        behind = _finish(allow_announced(change.confirm(self, plan), *announced_steps), self._update)
         change.holds_rebuild_open |= not all(map(is_absent, behind.values()))
-        return _with_result(_without_served(shown, behind), behind, self._job)
+        return _with_result(_without_served(shown, behind), behind, self._update)
 
     def _lacks_only_absent_hosts(self, shown: Plan) -> bool:
         _, problems = observe_directories(self._session) if shown.left_out else ({}, {})
@@ -71,7 +71,7 @@ class ClientsPart(Part):
 
 def change_passwords(session: Session, consent: Consent) -> Plan:
     """The operation of `rotate-certs --passwords`: all its work is the clients' part."""
-    desired, observed = survey(session, Job(sets_auth=True))
+    desired, observed = survey(session, ClientUpdate(sets_auth=True))
     if not (desired.auth and observed.accounts.enabled):
         raise Refused(
             f"the clients of {desired.cluster.name} have no passwords in use; nothing was changed",
@@ -90,25 +90,25 @@ def _has_clients_or_auth(session: Session) -> bool:
     )
 
 
-def _finish(session: Session, job: Job) -> Mapping[Place, str]:
+def _finish(session: Session, update: ClientUpdate) -> Mapping[Place, str]:
     """Carry out the clients' part; return the places that stay behind.
 
     After a failure, the advice must not be to repeat the task: a second restore would make the first impossible
     to undo.
     """
     try:
-        return deliver(session, job)
+        return deliver(session, update)
     except Problem as problem:
         raise Failed(
             problem.what,
-            "; then ".join(filter(None, (problem.hint, _advise_finishing(job)))),
+            "; then ".join(filter(None, (problem.hint, _advise_finishing(update)))),
             problem.hosts,
             rerun=True,
         ) from problem
 
 
-def _advise_finishing(job: Job, reasons: Collection[str] = ()) -> str:
-    needs_users = job.sets_auth or any(isinstance(reason, LacksUser) for reason in reasons)
+def _advise_finishing(update: ClientUpdate, reasons: Collection[str] = ()) -> str:
+    needs_users = update.sets_auth or any(isinstance(reason, LacksUser) for reason in reasons)
     return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
 
 
@@ -122,11 +122,11 @@ def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
     return replace(shown.with_notes(notes), left_out=left_out, incomplete=False)
 
 
-def _with_result(shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:
+def _with_result(shown: Plan, behind: Mapping[Place, str], update: ClientUpdate) -> Plan:
     """Add the places that turned out to stay behind. The task then exits with 1."""
     newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
-    advice = [f"when that is fixed, {_advise_finishing(job, behind.values())}"] if behind else []
+    advice = [f"when that is fixed, {_advise_finishing(update, behind.values())}"] if behind else []
     return shown.then(
         Plan("", notes=(*notes, *advice), left_out=tuple(newly_behind), incomplete=bool(behind))
     )

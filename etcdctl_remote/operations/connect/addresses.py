@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...engine.session.duties import Duties
 from ...engine.session.session import Session
+from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, UsageError, gather
 from . import interface_addresses, name_addresses
 
 
-def with_addresses(session: Session, duties: Duties) -> Session:
+def with_addresses(session: Session, policy: TaskPolicy) -> Session:
     """Fill in the addresses that only the hosts know. A host that reports none is left out if the task allows that."""
     cluster = session.cluster
     former = name_addresses.certified_addresses(session)
@@ -18,7 +18,7 @@ def with_addresses(session: Session, duties: Duties) -> Session:
     resolved, unresolved = name_addresses.read(session, former)
     reported |= resolved
     problems |= unresolved | interface_addresses.find_duplicates(cluster.with_addresses(reported), reported)
-    if problems and duties.needs_all_hosts:
+    if problems and policy.needs_all_hosts:
         raise gather(problems, "find the nodes' addresses")
     addresses = former | {name: address for name, address in reported.items() if name not in problems}
     # An interface that is down does not make the task's arguments wrong.

@@ -17,8 +17,8 @@ from ...engine.rollout.checks.identity import (
     refuse_early_repair,
 )
 from ...engine.session import ownership
-from ...engine.session.duties import Duties
 from ...engine.session.session import Session
+from ...engine.session.task_policy import TaskPolicy
 from ...errors import NotOurs, split_answers
 from ...local.installed import page
 from ...observed.host.answer import parse
@@ -39,7 +39,7 @@ OTHER_CLUSTER_HINT = (
 )
 
 
-def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeout: float) -> Session:
+def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, timeout: float) -> Session:
     """Return the session with only this cluster's hosts, or raise NotOurs. Without a `token`, the cluster's name decides."""
     cluster = session.cluster
     generation = session.certs.readable()
@@ -49,10 +49,10 @@ def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeo
     other_installations = {
         name: reason
         for name, host in hosts.items()
-        if not (duties.adopts or duties.replaces_other)
+        if not (policy.adopts or policy.replaces_other)
         and (reason := ownership.other_installation_reason(cluster, host))
     }
-    _refuse_open_adoption(cluster, duties, hosts, has_other_installation=bool(other_installations))
+    _refuse_open_adoption(cluster, policy, hosts, has_other_installation=bool(other_installations))
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in hosts.items()}
     foreign = {name: reason for name, reason in reasons.items() if reason} | other_installations
     if generation and any(ownership.matches_store(generation, host) for host in hosts.values()):
@@ -72,13 +72,13 @@ def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeo
             other_installations,
         )
     is_half_adopted = describe_adoption(hosts) and foreign.keys() == other_installations.keys()
-    may_replace = duties.task == "deploy" and not any(host.marker for host in hosts.values())
+    may_replace = policy.task == "deploy" and not any(host.marker for host in hosts.values())
     hint = (
         CONTINUE
         if is_half_adopted
         else _advise(cluster, foreign, other_installations, may_replace=may_replace)
     )
-    if not duties.needs_all_hosts and foreign.keys() != hosts.keys():
+    if not policy.needs_all_hosts and foreign.keys() != hosts.keys():
         return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in foreign.items()})
     foreign_data = {
         name: reason
@@ -93,15 +93,15 @@ def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeo
 
 
 def _refuse_open_adoption(
-    cluster: ClusterSpec, duties: Duties, hosts: Mapping[str, HostState], *, has_other_installation: bool
+    cluster: ClusterSpec, policy: TaskPolicy, hosts: Mapping[str, HostState], *, has_other_installation: bool
 ) -> None:
     """Refuse a task that cannot run at the point that an adoption of these hosts has reached."""
     # A half-prepared host without its data looks blank, but a rebuild would leave its old unit enabled beside ours.
     half_prepared = any(Layout.OLD_UNIT_NAME in host.paths and not host.installed for host in hosts.values())
-    if duties.during_adoption and (has_other_installation or half_prepared):
+    if policy.during_adoption and (has_other_installation or half_prepared):
         refuse_early_repair(cluster, hosts)
-    may_run_during_adoption = duties.adopts or (duties.during_adoption and not has_other_installation)
-    if duties.mode == "change" and not may_run_during_adoption:
+    may_run_during_adoption = policy.adopts or (policy.during_adoption and not has_other_installation)
+    if policy.mode == "change" and not may_run_during_adoption:
         refuse_adoption(hosts)
 
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.layout import Layout
-from ...engine.session.duties import Duties, StoreUse
 from ...engine.session.session import Session
+from ...engine.session.task_policy import StoreUse, TaskPolicy
 from ...errors import split_answers
 from ...remote.host import Command, Host
 
@@ -18,19 +18,19 @@ SECONDS = 10.0
 """Seconds for a host to report its cluster. A slower host is left to the task, which may be there to fix it."""
 
 
-def refuse_foreign_hosts(session: Session, duties: Duties) -> Session:
+def refuse_foreign_hosts(session: Session, policy: TaskPolicy) -> Session:
     """Refuse hosts of another cluster or installation.
 
     If the task does not need all hosts, and some belong to this cluster, the foreign ones are only left out.
     """
-    by_name = duties.adopts or duties.store is StoreUse.REPLACES
+    by_name = policy.adopts or policy.store is StoreUse.REPLACES
     generation = session.certs.readable()
     token = generation.token if generation and not by_name else None
     if token and _all_ours(session, token):
         return session.with_proven_store()
     from .other_owners import keep_own_hosts  # noqa: PLC0415 (only a doubt needs a whole observation)
 
-    return keep_own_hosts(session, duties, token, timeout=SECONDS)
+    return keep_own_hosts(session, policy, token, timeout=SECONDS)
 
 
 def _all_ours(session: Session, token: str) -> bool:

@@ -10,8 +10,8 @@ from ...engine.change import ChangeRun, Part
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.restore_state import refuse_task
 from ...engine.session.consent import Consent
-from ...engine.session.duties import Duties
 from ...engine.session.session import Session
+from ...engine.session.task_policy import TaskPolicy
 from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.schedule_part import SchedulePart
@@ -28,42 +28,42 @@ from ..team.warnings_part import WarningsPart
 from .takeover import with_ending
 
 
-def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
-    """Run an operation with its duties. Return the plan that was carried out, or would be in a dry run."""
+def perform(session: Session, consent: Consent, policy: TaskPolicy, operation: Operation) -> Plan:
+    """Run an operation with its policy. Return the plan that was carried out, or would be in a dry run."""
     cluster = session.cluster
     managed = cluster.managed
     note = installation_of(session).note_at_login()
-    refuse_task(cluster, note, duties)
-    duties = with_ending(session, duties, note)
-    unfinished = note if note and not note.done and duties.ends_rebuild else None
-    new_data = duties.rebuilds or unfinished is not None
-    reverts = inventory_check.reverted_by_task(duties, inventory_check.unseen_changes(session))
+    refuse_task(cluster, note, policy)
+    policy = with_ending(session, policy, note)
+    unfinished = note if note and not note.done and policy.ends_rebuild else None
+    new_data = policy.rebuilds or unfinished is not None
+    reverts = inventory_check.reverted_by_task(policy, inventory_check.unseen_changes(session))
 
     def parts() -> Iterator[Part]:
-        if not duties.rebuilds:
+        if not policy.rebuilds:
             yield NewerDataPart(session)
         if unfinished:
             yield VerificationPart(unfinished)
-        if managed and duties.clients:
+        if managed and policy.clients:
             yield EndpointChange(session)
-            yield ClientsPart(session, duties.clients)
-        if managed and duties.keeps_schedule:
+            yield ClientsPart(session, policy.clients)
+        if managed and policy.keeps_schedule:
             yield SchedulePart(session)
         if managed:
-            yield WarningsPart(session, duties, reverts)
+            yield WarningsPart(session, policy, reverts)
         if not managed and (new_data or cluster.cluster_id is None):
             yield ClusterIdPart()
-        yield PatroniPart(session, revives=new_data or duties.task == "start")
-        if duties.ends_rebuild:
-            catching_up = advise_catching_up(session) if unfinished and not duties.clients else ""
+        yield PatroniPart(session, revives=new_data or policy.task == "start")
+        if policy.ends_rebuild:
+            catching_up = advise_catching_up(session) if unfinished and not policy.clients else ""
             yield ClosingPart(session, unfinished, catching_up)
-        if duties.changes_members:
+        if policy.changes_members:
             yield MemberNotesPart()
         if not new_data:  # a rebuild compares the members' hashes
-            yield RevisionsPart(duties.repairs_data)
+            yield RevisionsPart(policy.repairs_data)
 
     change = ChangeRun(session, consent, list(parts()))
-    if managed and duties.needs_users and not session.access.behind:
+    if managed and policy.needs_users and not session.access.behind:
         node_users.create_before_task(_without_record(session), consent)
     with inventory_check.correct_advice(session, reverts):
         return change.run(operation)

@@ -106,7 +106,7 @@ def _download_release(minor: int, tell: Tell) -> Path:
     """Download the newest patch of the data's minor version, unless it is in the cache."""
     line = f"3.{minor}"
     advice = "add `--etcd DIR`, a folder with the programs of the member's release"
-    if line not in versions.lines():
+    if line not in versions.minor_versions():
         raise unchanged(Refused("the files name no version of etcd that this program knows", advice))
     try:
         programs = unpack_local_programs(ReleaseSpec(), versions.newest(line), cache_dir(), tell)

@@ -307,7 +307,7 @@ def _refuse_newer(cluster: ClusterSpec, state: ClusterState, note: RestoreNote, 
         return
     line = f"3.{old.cluster.minor}"
     ready_for_upgrade = not note.switching and state.serving.keys() == state.hosts.keys()
-    if line not in versions.lines():
+    if line not in versions.minor_versions():
         fix = _FROM_BACKUP
     elif ready_for_upgrade or not allows(cluster, "upgrade"):
         fix = f"{wording_of(cluster).say(Remedy.UPGRADE, version=versions.newest(line))} first"

@@ -70,7 +70,7 @@ def look_up_versions(session: Session) -> Versions:
     running = {node.name: node.runs for node in nodes if node.runs}
     odd = {node.name: node.odd for node in nodes if node.odd}
     concerned = running or dict.fromkeys(state.hosts.keys() - odd.keys(), cluster.version)
-    newest = tuple(versions.newest(line) for line in versions.lines())
+    newest = tuple(versions.newest(line) for line in versions.minor_versions())
     hits = advisories.affecting(concerned)
     if odd:
         advice = tuple(
@@ -166,7 +166,7 @@ def _upgrade_advice(running: dict[str, Version], wanted: Version) -> Iterator[Co
         listing = " and ".join(map(str, in_use))
         fix = advise_one_version(in_use, wanted) if len(in_use) > 1 else _command_for(running, wanted)
         yield Coded("other-version", f"the inventory asks for {wanted}, but members run {listing}: {fix}")
-    if in_use[-1].line not in versions.lines():
+    if in_use[-1].line not in versions.minor_versions():
         message = f"etcdctl-remote does not know the minor version of etcd {in_use[-1]}"
         yield Coded("unknown-version", f"{message}; a newer etcdctl-remote may")
         return
@@ -188,7 +188,7 @@ def _next_clean(low: Version, high: Version) -> Version | None:
     """Return the next version without advisories; None if it already runs, or if there is none."""
     if low == high and not advisories.affecting({"": low}):
         return None
-    newest = (versions.newest(line) for line in versions.lines())
+    newest = (versions.newest(line) for line in versions.minor_versions())
     return min(
         (version for version in newest if version >= high and not advisories.affecting({"": version})),
         default=None,

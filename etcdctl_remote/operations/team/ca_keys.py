@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ...engine.session.duties import Duties
 from ...engine.session.exposed_cas import removed_recipient_has_access, trusted, trusts_exposed_ca
 from ...engine.session.session import Session
+from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, split_answers
 from ...observed.host.change_record import Record
 from ...pki.from_nodes import BUNDLES
@@ -20,21 +20,21 @@ NOT_LOCKED_OUT = Coded(
 )
 
 
-def has_new_key(session: Session, duties: Duties, generation: Generation, record: Record) -> bool:
+def has_new_key(session: Session, policy: TaskPolicy, generation: Generation, record: Record) -> bool:
     """Whether the store has the key of a CA that no host trusts yet. On blank hosts, a CA used before is not new."""
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.read_public_files(session.cluster, host))
     files_by_host, _ = split_answers(answers, "read certificates")
     bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
-    used_before = record.shared or (generation.formed and not duties.adopts)
+    used_before = record.shared or (generation.formed and not policy.adopts)
     if used_before and not bundles:
         return False
     return any(ca.key is not None and ca.trust not in bundles for ca in trusted(generation))
 
 
-def unshared_refusal(duties: Duties, reason: str) -> Refused:
+def unshared_refusal(policy: TaskPolicy, reason: str) -> Refused:
     """Say why no host gets the new CA, and how to go on with an urgent repair."""
-    override = "point `pki.shared.at` to a local folder" if duties.unshared is None else "add --unshared"
+    override = "point `pki.shared.at` to a local folder" if policy.unshared is None else "add --unshared"
     return Refused(
         Coded("store-not-shared", f"no host gets a new CA while its key cannot be shared: {reason}"),
         f"fix that, then run the task again. For a repair that cannot wait, {override}, and keep this folder: it then "

@@ -15,8 +15,8 @@ from ...desired.etcd.settings import at_release
 from ...desired.etcd.versions import parse_known
 from ...desired.inventory.model import ClientTls, Version
 from ...desired.inventory.summary import HASHED, RECIPIENT, summary
-from ...engine.session.duties import Duties
 from ...engine.session.session import Session
+from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, unchanged
 from ...observed.host.change_record import Author, Entry
 from ...plan.step import Plan
@@ -62,16 +62,16 @@ class Revert:
         return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
 
 
-def applies(duties: Duties, key: str) -> bool:
+def applies(policy: TaskPolicy, key: str) -> bool:
     """Whether a task brings the cluster to the inventory's value of a key."""
     section = key.partition(".")[0]
     if key.startswith(RECIPIENT):
-        return duties.sets_recipients
+        return policy.sets_recipients
     if section in ("auth", "clients"):
-        return duties.sets_auth
-    if duties.clients and key == f"nodes.{duties.clients.leaving}":
+        return policy.sets_auth
+    if policy.clients and key == f"nodes.{policy.clients.leaving}":
         return True
-    return duties.installs if section == "pki" else duties.writes_units
+    return policy.installs if section == "pki" else policy.writes_units
 
 
 def unseen_changes(session: Session) -> list[Revert]:
@@ -115,7 +115,7 @@ def unseen_keys(session: Session) -> list[Revert]:
     ]
 
 
-def reverted_by_task(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
+def reverted_by_task(policy: TaskPolicy, reverts: Sequence[Revert]) -> list[Revert]:
     """Keep the changes that this task would revert.
 
     A change of `clients` also counts for a task that delivers files, because a removed client would get files again.
@@ -123,19 +123,19 @@ def reverted_by_task(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
     """
 
     def misses_client(revert: Revert) -> bool:
-        delivers = duties.clients is not None and revert.key.startswith("clients.")
-        return delivers and (not revert.applied or (duties.writes_units and not revert.ours))
+        delivers = policy.clients is not None and revert.key.startswith("clients.")
+        return delivers and (not revert.applied or (policy.writes_units and not revert.ours))
 
-    return [revert for revert in reverts if applies(duties, revert.key) or misses_client(revert)]
+    return [revert for revert in reverts if applies(policy, revert.key) or misses_client(revert)]
 
 
-def warn_or_refuse(session: Session, duties: Duties, reverts: Sequence[Revert]) -> Plan:
+def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Revert]) -> Plan:
     """Return the reverts as notes and dangers of a plan.
 
     A task that always needs the cluster's name is refused without `--outdated`, if a revert changes access.
     """
     severe = [revert for revert in reverts if revert.changes_access]
-    if severe and duties.outdated is False:
+    if severe and policy.outdated is False:
         message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
         fix = f"{FETCH}. To go on with this one, add `--outdated`"
         raise unchanged(Refused(Coded("inventory-outdated", message), fix))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ...desired.inventory.abilities import has_store
 from ...engine.rollout import lost_certificates
-from ...engine.session.duties import REBUILT, Duties
 from ...engine.session.session import Session
+from ...engine.session.task_policy import REBUILT, TaskPolicy
 from . import inventory_check, store_check
 
 
@@ -18,7 +18,7 @@ def advise_catching_up(session: Session) -> str:
         return f"certs/{cluster.name} is an old copy: {store_check.advise(session)}"
     if session.certs.readable() is None:
         return f"this folder has no certificates: {lost_certificates.advise_restore(cluster)}"
-    ending = Duties("start", writes_units=False, clients=REBUILT)
+    ending = TaskPolicy("start", writes_units=False, clients=REBUILT)
     if reverts := inventory_check.reverted_by_task(ending, inventory_check.unseen_changes(session)):
         return f"{reverts[0]}: {inventory_check.FETCH}"
     return ""

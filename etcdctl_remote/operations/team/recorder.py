@@ -19,8 +19,8 @@ from ...desired.inventory import reader
 from ...desired.inventory.summary import RECIPIENT, summary
 from ...desired.layout import Layout
 from ...engine.session import exposed_cas
-from ...engine.session.duties import Duties
 from ...engine.session.session import Session
+from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, Problem, UsageError, split_answers, unchanged
 from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState
 from ...pki import history
@@ -41,16 +41,16 @@ PLAUSIBLE = 10**9
 class Recorder:
     """The record of one run, which holds the lock."""
 
-    def __init__(self, session: Session, duties: Duties, journal: Journal) -> None:
+    def __init__(self, session: Session, policy: TaskPolicy, journal: Journal) -> None:
         self._session = session
-        self._duties = duties
+        self._policy = policy
         self._journal = journal
-        self._author = Author(journal.run, operator(), duties.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
+        self._author = Author(journal.run, operator(), policy.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
         self._blank_record = Record(session.cluster.name, self._author)
         self._record = _inherited(session, self._blank_record)
         self._written: dict[str, Record] = {}
         self._failed_hosts: set[str] = set()
-        self._shares = session.cluster.pki.shared is not None and duties.installs
+        self._shares = session.cluster.pki.shared is not None and policy.installs
         self._share_failure = ""
         self._checked_cas: tuple[str, ...] = ()
         self._started = False
@@ -58,7 +58,7 @@ class Recorder:
         self._unseen_keys = {revert.key for revert in inventory_check.unseen_keys(session)}
         generation = session.certs.readable()
         root = session.certs.store().root
-        self._first_parts = history.parts(root, generation) if generation and duties.installs else {}
+        self._first_parts = history.parts(root, generation) if generation and policy.installs else {}
         self._first_generation = generation
         self._first_content = content_of(root) if self._shares and generation else ""
         if (state := self._record.store) and state.digests == self._first_parts:
@@ -73,16 +73,16 @@ class Recorder:
 
     def before_new_ca(self) -> None:
         """Refuse unless the shared location takes a file now, so that a refusal leaves no new CA in the store."""
-        if self._shares and not self._duties.unshared:
+        if self._shares and not self._policy.unshared:
             self._update(again=True)
             if self._share_failure:
-                raise unchanged(ca_keys.unshared_refusal(self._duties, self._share_failure))
+                raise unchanged(ca_keys.unshared_refusal(self._policy, self._share_failure))
 
     def before_steps(self) -> None:
         """Share the store and write the record. This runs before each part of a confirmed plan."""
         self._started = True
         self._update()
-        if self._share_failure and not self._duties.unshared:
+        if self._share_failure and not self._policy.unshared:
             self._refuse_unshared_ca()
         self._write([name for name, host in self._session.records.hosts.items() if host.directory])
 
@@ -92,7 +92,7 @@ class Recorder:
         before = self._record
         if self._started:
             self._follow_own_edits()
-        if self._started or (self._duties.installs and (last or self._shares)):
+        if self._started or (self._policy.installs and (last or self._shares)):
             self._update()
         if self._started or self._record != before:
             self._write(self._session.fleet.hosts)
@@ -118,9 +118,9 @@ class Recorder:
             return
         authorities = exposed_cas.hashes(exposed_cas.trusted(generation))
         if authorities != self._checked_cas and ca_keys.has_new_key(
-            self._session, self._duties, generation, self._record
+            self._session, self._policy, generation, self._record
         ):
-            raise ca_keys.unshared_refusal(self._duties, self._share_failure)
+            raise ca_keys.unshared_refusal(self._policy, self._share_failure)
         self._checked_cas = authorities
 
     def _report_unshared(self) -> Plan:
@@ -152,7 +152,7 @@ class Recorder:
             self._record = replace(
                 self._record, exposed=exposed_cas.hashes(exposed_cas.trusted(self._first_generation))
             )
-        if not (self._duties.installs and (self._started or self._shares)):
+        if not (self._policy.installs and (self._started or self._shares)):
             return
         if generation := self._session.certs.readable():
             state = self._record_store_state(generation)
@@ -167,7 +167,7 @@ class Recorder:
         entries = dict(self._record.inventory)
         for key in {*entries, *self._summary}:
             value = self._summary.get(key, "")
-            applies = inventory_check.applies(self._duties, key)
+            applies = inventory_check.applies(self._policy, key)
             if key in self._unseen_keys and not (applies and self._started):
                 continue
             if not (applies or key.startswith(RECIPIENT)):
@@ -221,7 +221,7 @@ class Recorder:
 
     def _record_for(self, name: str) -> Record:
         """Return a host's new record. A task that installs nothing may have an old store, and changes only the author."""
-        if self._duties.installs:
+        if self._policy.installs:
             return self._record
         host = self._session.records.hosts.get(name)
         return replace(host.record if host and host.record else self._blank_record, by=self._author)

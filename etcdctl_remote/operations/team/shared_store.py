@@ -30,9 +30,9 @@ from ...backups.store import BackupStore, at_most
 from ...desired.inventory.model import SharedSpec
 from ...desired.inventory.summary import recipient_key
 from ...engine.session.cache import work_folder
-from ...engine.session.duties import Duties
 from ...engine.session.records import Records
 from ...engine.session.session import Session
+from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, Problem, Refused, UsageError, unchanged
 from ...local import disk
 from ...observed.host.change_record import Record, SharedCopy
@@ -117,9 +117,9 @@ def content_of(root: Path) -> str:
     return history.digest(repr((name, content)).encode() for name, content in files if name != history.FILE)
 
 
-def catch_up(session: Session, duties: Duties, records: Records) -> None:
+def catch_up(session: Session, policy: TaskPolicy, records: Records) -> None:
     """Take the store that the hosts vouch for, if it is new here. If that fails, the store is judged as it is."""
-    copy = _trusted_copy(duties, records)
+    copy = _trusted_copy(policy, records)
     root = session.certs.store().root
     try:
         if copy and _is_needed(session, records, copy) and not _only_here(session, records):
@@ -127,15 +127,15 @@ def catch_up(session: Session, duties: Duties, records: Records) -> None:
     except Problem as problem:
         hint = f"; {problem.hint}" if problem.hint else ""
         session.ui.warn(f"the shared certificate store was not taken: {problem.what}{hint}")
-    if duties.backup and not root.exists() and records.last and records.last.shared:
+    if policy.backup and not root.exists() and records.last and records.last.shared:
         raise _unvouched_refusal(session, records)  # the restore would make new CAs
 
 
-def restore_from_shared(session: Session, duties: Duties) -> str:
+def restore_from_shared(session: Session, policy: TaskPolicy) -> str:
     """Take the store that the hosts vouch for, whatever this one has. Return what was done."""
     session.require_a_host()
-    records = read_records(session, duties)  # the session has only those that fit this store
-    copy = _trusted_copy(duties, records)
+    records = read_records(session, policy)  # the session has only those that fit this store
+    copy = _trusted_copy(policy, records)
     if copy is None:
         raise _unvouched_refusal(session, records)
     if _only_here(session, records):
@@ -145,9 +145,9 @@ def restore_from_shared(session: Session, duties: Duties) -> str:
     return _take(session, records, copy, replacing=True) or "nothing to do"
 
 
-def _trusted_copy(duties: Duties, records: Records) -> SharedCopy | None:
+def _trusted_copy(policy: TaskPolicy, records: Records) -> SharedCopy | None:
     """Return the shared file that most hosts name, or else the one that a manifest with a verified signature names."""
-    signed = [backup.record for backup in records.backup.values() if duties.backup and duties.backup.proven]
+    signed = [backup.record for backup in records.backup.values() if policy.backup and policy.backup.proven]
     return records.shared or next((record.shared for record in signed if record), None)
 
 

@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from ...engine.session.duties import Duties, StoreUse
 from ...engine.session.records import Records
 from ...engine.session.session import Session
+from ...engine.session.task_policy import StoreUse, TaskPolicy
 from ...errors import Refused, UsageError, gather, split_answers, unchanged
 from ...observed.host import change_record
 from ...observed.host.change_record import Author, HostRecord, Record, StoreState
@@ -31,19 +31,19 @@ Behind = Mapping[str, Author | None]
 SECONDS = {"read": 10.0, "command": 10.0, "change": 60.0}
 
 
-def read_records(session: Session, duties: Duties) -> Records:
+def read_records(session: Session, policy: TaskPolicy) -> Records:
     """Read each host's record.
 
     If most are blank, also use the record in the manifest of the backup that is to be restored.
     """
     cluster = session.cluster
     fleet = session.fleet
-    answers = fleet.spread(fleet.hosts, lambda host: change_record.read(cluster, host, SECONDS[duties.mode]))
+    answers = fleet.spread(fleet.hosts, lambda host: change_record.read(cluster, host, SECONDS[policy.mode]))
     hosts, failed = split_answers(answers, "read the record of the last change")
-    if duties.installs and failed and len(failed) >= len(hosts):
+    if policy.installs and failed and len(failed) >= len(hosts):
         raise gather(failed, "read the record of the last change")
     records = Records(hosts, len(cluster.nodes) - len(hosts))
-    backup = duties.backup if len(records.voters) < quorum(len(cluster.nodes)) else None
+    backup = policy.backup if len(records.voters) < quorum(len(cluster.nodes)) else None
     if backup and (record := change_record.decode(backup.text, cluster.name)):
         if record.store and record.store.number < history.read(session.certs.store().root).number:
             # The store is newer than the backup, but the inventory may not be.
@@ -52,24 +52,24 @@ def read_records(session: Session, duties: Duties) -> Records:
     return records
 
 
-def check_store(session: Session, duties: Duties, records: Records) -> Session:
+def check_store(session: Session, policy: TaskPolicy, records: Records) -> Session:
     """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
     generation = session.certs.readable()
     session = replace(session, records=records)
-    if generation is None or (duties.store is StoreUse.REPLACES and not session.access.proven):
+    if generation is None or (policy.store is StoreUse.REPLACES and not session.access.proven):
         return session
     try:
-        session = replace(session, records=_of_this_cluster(session, duties, generation))
+        session = replace(session, records=_of_this_cluster(session, policy, generation))
         behind = _find_outdated_parts(session, generation, session.records)
         session = replace(session, access=replace(session.access, behind=behind))
     except UsageError as damage:
-        if duties.installs:
+        if policy.installs:
             raise
         session.ui.warn(damage.message)
         return replace(session, access=replace(session.access, behind=dict.fromkeys((history.NODES,))))
-    if _forbids(duties, session.access.behind) and not duties.outdated:
-        raise unchanged(Refused(describe(session), advise(session, duties)))
-    if session.access.behind and duties.store is StoreUse.OPTIONAL:
+    if _forbids(policy, session.access.behind) and not policy.outdated:
+        raise unchanged(Refused(describe(session), advise(session, policy)))
+    if session.access.behind and policy.store is StoreUse.OPTIONAL:
         still_connects = _connects(session.access.behind)
         access = replace(session.access, ignored=True, still_connects=still_connects)
         contact = session.contact if still_connects else replace(session.contact, connections=None)
@@ -86,12 +86,12 @@ def _awaits_lockout(session: Session) -> bool:
     return bool(pending_lockout(session))
 
 
-def _forbids(duties: Duties, behind: Behind) -> bool:
-    if duties.store is StoreUse.IMPORTS_REVOCATIONS:
+def _forbids(policy: TaskPolicy, behind: Behind) -> bool:
+    if policy.store is StoreUse.IMPORTS_REVOCATIONS:
         return bool(behind.keys() - {REVOCATIONS})
-    if duties.store is StoreUse.CONNECTS:
+    if policy.store is StoreUse.CONNECTS:
         return not _connects(behind)
-    return duties.installs and bool(behind)
+    return policy.installs and bool(behind)
 
 
 def _connects(behind: Behind) -> bool:
@@ -104,7 +104,7 @@ def token_of(generation: Generation) -> str:
     return history.digest([generation.token.encode()])
 
 
-def _of_this_cluster(session: Session, duties: Duties, generation: Generation) -> Records:
+def _of_this_cluster(session: Session, policy: TaskPolicy, generation: Generation) -> Records:
     """Drop the records that a destroyed cluster of the same name has left.
 
     A record stays if its state is in this store's history. A task that has the flag `--outdated` also keeps a
@@ -112,7 +112,7 @@ def _of_this_cluster(session: Session, duties: Duties, generation: Generation) -
     """
     records = session.records
     store_history = history.read(session.certs.store().root)
-    revives = duties.outdated is not None and generation.formed is not None
+    revives = policy.outdated is not None and generation.formed is not None
 
     def belongs_here(record: Record | None) -> bool:
         state = record.store if record else None
@@ -192,7 +192,7 @@ def _by_author(behind: Behind) -> Iterator[str]:
         yield f"the {parts} were changed by {author or 'a run that left no record'}"
 
 
-def advise(session: Session, duties: Duties | None = None) -> str:
+def advise(session: Session, policy: TaskPolicy | None = None) -> str:
     """Say how to catch up, and what is left if the newer store is lost.
 
     Commands for the other folder have no backticks, because the output adds this folder's `-i` to commands in backticks.
@@ -208,6 +208,6 @@ def advise(session: Session, duties: Duties | None = None) -> str:
         ways = ["follow the warning above: it says why the shared store was not taken"]
     if any(host.directory for host in session.records.hosts.values()):
         ways.append("Only if the newer store is lost for good, run `certs.restore --from-hosts`")
-    if duties and duties.outdated is not None:
+    if policy and policy.outdated is not None:
         ways.append("To go on with this copy, add `--outdated`; the plan lists what comes back")
     return ". ".join(ways)

@@ -49,4 +49,4 @@ def write(store: Store, logins: Mapping[str, Login]) -> None:
     hint = "the previous passwords are still in use; fix the disk problem, then run the task again"
     with disk.explain_write_errors("the passwords", store.root, hint), disk.hold_lock(store.root / ".lock"):
         disk.put(store.root / (FILE if plain else SEALED), written)
-        disk.forget(store.root / (SEALED if plain else FILE))
+        disk.delete_key(store.root / (SEALED if plain else FILE))

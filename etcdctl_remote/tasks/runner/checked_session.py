@@ -14,9 +14,9 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
-from ...engine.session.duties import Duties, Mode, StoreUse
 from ...engine.session.records import Records
 from ...engine.session.session import Session
+from ...engine.session.task_policy import Mode, StoreUse, TaskPolicy
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
 from ...local.background import start_in_background
@@ -27,14 +27,14 @@ from ...remote.fleet import Fleet
 
 
 @contextmanager
-def prepare_session(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
+def prepare_session(session: Session, path: Path, policy: TaskPolicy) -> Iterator[Session]:
     """Make a connected session ready for its task."""
     cluster = session.cluster
     session = replace(session, guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)))
     prepare = _prepare_managed if cluster.managed else _prepare_attached
     with ExitStack() as stack:
         try:
-            ready = stack.enter_context(prepare(session, duties))
+            ready = stack.enter_context(prepare(session, policy))
         except Problem:
             from ...operations.unfinished.in_store import report_from_store
 
@@ -46,56 +46,56 @@ def prepare_session(session: Session, path: Path, duties: Duties) -> Iterator[Se
 
 
 @contextmanager
-def _prepare_attached(session: Session, duties: Duties) -> Iterator[Session]:
+def _prepare_attached(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     """Prepare the session of an attached cluster, which has no certificate store and no records on its hosts."""
     from ...engine.installation.attached.session import find_attached
 
-    _guard_secrets(session, duties)
-    session = find_attached(session, for_change=duties.mode == "change")
-    with _hold_lock(session, duties) if duties.mode == "change" else nullcontext(session) as ready:
+    _guard_secrets(session, policy)
+    session = find_attached(session, for_change=policy.mode == "change")
+    with _hold_lock(session, policy) if policy.mode == "change" else nullcontext(session) as ready:
         yield ready
 
 
 @contextmanager
-def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
+def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     """Prepare the session of a cluster that we manage. After a change, complete its record on the hosts."""
     cluster = session.cluster
     ui = session.ui
-    is_change = duties.mode == "change"
-    if session.unreachable and duties.needs_all_hosts:
+    is_change = policy.mode == "change"
+    if session.unreachable and policy.needs_all_hosts:
         from ...operations.connect import unreachable_hosts
 
         raise unreachable_hosts.explain_unreachable(session)
-    _guard_secrets(session, duties)
-    get_records = _start_reading_records(session, duties)
-    session = refuse_foreign_hosts(session, duties)
+    _guard_secrets(session, policy)
+    get_records = _start_reading_records(session, policy)
+    session = refuse_foreign_hosts(session, policy)
     connections = MemberConnections(session.certs.tls_context, session.certs.login)
     with ExitStack() as stack:
         session = replace(
             session,
             contact=replace(session.contact, connections=connections),
-            client_hosts=cache(lambda: stack.enter_context(_connect_client_hosts(cluster, ui, duties.mode))),
+            client_hosts=cache(lambda: stack.enter_context(_connect_client_hosts(cluster, ui, policy.mode))),
         )
         if is_change:
             connections.open_ahead(cluster, session.fleet.hosts)
-            session = stack.enter_context(_hold_lock(session, duties))
+            session = stack.enter_context(_hold_lock(session, policy))
             session.guards.unedited()
         if any(node.interface or node.dns_name for node in cluster.nodes):
             from ...operations.connect.addresses import with_addresses
 
-            session = with_addresses(session, duties)
-        if duties.store is not StoreUse.UNCHECKED:
+            session = with_addresses(session, policy)
+        if policy.store is not StoreUse.UNCHECKED:
             from ...operations.team.store_check import check_store, read_records
 
-            records = read_records(session, duties) if is_change else get_records()
-            session = check_store(session, duties, records)
+            records = read_records(session, policy) if is_change else get_records()
+            session = check_store(session, policy, records)
         if is_change and session.journal:
             from ...engine.rollout.restore_state import note_at_login
             from ...operations.connect.takeover import with_ending
             from ...operations.team.recorder import Recorder
 
             recorder = Recorder(
-                session, with_ending(session, duties, note_at_login(session)), session.journal
+                session, with_ending(session, policy, note_at_login(session)), session.journal
             )
             yield recorder.guarded()
             recorder.finish()
@@ -103,31 +103,31 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
             yield session
 
 
-def _guard_secrets(session: Session, duties: Duties) -> None:
-    if duties.mode != "read":
+def _guard_secrets(session: Session, policy: TaskPolicy) -> None:
+    if policy.mode != "read":
         from ...operations.connect import git_secrets
 
         git_secrets.guard(session.cluster, session.ui)
 
 
-def _start_reading_records(session: Session, duties: Duties) -> Callable[[], Records]:
+def _start_reading_records(session: Session, policy: TaskPolicy) -> Callable[[], Records]:
     """Start reading the hosts' records, and return a function that gives them.
 
     If the store is shared and the task does not replace it, the records are read at once, and the local store is
     brought up to date. Otherwise two kinds of task get empty records: a change, which reads them later under the lock,
     and a task that does not check the store.
     """
-    catches_up = session.cluster.pki.shared and duties.store is not StoreUse.REPLACES
-    if not catches_up and (duties.mode == "change" or duties.store is StoreUse.UNCHECKED):
+    catches_up = session.cluster.pki.shared and policy.store is not StoreUse.REPLACES
+    if not catches_up and (policy.mode == "change" or policy.store is StoreUse.UNCHECKED):
         return Records
     from ...operations.team.store_check import read_records
 
     if not catches_up:
-        return start_in_background(read_records, session, duties).result
+        return start_in_background(read_records, session, policy).result
     from ...operations.team.shared_store import catch_up
 
-    records = read_records(session, duties)
-    catch_up(session, duties, records)
+    records = read_records(session, policy)
+    catch_up(session, policy, records)
     return lambda: records
 
 
@@ -163,17 +163,17 @@ def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
 
 
 @contextmanager
-def _hold_lock(session: Session, duties: Duties) -> Iterator[Session]:
+def _hold_lock(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     """Take the lock on every host. Unless the task needs them all, leave out hosts that cannot be locked."""
     from ...plan.journal import operator
     from ...remote.lock import hold, hold_most
 
     fleet = session.fleet
     tell = session.ui.tell
-    if duties.needs_all_hosts:
-        holding = hold(fleet, operator(), duties.task, tell=tell)
+    if policy.needs_all_hosts:
+        holding = hold(fleet, operator(), policy.task, tell=tell)
     else:
-        holding = hold_most(fleet, session.unreachable, operator(), duties.task, tell=tell)
+        holding = hold_most(fleet, session.unreachable, operator(), policy.task, tell=tell)
     with holding as lock:
         unreachable = {**session.unreachable, **lock.left_out}
         guards = replace(

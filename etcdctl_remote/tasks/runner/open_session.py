@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
-from ...engine.session.duties import Duties, StoreUse, looking, refuse_attached
+from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refuse_attached
 from ...engine.session.user_interface import UserInterface
 from ...errors import Interrupted, Problem, Unreachable, unwrapped
 from ...pki.keyring import Keyring, Passphrase
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 @Deferred
-def _prepare_session() -> Callable[[Session, Path, Duties], AbstractContextManager[Session]]:
+def _prepare_session() -> Callable[[Session, Path, TaskPolicy], AbstractContextManager[Session]]:
     from .checked_session import prepare_session
 
     return prepare_session
@@ -31,13 +31,13 @@ def _prepare_session() -> Callable[[Session, Path, Duties], AbstractContextManag
 @contextmanager
 def open_session(
     path: Path,
-    duties: Duties,
+    policy: TaskPolicy,
     *,
     ui: UserInterface | None = None,
     arguments: Mapping[str, object] | None = None,
     needs: Sequence[Callable[..., object]] = (),
 ) -> Iterator[Session]:
-    """Connect to all hosts of an inventory, and check them as the task's `duties` require.
+    """Connect to all hosts of an inventory, and check them as the task's `policy` requires.
 
     Those functions in `needs` that are `Deferred` are loaded while the logins wait for the network.
     """
@@ -45,11 +45,11 @@ def open_session(
 
     ui = ui or UserInterface()
     cluster = reader.load(path)
-    refuse_attached(cluster, duties.task)
+    refuse_attached(cluster, policy.task)
     with ExitStack() as stack:
-        read_only = duties.mode == "read"
+        read_only = policy.mode == "read"
         journal = (
-            None if read_only else stack.enter_context(_record_run(cluster, duties.task, arguments or {}, ui))
+            None if read_only else stack.enter_context(_record_run(cluster, policy.task, arguments or {}, ui))
         )
         # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
         keys = Keyring(cluster.pki.ca_key, ui.password)
@@ -74,7 +74,7 @@ def open_session(
         connected = Session(
             cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys, root_password=root_password)
         )
-        yield stack.enter_context(_prepare_session(connected, path, duties))
+        yield stack.enter_context(_prepare_session(connected, path, policy))
 
 
 @contextmanager
@@ -125,12 +125,12 @@ def changing_store(
     Hosts are contacted only for a shared store. That store is changed under the cluster's lock, and the hosts record
     its new file.
     """
-    duties = Duties(task, needs_all_hosts=False, writes_units=False, clients=None)
+    policy = TaskPolicy(task, needs_all_hosts=False, writes_units=False, clients=None)
     with ExitStack() as stack:
         session = None
         if reader.load(path).pki.shared and not arguments.get("dry_run"):
             try:
-                session = stack.enter_context(open_session(path, duties, ui=ui, arguments=arguments))
+                session = stack.enter_context(open_session(path, policy, ui=ui, arguments=arguments))
             except Unreachable as problem:
                 from ...operations.team.shared_store import not_shared
 
@@ -144,7 +144,7 @@ def changing_store(
 def catch_up(path: Path, ui: UserInterface) -> None:
     """Update the local store from the shared one, if there is one, for a task that reads the store before it connects."""
     if reader.load(path).pki.shared:
-        with open_session(path, looking("catch up", store=StoreUse.UNCHECKED), ui=ui):
+        with open_session(path, read_policy("catch up", store=StoreUse.UNCHECKED), ui=ui):
             pass
 
 
@@ -163,6 +163,6 @@ def fill_in_addresses(cluster: ClusterSpec, path: Path, ui: UserInterface) -> Cl
     """Fill in the addresses that only the hosts know. Contacts no host if all are known."""
     if all(node.address or node.dns_name for node in cluster.nodes):
         return cluster
-    duties = Duties("read addresses", "read", store=StoreUse.UNCHECKED)
-    with open_session(path, duties, ui=ui) as session:
+    policy = TaskPolicy("read addresses", "read", store=StoreUse.UNCHECKED)
+    with open_session(path, policy, ui=ui) as session:
         return session.cluster

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ...engine.session.duties import Duties, StoreUse, looking
+from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy
 from ...engine.session.user_interface import UserInterface
 from .deferred import Deferred
 from .flags import ShortFlagTask, choose_inventory, command
@@ -102,7 +102,7 @@ def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
 
 
 @Deferred
-def _perform() -> Callable[[Session, Consent, Duties, Operation], Plan]:
+def _perform() -> Callable[[Session, Consent, TaskPolicy, Operation], Plan]:
     from ...operations.connect.perform import perform
 
     return perform
@@ -127,13 +127,13 @@ def look(
 
     ui = user_interface(screen(output))
     with open_session(
-        choose_inventory(inventory), looking(task, store=store), ui=ui, needs=[operation]
+        choose_inventory(inventory), read_policy(task, store=store), ui=ui, needs=[operation]
     ) as session:
         return operation(session)
 
 
 def change(
-    duties: Duties,
+    policy: TaskPolicy,
     operation: Operation,
     flags: ChangeFlags,
     on_success: str | Callable[[Plan], str],
@@ -159,9 +159,9 @@ def change(
         ui = replace(user_interface(out, broadcast(numbers, canary)), canary=flags.canary)
         if quiet:
             ui = replace(ui, tell=lambda line: None, unfinished=None)
-        duties = replace(duties, mode="read") if flags.dry_run else duties
+        policy = replace(policy, mode="read") if flags.dry_run else policy
         arguments = {**flags.for_journal, **(journal_flags or {})}
-        with open_session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as session:
+        with open_session(path, policy, ui=ui, arguments=arguments, needs=[operation, _perform]) as session:
             followers = [numbers.follow, lambda shown: shown_notes.update(shown.notes)]
             if session.journal:
                 followers.append(session.journal.plan)
@@ -172,7 +172,7 @@ def change(
                 confirm=flags.confirm,
                 unedited=session.guards.unedited,
             )
-            plan = _perform(session, consent, duties, operation)
+            plan = _perform(session, consent, policy, operation)
             if _has_failed(plan, canary.report) and session.journal:
                 session.journal.exit = 1
     for part in ui.undone:

@@ -13,7 +13,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization as ser
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
-from etcdctl_remote.engine.session.duties import looking
+from etcdctl_remote.engine.session.task_policy import read_policy
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, Shape
 from etcdctl_remote.observed.state import HostState
@@ -282,7 +282,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
 
 
 def _around(cluster: Cluster, node: LabNode) -> HostState:
-    with open_session(cluster.lab.inventory, looking("look")) as opened:
+    with open_session(cluster.lab.inventory, read_policy("look")) as opened:
         return opened.observe().hosts[node.name]
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.verify import paths_to_observe
-from etcdctl_remote.engine.session.duties import looking
+from etcdctl_remote.engine.session.task_policy import read_policy
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
@@ -41,7 +41,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
     drive.must(lab, "backup.schedule", "--every", "6h", "-y")
     with (
         slow_line(lab, round_trip=0, down=1e9) as line,
-        open_session(lab.inventory, looking("test")) as opened,
+        open_session(lab.inventory, read_policy("test")) as opened,
     ):
         hosts = opened.fleet.hosts
         opened.observe()

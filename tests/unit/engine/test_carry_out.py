@@ -1,4 +1,4 @@
-"""The duties that every change of a cluster has, and that no task can leave out."""
+"""The checks that every change of a cluster gets, and that no task can leave out."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def test_a_plan_with_dangers_needs_the_name_and_its_json_says_so(run):
 
 
 def test_a_session_that_did_not_come_from_carry_out_executes_nothing(make_deployment):
-    """So a new task cannot skip the duties."""
+    """So a new task cannot skip the checks."""
     with pytest.raises(RuntimeError, match="outside `carry_out`"):
         Session.execute(make_deployment().session(), PLAN)
 

@@ -48,7 +48,7 @@ def ask(url: str, *in_use: Version) -> PublishedPatches:
 
 
 def test_site_without_newer_releases_gets_few_requests(site: Mirror) -> None:
-    publish(site, *map(versions.newest, versions.lines()))
+    publish(site, *map(versions.newest, versions.minor_versions()))
     assert ask(site.url) == PublishedPatches(site.url)
     assert site.asked == ["SHA256SUMS"] * 12
 

@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 from etcdctl_remote import scripts
-from etcdctl_remote.remote.privilege import NO_MORE, piece
+from etcdctl_remote.remote.sudo import NO_MORE, piece
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 

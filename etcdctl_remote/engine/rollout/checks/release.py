@@ -135,7 +135,7 @@ def unreleased_advice(link: str, release: str) -> str:
     line = ".".join(release.split(".")[:2])
     best = (
         f"etcd {versions.newest(line)}"
-        if line in versions.lines()
+        if line in versions.minor_versions()
         else "a released version of the same minor version"
     )
     return (

@@ -8,7 +8,7 @@ from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.inventory.setting_checks import relations
 
-LINES = [str(versions.newest(line)) for line in versions.lines()]
+LINES = [str(versions.newest(line)) for line in versions.minor_versions()]
 
 
 def errors(wish: dict[str, object], version: str) -> list[str]:

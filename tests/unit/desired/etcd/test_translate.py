@@ -12,7 +12,7 @@ from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
 
-NEWEST = [versions.newest(line) for line in versions.lines()]
+NEWEST = [versions.newest(line) for line in versions.minor_versions()]
 VALUES = {
     "bool": "true", "uint": 7, "int": 7, "duration": "5m", "retention": "5", "text": "a", "list": ["a"],
 }  # fmt: skip

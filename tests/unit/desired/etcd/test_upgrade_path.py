@@ -13,7 +13,7 @@ from etcdctl_remote.errors import Refused, UsageError
 
 RELEASES = [
     Version(3, int(line[2:]), patch)
-    for line in versions.lines()
+    for line in versions.minor_versions()
     for patch in range(versions.newest(line).patch + 1)
 ]
 PATCHES = {"3.4": (0, 23, 45), "3.5": (0, 16, 31, 32, 33), "3.6": (0, 10, 11, 14), "3.7": (0, 1)}
@@ -21,7 +21,7 @@ SAMPLE = [Version(3, int(line[2:]), patch) for line, patches in PATCHES.items() 
 
 
 def index(version: Version) -> int:
-    return versions.lines().index(version.line)
+    return versions.minor_versions().index(version.line)
 
 
 def hops(start: Version, stops: tuple[Version, ...]) -> list[tuple[Version, Version]]:

@@ -14,9 +14,9 @@ from etcdctl_remote.engine.rollout.restore_state import (
     read_note,
     refuse_task,
 )
-from etcdctl_remote.engine.session.duties import REBUILT, Duties, Job, rebuilding
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.task_policy import REBUILT, ClientUpdate, TaskPolicy, rebuild_policy
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.host.change_record import Author, HostRecord
@@ -118,7 +118,7 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
     with pytest.raises(
         Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
     ) as caught:
-        refuse_task(cluster_spec(), note, Duties(task))
+        refuse_task(cluster_spec(), note, TaskPolicy(task))
     assert caught.value.hint.startswith("run `start` to end it and keep the current data")
     assert "`restore --undo`" in caught.value.hint
 
@@ -133,18 +133,18 @@ def test_start_applies_no_auth_from_an_old_inventory(deployment, monkeypatch):
 
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
     note = f"{PAST.stamp} readdress\n"
-    for task in (rebuilding("restore", outdated=False), START, Duties("readdress")):
+    for task in (rebuild_policy("restore", outdated=False), START, TaskPolicy("readdress")):
         refuse_task(cluster_spec(), noting(note, note, note), task)
     with pytest.raises(Refused) as caught:
-        refuse_task(cluster_spec(), noting(note, note, note), Duties("deploy"))
+        refuse_task(cluster_spec(), noting(note, note, note), TaskPolicy("deploy"))
     assert caught.value.hint.startswith("run `readdress` to finish it")
-    refuse_task(cluster_spec(), noting(note, f"{PAST.stamp} readdress done\n", ""), Duties("deploy"))
-    refuse_task(cluster_spec(), noting("", "", ""), Duties("deploy"))
+    refuse_task(cluster_spec(), noting(note, f"{PAST.stamp} readdress done\n", ""), TaskPolicy("deploy"))
+    refuse_task(cluster_spec(), noting("", "", ""), TaskPolicy("deploy"))
 
 
-@pytest.mark.parametrize("ender", [START, Duties("readdress", ends_rebuild=True)])
+@pytest.mark.parametrize("ender", [START, TaskPolicy("readdress", ends_rebuild=True)])
 @pytest.mark.parametrize(
-    ("words", "job"), [("restore", REBUILT), ("readdress", Job()), ("readdress undone=ab", REBUILT)]
+    ("words", "job"), [("restore", REBUILT), ("readdress", ClientUpdate()), ("readdress undone=ab", REBUILT)]
 )
 def test_whoever_ends_a_rebuild_does_for_the_clients_what_that_rebuild_would(deployment, ender, words, job):
     note = noting(f"{PAST.stamp} {words} serving\n")

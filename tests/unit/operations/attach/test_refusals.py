@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory.model import AttachSpec
 from etcdctl_remote.engine.installation.attached.access import borrow
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
-from etcdctl_remote.engine.session.duties import Duties
+from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import BadInventory, Refused
 from etcdctl_remote.observed.host.unit_state import UnitConfig
@@ -51,7 +51,7 @@ def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
     path = tmp_path / "k8s.yaml"
     path.write_text(PLAIN + ATTACHED)
     for opening in (
-        open_session.open_session(path, Duties("destroy")),
+        open_session.open_session(path, TaskPolicy("destroy")),
         open_session.open_offline(path, "certs.init", {}, UserInterface()),
     ):
         with pytest.raises(Refused, match="another tool manages"), opening:

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.engine.change import ChangeRun
-from etcdctl_remote.engine.session.duties import upkeep
+from etcdctl_remote.engine.session.task_policy import upkeep_policy
 from etcdctl_remote.errors import CommandFailed, Failed
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.operations.compare.part import RevisionsPart
@@ -84,7 +84,7 @@ def test_health_fails_and_status_shows_the_revisions(with_empty_n3):
 
 def test_a_change_fails_afterwards_but_a_repair_only_for_a_member_that_it_started(with_empty_n3):
     def restart_one(node, *, repair):
-        return with_empty_n3._run(replace(upkeep("restart"), repairs_data=repair), restart, [node])
+        return with_empty_n3._run(replace(upkeep_policy("restart"), repairs_data=repair), restart, [node])
 
     assert restart_one("n2", repair=True)
     for node, repair in (("n2", False), ("n3", True)):

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
-from etcdctl_remote.engine.session.duties import Duties, StoreUse, looking
+from etcdctl_remote.engine.session.task_policy import StoreUse, TaskPolicy, read_policy
 from etcdctl_remote.errors import NotOurs, TimedOut
 from etcdctl_remote.operations.connect.ownership_checks import refuse_foreign_hosts
 from etcdctl_remote.pki.store import Store
@@ -51,7 +51,7 @@ def test_hosts_of_another_installation_are_refused(
         CannedHost("n1", {"observe": answer}), CannedHost("n2", {"observe": TimedOut("n2: late")})
     )
     with pytest.raises(NotOurs) as caught:
-        refuse_foreign_hosts(opened, Duties("deploy", needs_all_hosts=not partial))
+        refuse_foreign_hosts(opened, TaskPolicy("deploy", needs_all_hosts=not partial))
     assert says in caught.value.hosts["n1"]
     assert way in caught.value.hint
     assert "disable" not in str(caught.value)
@@ -61,11 +61,11 @@ def test_hosts_of_another_installation_are_refused(
 def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: Answer) -> None:
     mine = CannedHost("n1", {"observe": other})
     theirs = CannedHost("n2", {"observe": FOREIGN})
-    opened = refuse_foreign_hosts(fake_session(mine, theirs), looking("status"))
+    opened = refuse_foreign_hosts(fake_session(mine, theirs), read_policy("status"))
     assert set(opened.fleet.hosts) == {"n1"}
     assert "etcd 3.5.30 from another installation" in opened.unreachable["n2"].message
     with pytest.raises(NotOurs) as caught:
-        refuse_foreign_hosts(fake_session(mine, theirs), Duties("deploy"))
+        refuse_foreign_hosts(fake_session(mine, theirs), TaskPolicy("deploy"))
     assert set(caught.value.hosts) == {"n2"}
 
 
@@ -77,13 +77,13 @@ def test_silent_blank_or_unreadable_hosts_are_not_refused_as_foreign() -> None:
         for number, answer in enumerate((member("demo"), unhealthy, torn, BLANK), 1)
     ]
     opened = fake_session(*hosts, spec=cluster_spec(4))
-    assert refuse_foreign_hosts(opened, Duties("deploy")) is opened
+    assert refuse_foreign_hosts(opened, TaskPolicy("deploy")) is opened
 
 
 def test_other_etcd_with_different_unit_paths_and_ports_is_tolerated() -> None:
     beside = command_result(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
     opened = fake_session(CannedHost("n1", {"observe": beside}))
-    assert refuse_foreign_hosts(opened, Duties("deploy")) is opened
+    assert refuse_foreign_hosts(opened, TaskPolicy("deploy")) is opened
 
 
 def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: Path) -> None:
@@ -101,7 +101,7 @@ def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: 
         CannedHost("n1", {"observe": host}), CannedHost("n2", {"observe": BLANK}), spec=spec
     )
     with pytest.raises(NotOurs, match="demo was not deployed with the certificates in certs/demo") as caught:
-        refuse_foreign_hosts(opened, looking("status"))
+        refuse_foreign_hosts(opened, read_policy("status"))
     first = caught.value.hint.split("`")[1]
     assert first == "certs.restore --from-hosts"
-    assert refuse_foreign_hosts(opened, looking("certs.restore", store=StoreUse.REPLACES)) is opened
+    assert refuse_foreign_hosts(opened, read_policy("certs.restore", store=StoreUse.REPLACES)) is opened

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from etcdctl_remote.engine.carry_out import carry_out
-from etcdctl_remote.engine.session.duties import Duties
 from etcdctl_remote.engine.session.session import Guards, Session
+from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.auth import node_users
@@ -62,7 +62,7 @@ class Run:
         session.contact.listening["n1"] = HostState("n1", scheduled=True)
         guards = Guards(record_change=lambda: self.events.append("record"))
         consent = unattended_consent(self.shown, dry_run=dry_run)
-        return perform(replace(session, guards=guards), consent, Duties("deploy"), operation)
+        return perform(replace(session, guards=guards), consent, TaskPolicy("deploy"), operation)
 
     def execute(self, session, plan):
         session.guards.confirmed.admit(plan)

@@ -33,10 +33,10 @@ def events() -> list[Event]:
 @pytest.fixture
 def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) -> Try:
     """Return a function that tries a backup whose test restore has a given outcome."""
-    want = desired_cluster(tmp_path)
+    desired = desired_cluster(tmp_path)
     (tmp_path / "x.db").touch()
-    blank = blank_world(want).observe()
-    live = deployed_world(want).observe()
+    blank = blank_world(desired).observe()
+    live = deployed_world(desired).observe()
 
     def run(
         ends: Manifest | Problem,
@@ -54,10 +54,12 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
 
         monkeypatch.setattr(DrillSite, "restore", restore)
         monkeypatch.setattr(DrillSite, "possible", True)
-        now: ClusterState = live if running else blank
+        state: ClusterState = live if running else blank
         session = replace(fake_session(), ui=UserInterface(listen=events.append))
-        site = DrillSite(session, now, want.cluster.version)
-        return trial_restore(site, FetchedBackup(tmp_path / "x.db", "x.db", known, doubt=doubt), dry_run=dry_run)
+        site = DrillSite(session, state, desired.cluster.version)
+        return trial_restore(
+            site, FetchedBackup(tmp_path / "x.db", "x.db", known, doubt=doubt), dry_run=dry_run
+        )
 
     return run
 
@@ -65,9 +67,9 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
 def test_backup_that_does_not_match_its_manifest_is_refused(trial: Try) -> None:
     known = manifest()
     assert known.content
-    for found in (trial(known, known), trial(known, replace(known, content=None)), trial(known)):
-        assert found
-        assert found.content == known.content
+    for result in (trial(known, known), trial(known, replace(known, content=None)), trial(known)):
+        assert result
+        assert result.content == known.content
     for lie in (
         replace(known.content, keys=57),
         replace(known.content, revision=1),

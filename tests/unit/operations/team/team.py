@@ -11,7 +11,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.engine.session.duties import Duties
+from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.operations.team import by_certificates, shared_store
 from etcdctl_remote.operations.team.recorder import Recorder
@@ -23,7 +23,7 @@ from etcdctl_remote.tasks.deploy import DEPLOY
 from tests.simulation.fake_hosts import LocalHost, fake_session
 
 NODES = {f"n{number}": f"192.0.2.{number}" for number in (1, 2, 3)}
-RENEW = Duties("rotate-certs", writes_units=False)
+RENEW = TaskPolicy("rotate-certs", writes_units=False)
 
 
 @dataclass
@@ -53,22 +53,22 @@ class OperatorFolder:
             session, access=replace(session.access, proven=True), ui=UserInterface(warn=self.warnings.append)
         )
 
-    def session(self, duties=DEPLOY, hosts=NODES):
+    def session(self, policy=DEPLOY, hosts=NODES):
         session = self.connected(hosts)
-        records = read_records(session, duties)
+        records = read_records(session, policy)
         if session.cluster.pki.shared:
-            shared_store.catch_up(session, duties, records)
-        return check_store(session, duties, records)
+            shared_store.catch_up(session, policy, records)
+        return check_store(session, policy, records)
 
     @contextmanager
-    def changing(self, duties=DEPLOY, hosts=NODES):
-        session = self.session(duties, hosts)
-        recorder = Recorder(session, duties, Journal(beside(session.cluster.source)))
+    def changing(self, policy=DEPLOY, hosts=NODES):
+        session = self.session(policy, hosts)
+        recorder = Recorder(session, policy, Journal(beside(session.cluster.source)))
         yield recorder.guarded()
         recorder.finish()
 
-    def renew(self, duties=RENEW, hosts=NODES):
-        with self.changing(duties, hosts) as session:
+    def renew(self, policy=RENEW, hosts=NODES):
+        with self.changing(policy, hosts) as session:
             self.install(session, session.certs.prepare(Due(force=True)))
 
     def renew_without_record(self, only=None):

@@ -12,9 +12,9 @@ WIDER = {"clients": {"app": {"prefix": ["/a/", "/b/"]}}}
 READER = {"clients": {"app": {"prefix": "/a/", "access": "read"}}}
 
 
-def reverts(folder, duties=DEPLOY):
+def reverts(folder, policy=DEPLOY):
     return {
-        each.key: each.changes_access for each in reverted_by_task(duties, unseen_changes(folder.session()))
+        each.key: each.changes_access for each in reverted_by_task(policy, unseen_changes(folder.session()))
     }
 
 

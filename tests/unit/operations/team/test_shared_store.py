@@ -10,7 +10,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization as keys
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from etcdctl_remote.engine.session.duties import Duties, Job
+from etcdctl_remote.engine.session.task_policy import ClientUpdate, TaskPolicy
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.certificates.issue import issue
@@ -191,7 +191,7 @@ def test_only_a_replacement_from_before_a_removal_is_incomplete(first, recipient
 def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, second, recipients):
     cron = first.copy("cron")
     first.write(pki=sharing(recipients[0])).deploy()
-    cron.renew(Duties("rotate-certs", clients=Job(sets_auth=True, new_passwords=True)))
+    cron.renew(TaskPolicy("rotate-certs", clients=ClientUpdate(sets_auth=True, new_passwords=True)))
     with pytest.raises(UsageError, match="cannot decrypt"):
         decrypt(newest(first).read_bytes(), "store", second.path / "identity")
     assert first.certificates == cron.certificates

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.engine.session.duties import BackupRecord, looking, rebuilding, upkeep
+from etcdctl_remote.engine.session.task_policy import BackupRecord, read_policy, rebuild_policy, upkeep_policy
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.pki.generation import Due, Formed
 from tests.shells import runs
@@ -34,11 +34,11 @@ def assert_outdated(
 @runs("record/read", "record/write")
 def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
     first.renew()
-    with old.changing(upkeep("restart")) as session:
+    with old.changing(upkeep_policy("restart")) as session:
         session.guards.record_change()
     assert_outdated(old)
     assert first.session().records.last.by.task == "restart"
-    assert old.session(looking("status")).certs.load() is None
+    assert old.session(read_policy("status")).certs.load() is None
 
 
 def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first, old):
@@ -111,7 +111,7 @@ def test_the_manifest_objects_in_place_of_lost_hosts(first, old, past):
     backup = BackupRecord("demo.db", first.session().records.last.encode(), proven=True)
     for node in lost:
         shutil.rmtree(first.on(node, "/"))
-    restore = rebuilding("restore", outdated=False, backup=backup)
+    restore = rebuild_policy("restore", outdated=False, backup=backup)
     assert not first.session(restore).access.behind
     with pytest.raises(Refused, match="--outdated"):
         old.session(restore)
@@ -121,7 +121,7 @@ def test_upkeep_from_an_old_copy_does_not_choose_the_first_recorded_state(first,
     for node in NODES:
         first.on(node).unlink()
     (first.path / "certs/demo/passwords.key").write_text("{}")
-    with old.changing(upkeep("defrag")) as session:
+    with old.changing(upkeep_policy("defrag")) as session:
         session.guards.record_change()
     assert not first.session().access.behind
 

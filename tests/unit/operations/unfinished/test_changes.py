@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from etcdctl_remote.desired.inventory import editing
-from etcdctl_remote.engine.session.duties import Duties
+from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, Unreachable
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
@@ -168,6 +168,9 @@ def test_a_refusal_at_login_lists_what_the_store_knows(make_deployment):
         ui=UserInterface(unfinished=reported.extend),
         unreachable={"n1": Unreachable("n1: no route")},
     )
-    with pytest.raises(Unreachable), prepare_session(session, deployment.cluster.source, Duties("deploy")):
+    with (
+        pytest.raises(Unreachable),
+        prepare_session(session, deployment.cluster.source, TaskPolicy("deploy")),
+    ):
         pass
     assert [change.code for change in reported] == ["ca-replacement-unfinished"]

@@ -15,7 +15,7 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.engine.session.duties import Duties, Mode, looking, upkeep
+from etcdctl_remote.engine.session.task_policy import Mode, TaskPolicy, read_policy, upkeep_policy
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
 from etcdctl_remote.operations.connect import interface_addresses
@@ -55,7 +55,7 @@ def entries(path: Path) -> list[dict[str, Any]]:
 def test_unreachable_hosts_are_journaled(inventory: Path, mode: Mode) -> None:
     with (
         pytest.raises(Unreachable) as caught,
-        open_session(inventory, Duties("deploy", mode), arguments={"yes": True}),
+        open_session(inventory, TaskPolicy("deploy", mode), arguments={"yes": True}),
     ):
         pytest.fail("no host is there")
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
@@ -68,14 +68,14 @@ def test_unreachable_hosts_are_journaled(inventory: Path, mode: Mode) -> None:
 
 def test_reading_leaves_no_trace(inventory: Path) -> None:
     before = {path.name for path in inventory.parent.iterdir()}
-    with pytest.raises(Unreachable), open_session(inventory, Duties("plan", "read")):
+    with pytest.raises(Unreachable), open_session(inventory, TaskPolicy("plan", "read")):
         pytest.fail("no host is there")
     assert {path.name for path in inventory.parent.iterdir()} == before
 
 
 def test_partial_sessions_go_on(inventory: Path) -> None:
     """`health` and `status` must report unreachable hosts instead of failing on them."""
-    with open_session(inventory, looking("health")) as opened:
+    with open_session(inventory, read_policy("health")) as opened:
         assert set(opened.unreachable) == {"n1", "n2", "n3"}
         assert not opened.fleet.hosts
 
@@ -94,7 +94,7 @@ def test_descriptors_of_the_program_are_no_passphrase(
         return fleet(CannedHost("n1"), CannedHost("n2"), CannedHost("n3")), {}
 
     monkeypatch.setattr(Fleet, "connect", connect)
-    with open_session(inventory, Duties("rotate-certs", "read")) as opened:
+    with open_session(inventory, TaskPolicy("rotate-certs", "read")) as opened:
         assert opened.access.keys is not None
         with pytest.raises(UsageError, match=f"file descriptor {number}: Bad file descriptor"):
             opened.access.keys.passphrase.get("of the CA")
@@ -126,9 +126,9 @@ def test_partial_change_leaves_out_hosts_that_cannot_be_locked(
     unhealthy = Lockable("n1", {"take the lock": LoginFailed("n1: sudo does not let ops")})
     connected = fleet(unhealthy, Lockable("n2"), Lockable("n3"))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
-    with pytest.raises(LoginFailed), open_session(inventory, Duties("stop")):
+    with pytest.raises(LoginFailed), open_session(inventory, TaskPolicy("stop")):
         pytest.fail("a stop needs every node")
-    with open_session(inventory, upkeep("start")) as opened:
+    with open_session(inventory, upkeep_policy("start")) as opened:
         assert list(opened.fleet.hosts) == ["n2", "n3"]
         assert {name: str(why) for name, why in opened.unreachable.items()} == {
             "n1": "n1: sudo does not let ops"
@@ -147,18 +147,18 @@ def test_inventory_edited_before_the_lock_was_taken_is_refused(
     new = INVENTORY.replace("  n3: {address: 10.0.0.3, host: 127.0.0.3}\n", "")
     with (
         pytest.raises(Refused, match="was edited while"),
-        open_session(inventory, Duties("add-node")),
+        open_session(inventory, TaskPolicy("add-node")),
     ):
         pytest.fail("it would add the node that was just removed")
     new = f"{new}# mine\n"
-    with open_session(inventory, Duties("deploy")):
+    with open_session(inventory, TaskPolicy("deploy")):
         pass
 
 
 def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
     path = tmp_path / "inventory.yaml"
     path.write_text("cluster: 7\n")
-    with pytest.raises(UsageError), open_session(path, Duties("deploy")):
+    with pytest.raises(UsageError), open_session(path, TaskPolicy("deploy")):
         pytest.fail("it is broken")
     assert not beside(path).exists()
 
@@ -289,7 +289,7 @@ def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch
     inventory.write_text(re.sub(r"address: 10.0.0.[12]", "interface: wg0", INVENTORY))
     connected = fleet(prints("n1"), prints("n2"), CannedHost("n3"))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
-    with pytest.raises(UsageError) as caught, open_session(inventory, Duties("deploy", "read")):
+    with pytest.raises(UsageError) as caught, open_session(inventory, TaskPolicy("deploy", "read")):
         pytest.fail("a deploy needs every node")
     assert set(caught.value.hosts) == {"n1", "n2"}
     assert caught.value.hint.count("`ip addr`") == 1
@@ -306,12 +306,12 @@ def test_a_host_cannot_take_the_address_of_another(
     same = FIRST if theirs == "n3" else FIRST.replace("10.8.0.11", theirs)
     connected = fleet(CannedHost("n1"), prints("n2", same), prints("n3", FIRST))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
-    with open_session(inventory, looking("health")) as opened:
+    with open_session(inventory, read_policy("health")) as opened:
         assert list(opened.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
         assert f"which belongs to {'n3' if theirs == 'n3' else 'n1'}" in opened.unreachable["n2"].message
     with (
         pytest.raises(Failed, match="reports the address"),
-        open_session(inventory, Duties("deploy", "read")),
+        open_session(inventory, TaskPolicy("deploy", "read")),
     ):
         pytest.fail("a deploy needs every node")
 
@@ -321,11 +321,11 @@ def test_a_node_without_its_interface_is_left_out(inventory: Path, monkeypatch: 
     inventory.write_text(text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,"))
     connected = fleet(CannedHost("n1"), prints("n2"), prints("n3", FIRST))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
-    with open_session(inventory, looking("health")) as opened:
+    with open_session(inventory, read_policy("health")) as opened:
         assert list(opened.fleet.hosts) == ["n1", "n3"]
         assert list(opened.unreachable) == ["n2"]
         assert isinstance(opened.unreachable["n2"], Failed), "an interface that is down is no wrong argument"
         assert "wg0 does not exist" in opened.unreachable["n2"].message
         assert [node.address for node in opened.cluster.nodes] == ["10.0.0.1", None, "10.8.0.11"]
-    with pytest.raises(UsageError), open_session(inventory, Duties("deploy", "read")):
+    with pytest.raises(UsageError), open_session(inventory, TaskPolicy("deploy", "read")):
         pytest.fail("a deploy needs every node")

@@ -41,7 +41,7 @@ class StoreUse(Enum):
 
 
 @dataclass(frozen=True)
-class Job:
+class ClientUpdate:
     """What a task does for the clients, after its own plan."""
 
     sets_auth: bool = False
@@ -57,7 +57,7 @@ class Job:
     """The node that the task removes."""
 
 
-REBUILT = Job(sets_auth=True, rebuilds=True)
+REBUILT = ClientUpdate(sets_auth=True, rebuilds=True)
 """What the clients need after etcd's data was replaced."""
 
 
@@ -71,7 +71,7 @@ class BackupRecord:
 
 
 @dataclass(frozen=True)
-class Duties:
+class TaskPolicy:
     """The description of one task."""
 
     task: str
@@ -82,7 +82,7 @@ class Duties:
     store: StoreUse = StoreUse.INSTALLS
     writes_units: bool = True
     """Whether the task may apply the inventory's settings to a member."""
-    clients: Job | None = Job()
+    clients: ClientUpdate | None = ClientUpdate()
     """What the task does for the clients; None if it leaves them alone."""
     keeps_schedule: bool = True
     """Whether the task brings the nodes' backup schedule up to date, if they have one."""
@@ -124,9 +124,9 @@ class Duties:
         return self.clients is not None and self.clients.sets_auth
 
 
-def upkeep(task: str) -> Duties:
+def upkeep_policy(task: str) -> TaskPolicy:
     """Describe a change that installs nothing from this folder, and needs only a majority of the hosts."""
-    return Duties(
+    return TaskPolicy(
         task,
         needs_all_hosts=False,
         store=StoreUse.CONNECTS,
@@ -136,14 +136,14 @@ def upkeep(task: str) -> Duties:
     )
 
 
-def looking(task: str, mode: Mode = "read", store: StoreUse = StoreUse.OPTIONAL) -> Duties:
+def read_policy(task: str, mode: Mode = "read", store: StoreUse = StoreUse.OPTIONAL) -> TaskPolicy:
     """Describe a task that leaves the cluster as it is."""
-    return replace(upkeep(task), mode=mode, store=store)
+    return replace(upkeep_policy(task), mode=mode, store=store)
 
 
-def rebuilding(task: str, *, outdated: bool, backup: BackupRecord | None = None) -> Duties:
+def rebuild_policy(task: str, *, outdated: bool, backup: BackupRecord | None = None) -> TaskPolicy:
     """Describe a task that gives all members other data."""
-    return Duties(
+    return TaskPolicy(
         task,
         clients=REBUILT,
         needs_users=False,

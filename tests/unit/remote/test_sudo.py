@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.errors import LoginFailed
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.remote.privilege import Mode, SudoPassword, line, script
+from etcdctl_remote.remote.sudo import Mode, SudoPassword, line, script
 from etcdctl_remote.values.secret import Secret
 
 MODES: tuple[Mode, ...] = ("plain", "free", "password")
