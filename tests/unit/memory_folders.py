@@ -15,7 +15,7 @@ MEMORY = Path("/dev/shm")
 def in_memory(otherwise: Path) -> Iterator[Path]:
     """Yield an empty directory in memory, or `otherwise` if this machine has no such file system."""
     if os.access(MEMORY, os.W_OK | os.X_OK):
-        with tempfile.TemporaryDirectory(dir=MEMORY) as made:
-            yield Path(made)
+        with tempfile.TemporaryDirectory(dir=MEMORY) as folder:
+            yield Path(folder)
     else:
         yield otherwise

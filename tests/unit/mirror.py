@@ -36,13 +36,13 @@ class Mirror:
     logins: list[str | None] = field(default_factory=list)
     """The credentials that each request came with."""
 
-    def _let_in(self, request: BaseHTTPRequestHandler) -> bool:
+    def _is_authorized(self, request: BaseHTTPRequestHandler) -> bool:
         header = "Proxy-Authorization" if self.proxy else "Authorization"
         self.logins.append(request.headers.get(header))
         return not self.login or self.logins[-1] == f"Basic {b64encode(self.login.encode()).decode()}"
 
     def answer(self, request: BaseHTTPRequestHandler) -> None:
-        if not self._let_in(request):
+        if not self._is_authorized(request):
             request.send_error(407 if self.proxy else self.denial)
             return
         self.asked.append(request.path.rpartition("/")[2])

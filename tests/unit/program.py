@@ -27,20 +27,20 @@ Done = subprocess.CompletedProcess[str]
 
 def environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
     """Return this process's environment without the program's own variables, which could select an inventory."""
-    kept = {
+    inherited = {
         name: value
         for name, value in os.environ.items()
         if not name.startswith(("ETCDCTL_REMOTE", "ETCDCTLREMOTE"))
     }
-    return {**kept, "PYTHONPATH": str(ROOT), "COLUMNS": "200", **(extra or {})}
+    return {**inherited, "PYTHONPATH": str(ROOT), "COLUMNS": "200", **(extra or {})}
 
 
 def start(
     *words: str, folder: Path, env: Mapping[str, str] | None = None, program: Sequence[str] = LOADED
 ) -> subprocess.Popen[str]:
     """Start the program in a folder."""
-    begin = ForkedProcess if program == LOADED else subprocess.Popen
-    return begin(
+    popen = ForkedProcess if program == LOADED else subprocess.Popen
+    return popen(
         [*program, *words], cwd=folder, env=environment(env), text=True,
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
     )  # fmt: skip

@@ -2,9 +2,9 @@
 
 A text is recognised by where it comes from: a field such as `title` or `hint`, the `str()` of a step or of one of our
 errors, a journal entry's text, a constant that is also part of a message, or a local name that was given one of these.
-What other programs print is none of them.
+The output of other programs does not count as such a text.
 
-Asking whether two whole texts are the same, so as to say nothing twice, is allowed: rewording changes both alike.
+Comparing two whole texts to avoid printing a duplicate is allowed, because rewording changes both alike.
 """
 
 from __future__ import annotations
@@ -49,21 +49,23 @@ class Use:
     code: str
 
 
-def uses(sources: Mapping[str, str]) -> list[Use]:
-    """Search the modules of one program, given by their names."""
+def find_uses(sources: Mapping[str, str]) -> list[Use]:
+    """Search the modules of one program. `sources` maps each module's name to its code."""
     trees = {name: tree_of(source) for name, source in sources.items()}
-    errors = _errors(trees.values())
+    errors = _error_classes(trees.values())
     sentences = {name: _sentences(tree) for name, tree in trees.items()}
-    others = {name for module, tree in trees.items() for name in _constants(tree) - sentences[module]}
-    everywhere = set().union(*sentences.values()) - others
-    found = []
+    other_constants = {
+        name for module, tree in trees.items() for name in _constants(tree) - sentences[module]
+    }
+    shared_sentences = set().union(*sentences.values()) - other_constants
+    dependent_uses = []
     for module, tree in trees.items():
         for name, code in _definitions(tree):
-            scope = Scope(code, errors, sentences[module] | everywhere)
+            scope = Scope(code, errors, sentences[module] | shared_sentences)
             for node in find_all(code, ast.Compare, ast.Call, ast.Subscript, ast.Match):
                 if scope.reads(node):
-                    found.append(Use(module, name, node.lineno, ast.unparse(node)))
-    return found
+                    dependent_uses.append(Use(module, name, node.lineno, ast.unparse(node)))
+    return dependent_uses
 
 
 class Scope:
@@ -72,10 +74,12 @@ class Scope:
     def __init__(self, code: ast.AST, errors: set[str], sentences: set[str]) -> None:
         self.sentences = sentences
         self.texts = set(NAMES)
-        self.printable = PRINTABLE | set(_caught(code, errors))
-        bound = list(_bindings(code))
-        while more := {name for name, value in bound if name not in self.texts and self.is_text(value)}:
-            self.texts |= more
+        self.printable = PRINTABLE | set(_caught_errors(code, errors))
+        bindings = list(_bindings(code))
+        while new_texts := {
+            name for name, value in bindings if name not in self.texts and self.is_text(value)
+        }:
+            self.texts |= new_texts
 
     def is_text(self, node: ast.AST) -> bool:
         match node:
@@ -97,41 +101,43 @@ class Scope:
                 return self.is_text(value)
             case ast.BoolOp(values=parts) | ast.JoinedStr(parts):
                 return any(map(self.is_text, parts))
-            case ast.IfExp(body=one, orelse=other) | ast.BinOp(one, ast.Add(), other):
-                return self.is_text(one) or self.is_text(other)
+            case ast.IfExp(body=left, orelse=right) | ast.BinOp(left, ast.Add(), right):
+                return self.is_text(left) or self.is_text(right)
         return False
 
     def reads(self, node: ast.AST) -> bool:
-        """Whether this compares, searches or cuts a text."""
+        """Whether the expression compares, searches or cuts a text."""
         match node:
             case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
-                return self._one_text(right) or self._against_words(left, right)
+                return self._is_single_text(right) or self._compares_with_fixed_text(left, right)
             case ast.Compare(left, [ast.Eq() | ast.NotEq()], [right]):
-                return self._against_words(left, right)
+                return self._compares_with_fixed_text(left, right)
             case ast.Call(ast.Attribute(value, method), arguments) if method in METHODS or method in PATTERNS:
-                return self._one_text(value) or any(map(self._one_text, arguments))
+                return self._is_single_text(value) or any(map(self._is_single_text, arguments))
             case ast.Subscript(value, ast.Slice()):
-                return self._one_text(value)
+                return self._is_single_text(value)
             case ast.Match(subject, cases):
                 return self.is_text(subject) and any(isinstance(c.pattern, ast.MatchValue) for c in cases)
         return False
 
-    def _one_text(self, node: ast.AST) -> bool:
+    def _is_single_text(self, node: ast.AST) -> bool:
         return self.is_text(node) and name_of(node) not in COLLECTIONS
 
-    def _against_words(self, left: ast.AST, right: ast.AST) -> bool:
+    def _compares_with_fixed_text(self, left: ast.AST, right: ast.AST) -> bool:
         if any(name_of(side) in self.sentences for side in (left, right)):
             return True
-        return (self.is_text(left) and _words(right)) or (self.is_text(right) and _words(left))
+        return (self.is_text(left) and _is_fixed_text(right)) or (
+            self.is_text(right) and _is_fixed_text(left)
+        )
 
 
-def _words(node: ast.AST) -> bool:
+def _is_fixed_text(node: ast.AST) -> bool:
     """Whether an expression is a literal text, a constant or a call."""
     match node:
         case ast.Constant(str(text)):
             return bool(text)
         case ast.Tuple(parts) | ast.List(parts) | ast.Set(parts):
-            return any(map(_words, parts))
+            return any(map(_is_fixed_text, parts))
     return isinstance(node, ast.JoinedStr | ast.Call) or name_of(node).isupper()
 
 
@@ -156,19 +162,24 @@ def _bindings(code: ast.AST) -> Iterator[tuple[str, ast.AST]]:
                     yield last.id, value
 
 
-def _caught(code: ast.AST, errors: set[str]) -> Iterator[str]:
+def _caught_errors(code: ast.AST, errors: set[str]) -> Iterator[str]:
     for node in find_all(code, ast.ExceptHandler):
         if node.name and errors & set(map(name_of, ast.walk(node.type))):
             yield node.name
 
 
-def _errors(trees: Iterable[ast.Module]) -> set[str]:
+def _error_classes(trees: Iterable[ast.Module]) -> set[str]:
     """Return the names of `Problem` and all its subclasses."""
     classes = [node for tree in trees for node in find_all(tree, ast.ClassDef)]
-    found = {"Problem"}
-    while more := {each.name for each in classes if found & set(map(name_of, each.bases))} - found:
-        found |= more
-    return found
+    error_names = {"Problem"}
+    while (
+        subclasses := {
+            definition.name for definition in classes if error_names & set(map(name_of, definition.bases))
+        }
+        - error_names
+    ):
+        error_names |= subclasses
+    return error_names
 
 
 def _constants(tree: ast.Module) -> set[str]:
@@ -178,14 +189,14 @@ def _constants(tree: ast.Module) -> set[str]:
 
 def _sentences(tree: ast.Module) -> set[str]:
     """Return the names of the prose constants that the module formats into a text, returns, yields or assigns."""
-    saying = find_all(tree, ast.FormattedValue, ast.Return, ast.Yield, ast.Assign)
-    said = {name_of(node.value) for node in saying if node.value}
-    plain = (
+    usages = find_all(tree, ast.FormattedValue, ast.Return, ast.Yield, ast.Assign)
+    used_names = {name_of(node.value) for node in usages if node.value}
+    constants = (
         node for node in tree.body if isinstance(node, ast.Assign) and isinstance(node.value, ast.Constant)
     )
-    return said & {name_of(node.targets[0]) for node in plain if _prose(node.value.value)}
+    return used_names & {name_of(node.targets[0]) for node in constants if _is_prose(node.value.value)}
 
 
-def _prose(text: object) -> bool:
+def _is_prose(text: object) -> bool:
     """Whether a value is a text of several words, and neither shell code nor a format."""
     return isinstance(text, str) and " " in text.strip() and not set(text) & set("\n$=\\")

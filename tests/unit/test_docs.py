@@ -18,26 +18,26 @@ from tests.unit.printed_strings import strings
 
 ROOT = Path(__file__).resolve().parents[2]
 TASKS = tuple(sorted(namespace.task_names))
-CONTEXTS = {each.name: each for each in namespace.to_contexts()}
+CONTEXTS = {context.name: context for context in namespace.to_contexts()}
 OWN_NAMES = {name: own for own, aliases in namespace.task_names.items() for name in (own, *aliases)}
 
 
 def documents() -> tuple[Path, ...]:
     """List the Markdown files that git tracks or does not ignore."""
-    listed = subprocess.run(
+    git_files = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"],
         cwd=ROOT,
         capture_output=True,
         text=True,
         check=False,
     )
-    names = [name for name in listed.stdout.split("\0") if name]
-    found = [ROOT / name for name in names] or [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]
-    return tuple(sorted(path for path in found if path.is_file()))
+    names = [name for name in git_files.stdout.split("\0") if name]
+    paths = [ROOT / name for name in names] or [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]
+    return tuple(sorted(path for path in paths if path.is_file()))
 
 
 def keys(model: type[BaseModel], prefix: str = "") -> Iterator[str]:
-    """Name every key of the inventory as the manual writes it: `ssh.user`, `nodes.<name>.address`."""
+    """Yield every key of the inventory as the manual writes it: `ssh.user`, `nodes.<name>.address`."""
     for name, field in model.model_fields.items():
         yield prefix + (field.alias or name)
         if prefix:
@@ -48,12 +48,12 @@ def keys(model: type[BaseModel], prefix: str = "") -> Iterator[str]:
 
 
 def rows(text: str) -> set[str]:
-    """Take the first cell of every table row that begins with code."""
+    """Return the first cell of every table row that begins with code."""
     return set(re.findall(r"^\| `([^`]+)` \|", text, re.M))
 
 
 def anchors(path: Path) -> set[str]:
-    """Name the headings of a file as GitHub makes anchors of them."""
+    """Return the anchors that GitHub makes of a file's headings."""
     prose = re.sub(r"^```.*?^```", "", path.read_text("utf-8"), flags=re.M | re.S)
     titles = re.findall(r"^#+ (.+)$", prose, re.M)
     return {re.sub(r"[^\w\- ]", "", title.lower()).strip().replace(" ", "-") for title in titles}
@@ -78,7 +78,7 @@ def manual(name):
 
 
 def flags(task):
-    """Spell the flags of a task in every way that the command line accepts."""
+    """Return every accepted spelling of a task's flags, and the task's parser context."""
     context = CONTEXTS[task]
     return {*context.flags, *context.flags.aliases, *context.inverse_flags}, context
 
@@ -116,7 +116,7 @@ def commands(text):
 
 @pytest.mark.parametrize("path", documents(), ids=lambda path: str(path.relative_to(ROOT)))
 def test_commands_in_pages_have_real_tasks_and_flags(path):
-    """Operators copy them."""
+    """Operators copy these commands."""
     for task, rest in commands(path.read_text("utf-8")):
         accepted, _ = flags(OWN_NAMES[task])
         assert set(re.findall(r" (--?[a-z][\w-]*)", rest)) <= accepted | {"--help", "--debug"}, task + rest
@@ -127,12 +127,14 @@ def test_commands_to_paste_have_no_comments(path):
     """At its prompt, zsh takes a comment for arguments. A block that begins with `#!` is a file."""
     blocks = re.findall(r"^ *```(\w*)\n(.*?)^ *```", path.read_text("utf-8"), re.M | re.S)
     typed = [text for kind, text in blocks if kind in ("", "sh") and not text.startswith("#!")]
-    typed += [each.text for kind, text in blocks if kind == "console" for each in guide_pages.commands(text)]
+    typed += [
+        command.text for kind, text in blocks if kind == "console" for command in guide_pages.commands(text)
+    ]
     assert [line for text in typed for line in text.splitlines() if re.search(r"(^|\s)#", line)] == []
 
 
-def test_no_example_for_people_answers_the_question_for_the_clusters_name():
-    """An example for scripts says so on its line."""
+def test_examples_for_people_do_not_use_confirm():
+    """A line that mentions scripts may use `--confirm`."""
     pages = [path.read_text("utf-8") for path in documents() if path.name != "CHANGELOG.md"]
     for_people = (re.sub(r".*\bscripts?\b.*", "", page) for page in pages)
     assert [task + rest for page in for_people for task, rest in commands(page) if "--confirm" in rest] == []
@@ -147,8 +149,8 @@ def test_every_command_of_a_page_is_found():
 
 @pytest.mark.parametrize("key", tuple(keys(schema.Inventory)))
 def test_the_manual_lists_the_key(key: str) -> None:
-    found = rows(manual("inventory.md"))
-    assert key in found or any(row.startswith(f"{key}.") for row in found)
+    documented = rows(manual("inventory.md"))
+    assert key in documented or any(row.startswith(f"{key}.") for row in documented)
 
 
 def test_the_manual_lists_no_unknown_key() -> None:
@@ -161,9 +163,14 @@ def test_symptoms_quote_what_the_program_prints():
     sources = (path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
     printed = "\n".join(text for source in sources for _, text in strings(source))
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
-    seen = [" ".join(re.search(r"\*\*You see\*\*(.+?)\n\n", each, re.S)[1].split()) for each in symptoms]
+    descriptions = [
+        " ".join(re.search(r"\*\*You see\*\*(.+?)\n\n", section, re.S)[1].split()) for section in symptoms
+    ]
     quoted = [
-        part.strip() for each in seen for code in re.findall("`(.+?)`", each) for part in code.split("…")
+        part.strip()
+        for section in descriptions
+        for code in re.findall("`(.+?)`", section)
+        for part in code.split("…")
     ]
     assert len(quoted) > len(symptoms)
     assert [words for words in quoted if words not in printed] == []

@@ -60,9 +60,9 @@ def test_problem_text_has_message_host_lines_and_hint() -> None:
 
 
 def test_hosts_are_copied() -> None:
-    seen = {"n1": "a"}
-    problem = Problem("bad", hosts=seen)
-    seen["n2"] = "b"
+    hosts = {"n1": "a"}
+    problem = Problem("bad", hosts=hosts)
+    hosts["n2"] = "b"
     assert problem.hosts == {"n1": "a"}
 
 
@@ -72,9 +72,9 @@ def test_hosts_are_copied() -> None:
 def test_gather_uses_the_most_severe_error_type(first: type[Problem], second: type[Problem]) -> None:
     rank = next(rank for rank in RANKS if first in rank or second in rank)
     for kinds in ((first, second), (second, first)):
-        found = gather({f"n{i}": kind("x") for i, kind in enumerate(kinds)}, "connect")
-        assert type(found) is rank[0]
-        assert found.exit_code == rank[0].exit_code
+        problem = gather({f"n{i}": kind("x") for i, kind in enumerate(kinds)}, "connect")
+        assert type(problem) is rank[0]
+        assert problem.exit_code == rank[0].exit_code
 
 
 def test_gather_returns_a_single_failure_unwrapped() -> None:
@@ -84,9 +84,9 @@ def test_gather_returns_a_single_failure_unwrapped() -> None:
 
 @pytest.mark.parametrize("kind", [Failed, TimedOut, Refused, UsageError, *RANKS[0]])
 def test_single_failure_names_its_host_once(kind: type[Problem]) -> None:
-    found = gather({"n1": kind("n1: no", "mend it")}, "write")
-    assert found.by_host == {"n1": "no"}
-    assert str(found) == "n1: no\n  → mend it"
+    problem = gather({"n1": kind("n1: no", "mend it")}, "write")
+    assert problem.by_host == {"n1": "no"}
+    assert str(problem) == "n1: no\n  → mend it"
     with pytest.raises(kind) as caught, attribute_to_host("n2"):
         raise kind("n2: no")
     assert caught.value.by_host == {"n2": "no"}
@@ -100,20 +100,20 @@ def test_by_host_uses_the_command_host_or_existing_host_lines() -> None:
 
 def test_unexpected_exception_gets_its_host_and_stays_the_cause() -> None:
     bug = KeyError("x")
-    found = gather({"n1": bug}, "write")
-    assert str(found) == "n1: write: KeyError: 'x'"
-    assert found.__cause__ is bug
+    problem = gather({"n1": bug}, "write")
+    assert str(problem) == "n1: write: KeyError: 'x'"
+    assert problem.__cause__ is bug
 
 
 def test_host_lines_do_not_repeat_the_host_name() -> None:
-    found = gather({"n1": Failed("n1: write: no"), "n2": ValueError("bad")}, "write")
-    assert found.hosts == {"n1": "write: no", "n2": "write: ValueError: bad"}
+    problem = gather({"n1": Failed("n1: write: no"), "n2": ValueError("bad")}, "write")
+    assert problem.hosts == {"n1": "write: no", "n2": "write: ValueError: bad"}
 
 
 def test_gather_keeps_nested_host_lines() -> None:
     inner = Failed("the peers refuse", "hint", {"p1": "no route", "p2": "refused"})
-    found = gather({"n1": inner, "n2": Failed("x")}, "probe")
-    assert found.hosts["n1"] == "the peers refuse; p1: no route; p2: refused"
+    problem = gather({"n1": inner, "n2": Failed("x")}, "probe")
+    assert problem.hosts["n1"] == "the peers refuse; p1: no route; p2: refused"
 
 
 def test_similar_hints_of_several_hosts_are_merged() -> None:
@@ -123,10 +123,12 @@ def test_similar_hints_of_several_hosts_are_merged() -> None:
     raised["n4"] = HostKeyRefused("n4: changed", "someone may be between")
     hint = "compare it, then `ssh-keyscan h1` (for n1; do the same for n2, n3); someone may be between"
     assert gather(raised, "connect").hint == hint
-    barred = {n: LoginFailed(f"{n}: no", f"try `ssh u@{n}`; name the user") for n in ("n1", "n2")}
-    assert gather(barred, "connect").hint == "try `ssh u@n1`; name the user (for n1; do the same for n2)"
-    found = none_reached(raised)
-    assert (found.hint, found.hosts["n2"]) == (hint, "unknown")
+    login_failures = {n: LoginFailed(f"{n}: no", f"try `ssh u@{n}`; name the user") for n in ("n1", "n2")}
+    assert (
+        gather(login_failures, "connect").hint == "try `ssh u@n1`; name the user (for n1; do the same for n2)"
+    )
+    problem = none_reached(raised)
+    assert (problem.hint, problem.hosts["n2"]) == (hint, "unknown")
 
 
 TEXT = st.text(alphabet="abc xyz", min_size=1, max_size=8)
@@ -142,12 +144,12 @@ def test_gather_keeps_every_host_message_and_hint(
         host: kind(message, hint) if issubclass(kind, Problem) else kind(message)
         for host, (kind, message, hint) in failures.items()
     }
-    found = gather(raised, "deploy")
-    assert list(found.hosts) == list(failures)
-    assert found.message == f"deploy failed on {len(failures)} hosts"
+    problem = gather(raised, "deploy")
+    assert list(problem.hosts) == list(failures)
+    assert problem.message == f"deploy failed on {len(failures)} hosts"
     for host, (kind, message, hint) in failures.items():
-        assert message in found.hosts[host]
-        assert hint in found.hint or not issubclass(kind, Problem)
+        assert message in problem.hosts[host]
+        assert hint in problem.hint or not issubclass(kind, Problem)
 
 
 def test_every_error_has_a_promised_exit_code() -> None:
@@ -176,7 +178,7 @@ def test_running_again_is_advised_once() -> None:
 
 
 @pytest.mark.parametrize(
-    ("error", "said"),
+    ("error", "wording"),
     [
         (http.client.RemoteDisconnected("Remote end closed connection"), "it closed the connection"),
         (ssl.SSLEOFError(8, "EOF occurred (_ssl.c:992)"), "it closed the connection"),
@@ -187,5 +189,5 @@ def test_running_again_is_advised_once() -> None:
         (ConnectionError("etcdserver: no leader"), "etcdserver: no leader"),
     ],
 )
-def test_a_failed_request_is_worded_by_its_class(error, said):
-    assert errors.in_full("n1", error) == said
+def test_a_failed_request_is_worded_by_its_class(error, wording):
+    assert errors.in_full("n1", error) == wording

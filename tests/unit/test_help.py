@@ -22,11 +22,11 @@ def test_every_task_is_in_one_group():
     ("program", "words"), [(LOADED, ["--help"]), (LOADED, []), (CHECKOUT, ["help"]), (CHECKOUT, [])]
 )
 def test_the_help_explains_every_task_and_ends_with_the_first_steps(program, words, tmp_path):
-    done = run(*words, folder=tmp_path, program=program)
-    lines = done.stdout.splitlines()
-    assert (done.returncode, set(namespace.task_names) - set(done.stdout.split())) == (0, set())
+    process = run(*words, folder=tmp_path, program=program)
+    lines = process.stdout.splitlines()
+    assert (process.returncode, set(namespace.task_names) - set(process.stdout.split())) == (0, set())
     assert max(map(len, lines)) <= 80
-    assert all(namespace[name].__doc__.splitlines()[0] in done.stdout for name in namespace.task_names)
+    assert all(namespace[name].__doc__.splitlines()[0] in process.stdout for name in namespace.task_names)
     assert "init --cluster demo" in "".join(lines[-23:])
 
 
@@ -38,8 +38,8 @@ def test_help_shows_a_task_or_a_page(tmp_path):
 
 @pytest.mark.parametrize("program", [LOADED, CHECKOUT])
 def test_a_task_shows_its_flags(program, tmp_path):
-    shown = run("upgrade", "--help", folder=tmp_path, program=program).stdout
-    description, flags = shown.split("\nFlags:\n")
+    output = run("upgrade", "--help", folder=tmp_path, program=program).stdout
+    description, flags = output.split("\nFlags:\n")
     assert namespace["upgrade"].__doc__.splitlines()[0] in description
     assert "--to VERSION" in flags
 
@@ -49,9 +49,9 @@ def test_a_repeatable_flag_shows_that_it_takes_a_value(tmp_path):
     assert "--node NAME" in run("restart", "--help", folder=tmp_path).stdout
 
 
-def test_a_checkout_still_lists_one_family(tmp_path):
-    shown = run("--list", "lab", folder=tmp_path, program=CHECKOUT).stdout
-    assert re.findall(r"^  \.(\w+)", shown, re.M) == ["down", "list", "up"]
+def test_invoke_lists_the_tasks_of_one_namespace(tmp_path):
+    output = run("--list", "lab", folder=tmp_path, program=CHECKOUT).stdout
+    assert re.findall(r"^  \.(\w+)", output, re.M) == ["down", "list", "up"]
 
 
 def test_init_shows_the_form_of_a_node_and_writes_lines_that_fit(tmp_path):
@@ -95,16 +95,18 @@ def test_a_section_has_its_subsections_and_a_comment_in_code_is_no_heading():
 @pytest.mark.parametrize("name", topics())
 def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name):
     page = topics()[name].read_text()
-    shown = rendered(page, name, plain, 80)
+    rendered_page = rendered(page, name, plain, 80)
     parts = re.split(r"(?m)^ *```.*\n", page)
     code = {line.strip() for block in parts[1::2] for line in block.splitlines()}
-    lines = {line.lstrip(): len(line) for line in shown.splitlines()}
+    lines = {line.lstrip(): len(line) for line in rendered_page.splitlines()}
     assert code <= set(lines)
     for span in re.findall(r"`[^`]+`", "".join(parts[::2])):
-        assert re.sub(r"\n *", " ", span).replace(r"\|", "|") in shown
-    long = [line for line, wide in lines.items() if wide > 80 and line not in code]
+        assert re.sub(r"\n *", " ", span).replace(r"\|", "|") in rendered_page
+    long = [line for line, width in lines.items() if width > 80 and line not in code]
     assert [line for line in long if " " in re.sub(r"^- |`[^`]+`", "", line)] == []
-    assert [link for link in re.findall(r"\(`help ([^`]+)`\)", shown) if not look_up(link.split())] == []
+    assert [
+        link for link in re.findall(r"\(`help ([^`]+)`\)", rendered_page) if not look_up(link.split())
+    ] == []
 
 
 def test_a_wide_table_becomes_a_list_with_its_headings():

@@ -18,8 +18,8 @@ def scripts():
 
 
 def test_every_task_is_a_step_or_a_check_or_excused():
-    run = checks.TASKS.union(*(step.tasks for step in STEPS.values()))
-    assert set(namespace.task_names) ^ run == set(EXCUSED)
+    covered = checks.TASKS.union(*(step.tasks for step in STEPS.values()))
+    assert set(namespace.task_names) ^ covered == set(EXCUSED)
 
 
 def test_a_printed_script_is_replayed_as_it_was_chosen(scripts):
@@ -40,7 +40,7 @@ def test_a_shortened_script_that_lacks_a_precondition_is_rejected():
         Script.parse("deployed,3.6.18 backup undo")
 
 
-def test_a_third_of_the_births_are_attached_and_some_of_those_have_one_member():
+def test_a_third_of_the_initial_clusters_are_attached_and_some_of_those_have_one_member():
     births = [chosen(seed, 0).birth for seed in range(30)]
     hosts = [birth.hosts for birth in births if "attached" in birth.facts]
     assert (len(hosts), set(hosts)) == (10, {1, 3})

@@ -17,7 +17,7 @@ CHOOSERS = {
 }
 
 
-def test_only_the_inventory_and_the_choice_of_an_implementation_read_it():
+def test_only_the_inventory_and_the_listed_modules_read_managed():
     package = Path(etcdctl_remote.__file__).parent
     readers = {
         str(path.relative_to(package))

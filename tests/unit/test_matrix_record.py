@@ -58,13 +58,13 @@ def checkout(tmp_path):
 
 
 def run_matrix(checkout, seconds, *flags):
-    """Return what the record then says of each module."""
+    """Run the matrix with a time limit, and return the recorded result of each module."""
     now = time.time()
     limit = ["--group=nodes", f"--began={now}", f"--until={now + seconds}"]
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests"), "WORKERS": "1", "CASES": ""}
     command = [sys.executable, "-m", "pytest", "-p", "matrix_record", *limit, *flags]
     subprocess.run(command, cwd=checkout, env=environment, capture_output=True, check=False)
-    results = {name[-4]: each.commit for (_, name), each in read_record(checkout / RECORD).items()}
+    results = {name[-4]: result.commit for (_, name), result in read_record(checkout / RECORD).items()}
     return {name: commit if commit in (FAILED, "older") else "passed" for name, commit in results.items()}
 
 

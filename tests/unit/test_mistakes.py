@@ -13,7 +13,7 @@ from tests.matrix.mistakes.styles import all_files
 from tests.matrix.mistakes.verdicts import Hosts, Kind, Verdict, judge, names_thing
 
 SETUPS = example()
-MISTAKES = {f"{each.thing}: {each.way}": each for each in derived(SETUPS)}
+MISTAKES = {f"{mistake.thing}: {mistake.way}": mistake for mistake in derived(SETUPS)}
 N2_CHANGED = Hosts(frozenset({"n2"}), frozenset({"192.0.2.12"}), frozenset({"n1", "n3"}))
 BROKEN = Truth({"n2": "timed out"})
 CLIENTS = Truth({"n2": "refused"}, clients_only=True)
@@ -21,39 +21,39 @@ WORKS = Truth({})
 RIGHT = "n2 listens only on 127.0.0.1: correct ETCD_LISTEN_PEER_URLS"
 
 
-def case(mistake, later=True, hosts=("n2",)):
+def make_case(mistake, later=True, hosts=("n2",)):
     return Case(1, "3.6.18", "flags", MISTAKES[mistake], hosts, "n1", later)
 
 
-def kind(chosen, truth, state, *lines):
+def verdict_kind(mistake_case, truth, state, *lines):
     status = {"state": state, "advice": lines, "advice_codes": ["unhealthy"] * len(lines)}
-    return judge(chosen, N2_CHANGED, truth, status).kind
+    return judge(mistake_case, N2_CHANGED, truth, status).kind
 
 
 def test_a_seed_draws_the_same_cases_again_and_covers_each_version_in_each_style():
-    first, again, other = ([f"{each} {each.other}" for each in drawn(seed)] for seed in (5, 5, 6))
+    first, again, other = ([f"{case} {case.other}" for case in drawn(seed)] for seed in (5, 5, 6))
     assert first == again != other
-    assert len({(each.mistake.thing, each.mistake.way) for each in drawn(5)}) == 40
-    assert len({(each.version, each.style) for each in drawn(5)}) == 12
+    assert len({(case.mistake.thing, case.mistake.way) for case in drawn(5)}) == 40
+    assert len({(case.version, case.style) for case in drawn(5)}) == 12
 
 
 def test_every_mistake_changes_its_host_and_names_no_address_outside_the_lab():
     for name in MISTAKES:
-        files = all_files(case(name).applied(SETUPS)["n2"], MISTAKES[name].styles[0])
+        files = all_files(make_case(name).applied(SETUPS)["n2"], MISTAKES[name].styles[0])
         text = "".join(file.content.decode() for file in files.values())
         for host in re.findall(r"://([^:]+)", text):
             assert re.fullmatch(r"192\.0\.2\.\d\d+|127\.0\.0\.1|etcd\.invalid", host), name
 
 
-def test_the_member_whose_value_all_have_copied_is_not_changed():
-    assert list(case("advertise-client-urls: another member's", hosts=MEMBERS).applied(SETUPS)) == [
+def test_copying_a_members_value_changes_only_the_other_members():
+    assert list(make_case("advertise-client-urls: another member's", hosts=MEMBERS).applied(SETUPS)) == [
         "n2",
         "n3",
     ]
 
 
 @pytest.mark.parametrize(
-    ("mistake", "naming", "other"),
+    ("mistake", "exact", "similar"),
     [
         ("cert-file: missing", "set --cert-file.", "set --peer-cert-file"),
         ("cert-file: missing", "client-transport-security.cert-file", "cert-file of peer-transport-security"),
@@ -69,9 +69,9 @@ def test_the_member_whose_value_all_have_copied_is_not_changed():
         ("port 2380: taken", "192.0.2.12:2380,", "port 12380"),
     ],
 )
-def test_a_thing_is_not_named_by_a_name_that_is_only_like_its_own(mistake, naming, other):
-    assert names_thing(case(mistake), naming)
-    assert not names_thing(case(mistake), other)
+def test_advice_with_only_a_similar_name_does_not_name_the_setting(mistake, exact, similar):
+    assert names_thing(make_case(mistake), exact)
+    assert not names_thing(make_case(mistake), similar)
 
 
 @pytest.mark.parametrize(
@@ -94,15 +94,18 @@ def test_a_thing_is_not_named_by_a_name_that_is_only_like_its_own(mistake, namin
     ],
 )
 def test_the_verdict_follows_from_the_oracle_and_the_advice(truth, state, lines, expected):
-    assert kind(case("listen-peer-urls: loopback"), truth, state, *lines) == expected
+    assert verdict_kind(make_case("listen-peer-urls: loopback"), truth, state, *lines) == expected
 
 
-def test_a_cause_is_not_wrong_where_it_is_true():
-    assert kind(case("port 2380: dropped"), BROKEN, "down", "a firewall of n2 drops 2380") == Kind.NAMED
+def test_a_named_cause_counts_as_wrong_only_if_it_does_not_apply():
+    assert (
+        verdict_kind(make_case("port 2380: dropped"), BROKEN, "down", "a firewall of n2 drops 2380")
+        == Kind.NAMED
+    )
     line = "n2 was started with another initial-cluster-token: run `replace-node --name n2`"
     token = "initial-cluster-token: another word"
-    assert kind(case(token, later=False), BROKEN, "degraded", line) == Kind.NAMED
-    assert kind(case(token), BROKEN, "degraded", line) == Kind.WRONG_CAUSE
+    assert verdict_kind(make_case(token, later=False), BROKEN, "degraded", line) == Kind.NAMED
+    assert verdict_kind(make_case(token), BROKEN, "degraded", line) == Kind.WRONG_CAUSE
 
 
 @pytest.mark.parametrize(
@@ -115,4 +118,4 @@ def test_a_cause_is_not_wrong_where_it_is_true():
     ],
 )
 def test_a_seed_passes_with_36_hits_and_no_grave_miss(misses, expected):
-    assert passes([Verdict(each) for each in [*misses, *[Kind.NAMED] * (40 - len(misses))]]) is expected
+    assert passes([Verdict(kind) for kind in [*misses, *[Kind.NAMED] * (40 - len(misses))]]) is expected

@@ -15,8 +15,10 @@ MODULES = sorted(PACKAGE.rglob("*.py"))
 
 def test_no_two_public_classes_have_the_same_name():
     """A reader who meets the name should not have to look at the imports."""
-    tops = (node for path in MODULES for node in tree_of(path.read_text("utf-8")).body)
-    names = Counter(node.name for node in tops if isinstance(node, ast.ClassDef) and node.name[0] != "_")
+    statements = (node for path in MODULES for node in tree_of(path.read_text("utf-8")).body)
+    names = Counter(
+        node.name for node in statements if isinstance(node, ast.ClassDef) and node.name[0] != "_"
+    )
     assert [name for name, count in names.items() if count > 1] == []
 
 

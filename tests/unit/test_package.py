@@ -1,4 +1,4 @@
-"""What the package needs is what it says it needs: a fresh environment has nothing else."""
+"""The package declares every dependency and ships every file that it needs in a fresh environment."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ ONLY_LIMITED = {"bcrypt"}
 """Dependencies of our dependencies, which are stated only to limit their version."""
 
 
-def imported(folder: Path) -> Iterator[tuple[str, Path]]:
-    """Name the top-level modules that the sources import, wherever in a file."""
+def find_imports(folder: Path) -> Iterator[tuple[str, Path]]:
+    """Yield each top-level module that a source file imports, also inside a function, with the file's path."""
     for path in folder.rglob("*.py"):
         for node in nodes_of(path.read_text("utf-8")):
             if isinstance(node, ast.Import):
@@ -40,20 +40,19 @@ def imported(folder: Path) -> Iterator[tuple[str, Path]]:
                 yield node.module.partition(".")[0], path
 
 
-def stated(requirements: list[str]) -> set[str]:
-    """Name the distributions of a list of requirements."""
+def distribution_names(requirements: list[str]) -> set[str]:
     return {re.split(r"[^A-Za-z0-9_.-]", line)[0].lower() for line in requirements}
 
 
 def test_every_import_is_a_stated_dependency() -> None:
-    core = stated(PROJECT["dependencies"])
-    extras = {name: stated(lines) for name, lines in PROJECT["optional-dependencies"].items()}
-    known = packages_distributions()
+    core = distribution_names(PROJECT["dependencies"])
+    extras = {name: distribution_names(lines) for name, lines in PROJECT["optional-dependencies"].items()}
+    distributions = packages_distributions()
     used: set[str] = set()
-    for module, path in imported(ROOT / "etcdctl_remote"):
+    for module, path in find_imports(ROOT / "etcdctl_remote"):
         if module in sys.stdlib_module_names or module == "etcdctl_remote":
             continue
-        names = {name.lower() for name in known[module]}
+        names = {name.lower() for name in distributions[module]}
         place = "/".join(path.relative_to(ROOT).parts[1:])
         allowed = core.union(*(extras[name] for name, where in EXTRAS.items() if place.startswith(where)))
         assert names & allowed, f"{path} imports {module}, which no dependency gives"
@@ -63,12 +62,12 @@ def test_every_import_is_a_stated_dependency() -> None:
 
 @pytest.fixture(scope="module")
 def wheel(tmp_path_factory: pytest.TempPathFactory) -> ZipFile:
-    """What `pip install` gets."""
+    """Build the wheel that `pip install` gets."""
     folder = tmp_path_factory.mktemp("dist")
     build = [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)]
     subprocess.run(build, cwd=ROOT, check=True, capture_output=True)
-    (found,) = folder.iterdir()
-    return ZipFile(found)
+    (path,) = folder.iterdir()
+    return ZipFile(path)
 
 
 def test_wheel_contains_the_manual_and_its_links_resolve(wheel: ZipFile) -> None:
@@ -99,9 +98,15 @@ def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
             continue
         tree = tree_of(text)
         calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call)]
-        named = {id(word) for call in calls if getattr(call.func, "id", "") == "page" for word in call.args}
+        page_arguments = {
+            id(word) for call in calls if getattr(call.func, "id", "") == "page" for word in call.args
+        }
         for node in ast.walk(tree):
-            if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in named:
+            if (
+                isinstance(node, ast.Constant)
+                and isinstance(node.value, str)
+                and id(node) not in page_arguments
+            ):
                 assert not re.search(r"(?<![/\w])docs/[\w/.-]+\.md", node.value), f"{path}:{node.lineno}"
 
 
@@ -109,4 +114,4 @@ def test_install_hint_of_an_extra_lists_its_packages() -> None:
     for extra, lines in PROJECT["optional-dependencies"].items():
         words = shlex.split(extra_install_command(extra))
         assert words[:4] == [sys.executable, "-m", "pip", "install"]
-        assert stated(words[4:]) == stated(lines)
+        assert distribution_names(words[4:]) == distribution_names(lines)

@@ -54,11 +54,11 @@ def test_a_failed_part_fails_the_run_and_stops_no_other(capfd):
 def test_without_an_engine_the_rest_runs_and_only_ci_fails(tmp_path, ci, code):
     socket = f"unix://{tmp_path}/absent"
     program = (sys.executable, "-m", "tests.parts")
-    done = run(
+    process = run(
         "fine", "--on-nodes", "nodes", folder=tmp_path, env={"CI": ci, "DOCKER_HOST": socket}, program=program
     )
-    assert done.returncode == code
+    assert process.returncode == code
     assert [path.name for path in tmp_path.glob("*.ran")] == ["fine.ran"]
-    left_out = summary(done.stdout)[2]
+    left_out = summary(process.stdout)[2]
     assert left_out.startswith("Left out: nodes.")
     assert socket in left_out

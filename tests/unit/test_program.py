@@ -1,4 +1,4 @@
-"""The command line, from outside: help never does anything, wrong usage is 2, JSON is one document."""
+"""The command line, from outside: help runs no task, wrong usage exits with 2, and JSON is one document."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ MISSING = ("-i", "/nonexistent/inventory.yaml")
     ],
 )
 def test_help_never_does_anything(words: tuple[str, ...], tmp_path: Path) -> None:
-    done = run(*words, folder=tmp_path)
-    assert done.returncode == 0
+    process = run(*words, folder=tmp_path)
+    assert process.returncode == 0
     task = "destroy" if "destroy" in words else "deploy"
-    assert f"Usage: etcdctl-remote {task} [FLAGS]" in done.stdout
-    assert "-n, --dry-run" in done.stdout
-    assert "no such file" not in done.stdout + done.stderr
+    assert f"Usage: etcdctl-remote {task} [FLAGS]" in process.stdout
+    assert "-n, --dry-run" in process.stdout
+    assert "no such file" not in process.stdout + process.stderr
     assert list(tmp_path.iterdir()) == []
 
 
@@ -50,56 +50,56 @@ def test_help_never_does_anything(words: tuple[str, ...], tmp_path: Path) -> Non
 )
 def test_help_in_the_place_of_a_value_does_nothing_either(words: tuple[str, ...], tmp_path: Path) -> None:
     """Invoke would take it for the value and run the task (pyinvoke/invoke#982)."""
-    done = run(*words, folder=tmp_path)
-    assert done.returncode in (0, 2)
-    assert "Traceback" not in done.stderr
+    process = run(*words, folder=tmp_path)
+    assert process.returncode in (0, 2)
+    assert "Traceback" not in process.stderr
     assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.parametrize(
-    ("words", "shown"),
+    ("words", "expected"),
     [
         (("health", "--list"), "lab.up"),
         (("audit", "help", "--topic", "restore"), "Usage: etcdctl-remote restore"),
     ],
 )
-def test_words_after_a_task_can_reach_other_subjects(
-    words: tuple[str, ...], shown: str, tmp_path: Path
-) -> None:
+def test_list_and_help_also_work_after_a_task(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
     (tmp_path / "inventory.yaml").touch()
-    done = run(*words, folder=tmp_path)
-    assert done.returncode == 0, done.stderr
-    assert shown in done.stdout
+    process = run(*words, folder=tmp_path)
+    assert process.returncode == 0, process.stderr
+    assert expected in process.stdout
 
 
 def test_unreadable_invoke_config_in_home_is_ignored(tmp_path: Path) -> None:
     """`sudo -u` often keeps HOME. The file is not needed, so it does not matter that it is unreadable."""
-    (tmp_path / ".invoke.yaml").mkdir()  # root may read everything but this
-    done = run("audit", *MISSING, folder=tmp_path, env={"HOME": str(tmp_path)})
-    assert (done.returncode, "no such file" in done.stderr) == (2, True), done.stderr
+    (tmp_path / ".invoke.yaml").mkdir()  # even root cannot read a directory as a file
+    process = run("audit", *MISSING, folder=tmp_path, env={"HOME": str(tmp_path)})
+    assert (process.returncode, "no such file" in process.stderr) == (2, True), process.stderr
 
 
 def test_list_and_version_flags_print_tasks_and_version(tmp_path: Path) -> None:
-    done = run("--list", folder=tmp_path)
-    assert done.returncode == 0
-    assert all(f"  {task} " in done.stdout for task in LISTED)
+    process = run("--list", folder=tmp_path)
+    assert process.returncode == 0
+    assert all(f"  {task} " in process.stdout for task in LISTED)
     assert run("--version", folder=tmp_path).stdout.startswith("etcdctl-remote ")
 
 
 def test_only_effective_invoke_core_options_are_offered(tmp_path: Path) -> None:
     """Invoke's options for local shell commands would have no effect, so completion does not offer them either."""
-    kept = "complete print-completion-script write-pyc debug list-depth list-format help list dry version"
-    done = run("--complete", "--", "etcdctl-remote", "--", folder=tmp_path)
-    assert {f"--{name}" for name in kept.split()} == set(done.stdout.split())
-    done = run("-R", "deploy", *MISSING, folder=tmp_path)
-    assert (done.returncode, "no such file" in done.stderr) == (2, True), "deploy has a dry run of its own"
+    options = "complete print-completion-script write-pyc debug list-depth list-format help list dry version"
+    process = run("--complete", "--", "etcdctl-remote", "--", folder=tmp_path)
+    assert {f"--{name}" for name in options.split()} == set(process.stdout.split())
+    process = run("-R", "deploy", *MISSING, folder=tmp_path)
+    assert (process.returncode, "no such file" in process.stderr) == (2, True), (
+        "deploy has a dry run of its own"
+    )
 
 
 def test_the_checkout_has_the_same_tasks() -> None:
-    done = subprocess.run(
+    process = subprocess.run(
         [*CHECKOUT, "--list"], capture_output=True, text=True, check=True, env=environment(), cwd=ROOT
     )
-    assert all(f"  {task} " in done.stdout for task in LISTED)
+    assert all(f"  {task} " in process.stdout for task in LISTED)
 
 
 @pytest.mark.parametrize(
@@ -143,11 +143,11 @@ def test_the_checkout_has_the_same_tasks() -> None:
     ],
 )
 def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
-    done = run(*words, folder=tmp_path)
-    assert done.returncode == 2, done.stderr
-    assert expected in done.stderr
-    assert done.stdout == ""
-    assert "Traceback" not in done.stderr
+    process = run(*words, folder=tmp_path)
+    assert process.returncode == 2, process.stderr
+    assert expected in process.stderr
+    assert process.stdout == ""
+    assert "Traceback" not in process.stderr
     assert list(tmp_path.iterdir()) == []
 
 
@@ -166,24 +166,24 @@ def test_an_unknown_flag_names_the_help(words: tuple[str, ...], task: str, tmp_p
 
 def test_invalid_number_under_invoke_exits_2_without_a_traceback() -> None:
     """One line and exit 2: Invoke alone would show a traceback."""
-    done = subprocess.run(
+    process = subprocess.run(
         [*CHECKOUT, "logs", "--lines", "many"], capture_output=True, text=True, env=environment(), cwd=ROOT
     )
-    assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr == "error: --lines many: must be a whole number, 1 or more\n"
+    assert (process.returncode, process.stdout) == (2, "")
+    assert process.stderr == "error: --lines many: must be a whole number, 1 or more\n"
 
 
 def test_a_wrong_number_in_json_is_one_document(tmp_path: Path) -> None:
-    done = run("certs.issue", "--name", "app", "--days", "0", "-o", "json", folder=tmp_path)
-    assert done.returncode == 2
-    assert json.loads(done.stdout)["error"] == "--days 0: must be a whole number, 1 or more"
+    process = run("certs.issue", "--name", "app", "--days", "0", "-o", "json", folder=tmp_path)
+    assert process.returncode == 2
+    assert json.loads(process.stdout)["error"] == "--days 0: must be a whole number, 1 or more"
 
 
 @pytest.mark.parametrize("task", ["check", "deploy", "status", "audit"])
 def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
-    done = run(task, "-o", "json", *MISSING, folder=tmp_path)
-    assert done.returncode == 2
-    assert json.loads(done.stdout) == {
+    process = run(task, "-o", "json", *MISSING, folder=tmp_path)
+    assert process.returncode == 2
+    assert json.loads(process.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
         "hint": "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
         "`init --cluster NAME --node NAME=ADDRESS -i /nonexistent/inventory.yaml`",
@@ -191,7 +191,7 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
         "error_code": "usage",
         "host_codes": {},
     }
-    assert "error: /nonexistent" in done.stderr
+    assert "error: /nonexistent" in process.stderr
 
 
 def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
@@ -203,11 +203,11 @@ def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
         (("plan",), env, "env.yaml"),
         (("plan", "-i", "flag.yaml"), env, "flag.yaml"),
     ):
-        done = run(*words, folder=tmp_path, env=extra)
-        assert done.returncode == 2
-        assert f"{chosen}:1:1" in done.stderr
+        process = run(*words, folder=tmp_path, env=extra)
+        assert process.returncode == 2
+        assert f"{chosen}:1:1" in process.stderr
         assert not any(
-            f"{other}:1:1" in done.stderr
+            f"{other}:1:1" in process.stderr
             for other in ("inventory", "env.yaml", "flag.yaml")
             if other not in chosen
         )
@@ -219,17 +219,17 @@ def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
     pipe = tmp_path / "inventory.yaml"
     os.mkfifo(pipe)
     process = start("plan", "-o", output, folder=tmp_path)
-    until(lambda: opened(pipe), "it never opened the inventory")
+    until(lambda: has_reader(pipe), "it never opened the inventory")
     until(lambda: blocked(process.pid))
     process.send_signal(signal.SIGINT)
-    done = finish(process)
-    assert done.returncode == 130, done.stderr
-    assert "interrupted" in done.stderr
-    assert "again" not in done.stderr, "it only looked"
-    assert "Traceback" not in done.stderr
+    ended = finish(process)
+    assert ended.returncode == 130, ended.stderr
+    assert "interrupted" in ended.stderr
+    assert "again" not in ended.stderr, "it only looked"
+    assert "Traceback" not in ended.stderr
 
 
-def opened(pipe: Path) -> bool:
+def has_reader(pipe: Path) -> bool:
     """Whether a process has the pipe open for reading. If so, it is left blocked in its read."""
     with suppress(OSError):
         return os.open(pipe, os.O_WRONLY | os.O_NONBLOCK) > 0
@@ -239,18 +239,18 @@ def opened(pipe: Path) -> bool:
 HEAVY = {"fabric", "paramiko", "pydantic", "rich", "jinja2", "cryptography", "yaml", "docker", "asyncio"}
 
 
-def imported(code: str, *words: str, folder: Path) -> set[str]:
-    """Name the packages that a fresh interpreter loads while it runs some code."""
-    done = subprocess.run(
+def loaded_packages(code: str, *words: str, folder: Path) -> set[str]:
+    """Return the packages that a fresh interpreter loads while it runs some code."""
+    process = subprocess.run(
         [sys.executable, "-X", "importtime", "-c", code, *words],
         cwd=folder, env=environment(), capture_output=True, text=True, check=True,
     )  # fmt: skip
-    return {line.rpartition("|")[2].strip().partition(".")[0] for line in done.stderr.splitlines()}
+    return {line.rpartition("|")[2].strip().partition(".")[0] for line in process.stderr.splitlines()}
 
 
 @pytest.fixture(scope="module")
 def loaded_by_invoke() -> set[str]:
-    return imported("import invoke.program, invoke.tasks", folder=ROOT)
+    return loaded_packages("import invoke.program, invoke.tasks", folder=ROOT)
 
 
 @pytest.mark.parametrize("words", [("--help",), ("deploy", "--help"), ("--list",)])
@@ -258,17 +258,17 @@ def test_help_imports_nothing_heavy(
     words: tuple[str, ...], loaded_by_invoke: set[str], tmp_path: Path
 ) -> None:
     """Start-up time is part of every command. What Invoke itself loads (yaml) is not ours."""
-    found = imported("from etcdctl_remote.program import main; main()", *words, folder=tmp_path)
-    assert "etcdctl_remote" in found
-    ours = found - loaded_by_invoke
+    packages = loaded_packages("from etcdctl_remote.program import main; main()", *words, folder=tmp_path)
+    assert "etcdctl_remote" in packages
+    ours = packages - loaded_by_invoke
     assert ours.isdisjoint(HEAVY), sorted(ours & HEAVY)
 
 
 @pytest.mark.parametrize("start", [PROGRAM[-1], "import tasks"])
 def test_without_fcntl_the_program_says_to_use_wsl(start: str, tmp_path: Path) -> None:
     as_on_windows = f"import sys, invoke; sys.modules['fcntl'] = None; {start}"
-    done = run("--help", folder=tmp_path, program=(sys.executable, "-c", as_on_windows))
-    assert (done.returncode, done.stderr) == (
+    process = run("--help", folder=tmp_path, program=(sys.executable, "-c", as_on_windows))
+    assert (process.returncode, process.stderr) == (
         1,
         "etcdctl-remote needs Linux or macOS: on Windows, run it in WSL\n",
     )
@@ -279,8 +279,8 @@ def test_usage_reads_a_file_without_an_inventory(inventory: str | None, tmp_path
     if inventory:
         (tmp_path / "inventory.yaml").write_text(inventory)
     (tmp_path / "saved.db").write_bytes(MemberData(keys=("/a/1", "/a/2", "unapplied")).database())
-    done = run("usage", "--from", "saved.db", folder=tmp_path)
-    assert done.returncode == 0, done.stderr
-    assert "/a/" in done.stdout
+    process = run("usage", "--from", "saved.db", folder=tmp_path)
+    assert process.returncode == 0, process.stderr
+    assert "/a/" in process.stdout
     missing = run("usage", "--from", "./other.db", folder=tmp_path)
     assert "other.db" in missing.stderr

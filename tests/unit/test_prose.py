@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import etcdctl_remote
-from tests.unit.prose import uses
+from tests.unit.prose import find_uses
 
 ALLOWED = {
     (
@@ -23,11 +23,11 @@ ALLOWED = {
 def test_no_text_is_compared_searched_or_cut() -> None:
     """Give the stage a kind, the error a class, or the record a field, and ask for that."""
     package = Path(etcdctl_remote.__file__).parent
-    found = uses({str(path.relative_to(package)): path.read_text() for path in package.rglob("*.py")})
+    uses = find_uses({str(path.relative_to(package)): path.read_text() for path in package.rglob("*.py")})
     assert [
-        f"{use.module}:{use.line}: {use.code}" for use in found if (use.module, use.function) not in ALLOWED
+        f"{use.module}:{use.line}: {use.code}" for use in uses if (use.module, use.function) not in ALLOWED
     ] == []
-    assert {(use.module, use.function) for use in found} == ALLOWED.keys(), "an exception is no longer needed"
+    assert {(use.module, use.function) for use in uses} == ALLOWED.keys(), "an exception is no longer needed"
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_no_text_is_compared_searched_or_cut() -> None:
     ],
 )
 def test_a_planted_use_is_found(planted: str) -> None:
-    assert len(uses({"errors": "class Failed(Problem): pass", "planted": planted})) == 1
+    assert len(find_uses({"errors": "class Failed(Problem): pass", "planted": planted})) == 1
 
 
 @pytest.mark.parametrize(
@@ -74,4 +74,4 @@ def test_a_planted_use_is_found(planted: str) -> None:
 )
 def test_comparing_facts_or_output_of_other_programs_is_allowed(harmless: str) -> None:
     """etcd, systemd and ssh often report a fact only as text."""
-    assert uses({"harmless": harmless}) == []
+    assert find_uses({"harmless": harmless}) == []

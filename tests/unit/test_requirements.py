@@ -1,4 +1,4 @@
-"""The lock file pins everything, for everyone."""
+"""The lock file pins every dependency, and works with any package index."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ def test_every_pin_is_exact_and_has_a_hash() -> None:
 
 def test_the_lock_covers_what_pyproject_asks_for() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
-    wanted = [
+    requirements = [
         *project["project"]["dependencies"],
         *project["project"]["optional-dependencies"]["lab"],
         *project["dependency-groups"]["dev"],
     ]
     locked = set(re.findall(r"^([a-z0-9-]+)==", LOCK, re.MULTILINE))
-    assert {canonical(requirement) for requirement in wanted} <= locked
+    assert {canonical(requirement) for requirement in requirements} <= locked

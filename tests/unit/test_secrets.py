@@ -1,4 +1,4 @@
-"""The search for private keys that follows every test on nodes finds a key in every form, and nothing else."""
+"""After every test on nodes, we search for leaked private keys. The search finds every form of a key, and nothing else."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ KINDS = ("ec", "ec384", "ed25519", "rsa")
 
 
 @pytest.fixture(scope="module")
-def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def key_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder with a key of each kind."""
     folder = tmp_path_factory.mktemp("keys")
     for kind in KINDS:
@@ -50,19 +50,22 @@ def forms(key: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_every_form_of_a_key_is_found(made: Path, kind: str) -> None:
-    keys = secrets.Keys.below(made)
+def test_every_form_of_a_key_is_found(key_folder: Path, kind: str) -> None:
+    keys = secrets.Keys.below(key_folder)
     assert len(keys.secrets) == 1 + 1 + 1 + 3
-    found = {
-        name: keys.theirs_in(b"some text\n" + text) for name, text in forms(made / f"{kind}.key").items()
+    detected = {
+        name: keys.theirs_in(b"some text\n" + text)
+        for name, text in forms(key_folder / f"{kind}.key").items()
     }
-    assert set(found.values()) == {True}, found
+    assert set(detected.values()) == {True}, detected
 
 
-def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(made: Path, tmp_path: Path) -> None:
-    keys = secrets.Keys.below(made)
+def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(
+    key_folder: Path, tmp_path: Path
+) -> None:
+    keys = secrets.Keys.below(key_folder)
     root = openssl.root(tmp_path, "root", kind="rsa")
-    public = openssl.openssl("pkey", "-in", made / "rsa.key", "-pubout")
+    public = openssl.openssl("pkey", "-in", key_folder / "rsa.key", "-pubout")
     assert not keys.shown_in(public + root.certificate.read_bytes())
     other = forms(root.key)
     assert keys.shown_in(other["as it lies"])
@@ -70,17 +73,17 @@ def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(made: Path,
     assert not secrets.Keys.below().shown_in(public)
 
 
-@pytest.mark.parametrize("by", ["identity", "passphrase"])
+@pytest.mark.parametrize("encryption", ["identity", "passphrase"])
 def test_encrypted_key_is_decrypted_and_searched_for(
-    made: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by: str
+    key_folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, encryption: str
 ) -> None:
     monkeypatch.setattr(secrets, "_OPENERS", [])
     identity = pyrage.x25519.Identity.generate()
-    pem = (made / "ec.key").read_bytes()
+    pem = (key_folder / "ec.key").read_bytes()
     sealed, opener = {
         "identity": (pyrage.encrypt(pem, [identity.to_public()]), identity),
         "passphrase": (pyrage.passphrase.encrypt(pem, "of a test"), "of a test"),
-    }[by]
+    }[encryption]
     (tmp_path / "ca.key.age").write_bytes(sealed)
     secrets.opened_by("not this one")
     secrets.opened_by(pyrage.x25519.Identity.generate())
@@ -89,12 +92,12 @@ def test_encrypted_key_is_decrypted_and_searched_for(
     secrets.opened_by(opener)
     keys = secrets.Keys.below(tmp_path)
     assert len(keys.secrets) == 1
-    for text in forms(made / "ec.key").values():
+    for text in forms(key_folder / "ec.key").values():
         assert keys.shown_in(words(b'audit(1.5:2): argc=2 a0="sh" a1=' + text.hex().upper().encode()))
 
 
 def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
-    """Run the script that nodes run, on folders here: `config` is etcd's."""
+    """Run the nodes' scan script on local folders. `config` stands for etcd's configuration directory."""
     (folder / "journal").write_bytes(journal)
     program = folder / "bin" / "journalctl"
     program.parent.mkdir(exist_ok=True)
@@ -106,64 +109,64 @@ def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
     return subprocess.run(argv, capture_output=True, text=True, check=True, env=env).stdout
 
 
-def test_private_key_outside_its_allowed_place_is_reported(made: Path, tmp_path: Path) -> None:
-    keys = secrets.Keys.below(made)
-    forbidden = forms(made / "ec.key")
+def test_private_key_outside_its_allowed_place_is_reported(key_folder: Path, tmp_path: Path) -> None:
+    keys = secrets.Keys.below(key_folder)
+    forbidden = forms(key_folder / "ec.key")
     login = forms(openssl.root(tmp_path, "another").key)["as it lies"]
-    own = "config/pki/0123456789abcdef"
-    writing = ".etcdctl-remote.0123456789ab"
+    key_set = "config/pki/0123456789abcdef"
+    staging = ".etcdctl-remote.0123456789ab"
     for path, content in (
         ("config/odd\nname.crt", b""),
-        (f"{own}/server.key", forbidden["as it lies"]),
-        (f"{own}/{writing}/server.key", forbidden["as it lies"]),
+        (f"{key_set}/server.key", forbidden["as it lies"]),
+        (f"{key_set}/{staging}/server.key", forbidden["as it lies"]),
         ("tmp/home/.ssh/id_own", login),
     ):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_bytes(content)
 
-    def wrong(journal: bytes = b"nothing") -> list[str]:
-        found = secrets.complaints(secrets.NodeScan.read(leak_report(tmp_path, journal)), keys)
-        return [line.removeprefix(f"{tmp_path}/") for line in found if "private key" in line]
+    def reported_keys(journal: bytes = b"nothing") -> list[str]:
+        complaints = secrets.complaints(secrets.NodeScan.read(leak_report(tmp_path, journal)), keys)
+        return [line.removeprefix(f"{tmp_path}/") for line in complaints if "private key" in line]
 
-    assert wrong() == []
+    assert reported_keys() == []
     assert f"{tmp_path}/config/odd\nname.crt" in secrets.NodeScan.read(leak_report(tmp_path)).modes
-    assert wrong(forbidden["one line"]) == ["the systemd journal has a private key"]
+    assert reported_keys(forbidden["one line"]) == ["the systemd journal has a private key"]
     for path, content in (
         ("tmp/home/.ssh/known", forbidden["der"]),
         ("tmp/home/id_own", login),
         ("config/copy", forbidden["one line"]),
-        (f"{own}/server.key.bak", forbidden["as it lies"]),
-        (f"{own}/server.crt", forbidden["as it lies"]),
-        (f"{own}/ca.key", login),
+        (f"{key_set}/server.key.bak", forbidden["as it lies"]),
+        (f"{key_set}/server.crt", forbidden["as it lies"]),
+        (f"{key_set}/ca.key", login),
     ):
         (tmp_path / path).write_bytes(content)
-        assert wrong() == [f"{path} has a private key"]
+        assert reported_keys() == [f"{path} has a private key"]
         (tmp_path / path).unlink()
 
 
-def test_ca_key_on_a_node_is_reported(made: Path, tmp_path: Path) -> None:
-    shutil.copytree(made, tmp_path / "ca" / "1")
+def test_ca_key_on_a_node_is_reported(key_folder: Path, tmp_path: Path) -> None:
+    shutil.copytree(key_folder, tmp_path / "ca" / "1")
     (tmp_path / "ca" / "1" / "ec384.key").rename(tmp_path / "leaf.key")
-    own = "/etc/etcd/pki/0123456789abcdef/peer.key"
-    for kind, wrong in (("ec384", []), ("ec", [f"{own} has the key of a CA"])):
-        content = (made / "ec384.key").read_bytes() + (made / f"{kind}.key").read_bytes()
-        sight = secrets.NodeScan({"/etc/etcd": ""}, {own: content}, b"")
+    peer_key = "/etc/etcd/pki/0123456789abcdef/peer.key"
+    for kind, expected in (("ec384", []), ("ec", [f"{peer_key} has the key of a CA"])):
+        content = (key_folder / "ec384.key").read_bytes() + (key_folder / f"{kind}.key").read_bytes()
+        scan = secrets.NodeScan({"/etc/etcd": ""}, {peer_key: content}, b"")
         keys = secrets.Keys.below(tmp_path) | secrets.Keys.below(tmp_path / "leaf")
-        assert list(secrets.complaints(sight, keys)) == wrong
+        assert list(secrets.complaints(scan, keys)) == expected
 
 
 def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
     (tmp_path / "tmp").mkdir()
     (tmp_path / "tmp" / "file").write_bytes(b"x" * 3000)
     whole = leak_report(tmp_path).removesuffix("\n")
-    found = secrets.NodeScan.read(whole)
-    assert (list(found.files.values()), found.journal) == ([b"x" * 3000], b"nothing")
+    scan = secrets.NodeScan.read(whole)
+    assert (list(scan.files.values()), scan.journal) == ([b"x" * 3000], b"nothing")
     cuts = [whole[:size] for size in (*range(200), *range(200, len(whole) - 200, 97))]
     cuts += [whole[:-size] for size in range(1, 200)]
     modes, packed, journal, end = whole.split("\n")
     tar = base64.b64decode(packed)
-    for other in (b"", tar[:100], tar[:2000], tar[: 512 + 3072], b"no tar" + bytes(1024)):
-        cuts.append("\n".join([modes, base64.b64encode(other).decode(), journal, end]))
+    for damaged in (b"", tar[:100], tar[:2000], tar[: 512 + 3072], b"no tar" + bytes(1024)):
+        cuts.append("\n".join([modes, base64.b64encode(damaged).decode(), journal, end]))
     cuts.append("\n".join([modes, packed, f"*{journal}", end]))
     for cut in cuts:
         with pytest.raises(secrets.BROKEN):
@@ -180,8 +183,8 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
         return broken
 
     def last_look(*states: str) -> secrets.NodeScan | None:
-        found = iter(states)
-        monkeypatch.setattr(LabNode, "handle", lambda _: SimpleNamespace(status=next(found)))
+        remaining = iter(states)
+        monkeypatch.setattr(LabNode, "handle", lambda _: SimpleNamespace(status=next(remaining)))
         return secrets.last_look(LabNode("n1", "n1", "192.0.2.1", None))
 
     monkeypatch.setattr(secrets, "execute", answer)
@@ -191,7 +194,7 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
         last_look("running", "running")
 
 
-RIGHT = {
+CORRECT_MODES = {
     "/etc/etcd": "d 750 root:etcd",
     "/etc/etcd/member": "l 777 root:root",
     "/etc/etcd/identity": "f 644 root:root",
@@ -205,7 +208,7 @@ RIGHT = {
 
 
 @pytest.mark.parametrize(
-    ("path", "about"),
+    ("path", "mode"),
     [
         ("/etc/etcd", "d 755 root:etcd"),
         ("/etc/etcd/pki/0123456789abcdef/server.key", "f 644 root:etcd"),
@@ -215,15 +218,15 @@ RIGHT = {
         ("/etc/etcd/pki/.etcdctl-remote.0123", "d 755 root:root"),
     ],
 )
-def test_wrong_rights_are_named(path: str, about: str) -> None:
-    assert list(secrets.wrong_rights(RIGHT)) == []
-    (message,) = secrets.wrong_rights(RIGHT | {path: about})
-    assert message.startswith(f"{path} is {about!r}")
+def test_wrong_rights_are_named(path: str, mode: str) -> None:
+    assert list(secrets.wrong_rights(CORRECT_MODES)) == []
+    (message,) = secrets.wrong_rights(CORRECT_MODES | {path: mode})
+    assert message.startswith(f"{path} is {mode!r}")
     assert list(secrets.wrong_rights({"/etc/etcd": "d 755 root:root"})) == []
 
 
 @pytest.mark.parametrize(
-    ("path", "about"),
+    ("path", "mode"),
     [
         ("server.key.bak", "f 644 root:root"),
         ("pki/0123456789abcdef/server.key.bak", "f 640 root:etcd"),
@@ -236,9 +239,9 @@ def test_wrong_rights_are_named(path: str, about: str) -> None:
         ("identity.bak", "l 777 root:root"),
     ],
 )
-def test_unexpected_file_in_the_config_directory_is_reported(path: str, about: str) -> None:
-    assert list(secrets.wrong_rights(RIGHT | {f"/etc/etcd/{path}": about})) == [
-        f"/etc/etcd/{path} is {about!r}, wanted 'nothing'"
+def test_unexpected_file_in_the_config_directory_is_reported(path: str, mode: str) -> None:
+    assert list(secrets.wrong_rights(CORRECT_MODES | {f"/etc/etcd/{path}": mode})) == [
+        f"/etc/etcd/{path} is {mode!r}, wanted 'nothing'"
     ]
 
 
@@ -253,7 +256,7 @@ def test_a_store_that_others_can_read_is_named(tmp_path: Path) -> None:
 
 
 def test_the_arguments_in_an_audit_record_are_read() -> None:
-    """Plain ones are quoted, others are hexadecimal; a long one comes in parts."""
+    """Plain arguments are quoted, and others are hexadecimal. A long argument comes in parts."""
     record = b'audit(1.5:2): argc=3 a0="sh" a1=612062 a2_len=9000 a2[0]=410A'
     assert words(record) == b"sh\na b\nA\n"
     assert words(b"audit(1.5:2):  a2[1]=42") == b"B"
@@ -276,14 +279,14 @@ class Audit:
 
 
 @pytest.fixture
-def here(monkeypatch: pytest.MonkeyPatch) -> LabNode:
+def local_node(monkeypatch: pytest.MonkeyPatch) -> LabNode:
     """A node on this machine."""
     monkeypatch.setattr(arguments, "execute", lambda *_: Path(arguments._BOOT).read_text())
     monkeypatch.setattr("platform.machine", lambda: "x86_64")
     return LabNode("n1", "n1", "192.0.2.1", None)
 
 
-def speaks(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
+def fake_audit(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
     @contextmanager
     def conversation() -> Iterator[Audit]:
         if isinstance(audit, OSError):
@@ -302,18 +305,20 @@ def speaks(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
     ],
 )
 def test_fallback_from_audit_to_proc_states_the_reason(
-    monkeypatch: pytest.MonkeyPatch, here: LabNode, audit: Audit | OSError, why: str
+    monkeypatch: pytest.MonkeyPatch, local_node: LabNode, audit: Audit | OSError, why: str
 ) -> None:
-    speaks(monkeypatch, audit)
-    with arguments.watched(here) as seen:
+    fake_audit(monkeypatch, audit)
+    with arguments.watched(local_node) as watch:
         pass
-    assert seen.by == f"looking at /proc, for {why}"
+    assert watch.by == f"looking at /proc, for {why}"
     monkeypatch.setattr(arguments, "execute", lambda *_: "another boot")
-    assert arguments.why_no_audit(here) == "the node runs on another machine"
+    assert arguments.why_no_audit(local_node) == "the node runs on another machine"
 
 
-def test_failure_of_an_available_audit_is_raised(monkeypatch: pytest.MonkeyPatch, here: LabNode) -> None:
-    speaks(monkeypatch, Audit())
-    assert arguments.why_no_audit(here) == ""
-    with pytest.raises(PermissionError, match="no rules today"), arguments.watched(here):
+def test_failure_of_an_available_audit_is_raised(
+    monkeypatch: pytest.MonkeyPatch, local_node: LabNode
+) -> None:
+    fake_audit(monkeypatch, Audit())
+    assert arguments.why_no_audit(local_node) == ""
+    with pytest.raises(PermissionError, match="no rules today"), arguments.watched(local_node):
         pytest.fail("nobody was listening")

@@ -32,7 +32,7 @@ nodes:
 
 
 @pytest.fixture
-def silent() -> Iterator[socket.socket]:
+def silent_server() -> Iterator[socket.socket]:
     """Yield a server that accepts connections and never answers."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(PATIENCE)
@@ -40,16 +40,16 @@ def silent() -> Iterator[socket.socket]:
 
 
 @pytest.fixture
-def folder(silent: socket.socket, tmp_path: Path) -> Path:
-    """An inventory of that host alone."""
-    (tmp_path / "inventory.yaml").write_text(INVENTORY.format(port=silent.getsockname()[1]))
+def folder(silent_server: socket.socket, tmp_path: Path) -> Path:
+    """A folder with an inventory whose only host is the silent server."""
+    (tmp_path / "inventory.yaml").write_text(INVENTORY.format(port=silent_server.getsockname()[1]))
     return tmp_path
 
 
 needs_ssh = pytest.mark.skipif(not shutil.which("ssh"), reason="there is no OpenSSH client here")
 
 
-def notes(folder: Path) -> list[dict[str, object]]:
+def journal_entries(folder: Path) -> list[dict[str, object]]:
     lines = (folder / "inventory.journal.jsonl").read_text().splitlines()
     return [json.loads(line) for line in lines]
 
@@ -57,48 +57,50 @@ def notes(folder: Path) -> list[dict[str, object]]:
 @needs_ssh
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_terminated_task_exits_130_and_is_journaled(
-    number: signal.Signals, silent: socket.socket, folder: Path
+    number: signal.Signals, silent_server: socket.socket, folder: Path
 ) -> None:
-    """In a new interpreter: it still loads modules when the signal arrives."""
+    """The task runs in a new interpreter, so that it is still loading modules when the signal arrives."""
     process = start("check", "-o", "json", folder=folder, program=PROGRAM)
-    with silent.accept()[0]:
+    with silent_server.accept()[0]:
         process.send_signal(number)
-        done = finish(process)
-    assert done.returncode == 130, done.stderr
-    assert json.loads(done.stdout)["error"] == "interrupted"
-    assert "error: interrupted" in done.stderr
-    assert "Traceback" not in done.stderr
-    last = notes(folder)[-1]
+        ended = finish(process)
+    assert ended.returncode == 130, ended.stderr
+    assert json.loads(ended.stdout)["error"] == "interrupted"
+    assert "error: interrupted" in ended.stderr
+    assert "Traceback" not in ended.stderr
+    last = journal_entries(folder)[-1]
     assert (last["exit"], last["message"]) == (130, "interrupted")
 
 
 @needs_ssh
-def test_double_sigterm_from_timeout_gives_one_json_document(silent: socket.socket, folder: Path) -> None:
+def test_double_sigterm_from_timeout_gives_one_json_document(
+    silent_server: socket.socket, folder: Path
+) -> None:
     """`timeout` sends the signal twice in quick succession: to the process and to its group."""
     process = start("check", "-o", "json", folder=folder)
-    with silent.accept()[0]:
+    with silent_server.accept()[0]:
         process.send_signal(signal.SIGTERM)
         process.send_signal(signal.SIGTERM)
-        done = finish(process)
-    assert done.returncode == 130, done.stderr
-    assert json.loads(done.stdout)["error"] == "interrupted"
-    assert notes(folder)[-1]["exit"] == 130
+        ended = finish(process)
+    assert ended.returncode == 130, ended.stderr
+    assert json.loads(ended.stdout)["error"] == "interrupted"
+    assert journal_entries(folder)[-1]["exit"] == 130
 
 
 def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [100.0]
-    seen = list[str]()
+    interrupts = list[str]()
     monkeypatch.setattr("time.monotonic", lambda: now[0])
-    before = signal.signal(signal.SIGINT, lambda *_: seen.append("pressed"))
+    old_handler = signal.signal(signal.SIGINT, lambda *_: interrupts.append("pressed"))
     try:
         with interrupt_on_sigterm():
             for at in (100.0, 100.0 + SAME_SIGNAL_SECONDS / 2, 100.0 + 2 * SAME_SIGNAL_SECONDS):
                 now[0] = at
                 signal.raise_signal(signal.SIGTERM)
-        assert seen == ["pressed", "pressed"]
+        assert interrupts == ["pressed", "pressed"]
         assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
     finally:
-        signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGINT, old_handler)
 
 
 @pytest.mark.parametrize("stall", [0, 5 * RESEND_SECONDS])
@@ -127,34 +129,34 @@ def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
         open_journal(folder / "inventory.yaml", "check", {}, UserInterface()),
     ):
         type("Loading", (), {"field": Field()})
-    assert (ended.value.code, notes(folder)[-1]["exit"]) == (130, 130)
+    assert (ended.value.code, journal_entries(folder)[-1]["exit"]) == (130, 130)
     assert "Traceback" not in capsys.readouterr().err
 
 
 def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:
     """A shell starts background jobs with SIGINT ignored, but SIGTERM must still interrupt them."""
-    before = signal.signal(signal.SIGINT, signal.SIG_IGN)
+    old_handler = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
         with pytest.raises(KeyboardInterrupt), interrupt_on_sigterm():
             signal.raise_signal(signal.SIGTERM)
     finally:
-        signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGINT, old_handler)
 
 
 def test_handler_is_not_installed_if_sigterm_is_ignored_or_in_a_thread() -> None:
-    before = signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    old_handler = signal.signal(signal.SIGTERM, signal.SIG_IGN)
     try:
         with interrupt_on_sigterm():
             assert signal.getsignal(signal.SIGTERM) is signal.SIG_IGN
     finally:
-        signal.signal(signal.SIGTERM, before)
-    seen: list[object] = []
+        signal.signal(signal.SIGTERM, old_handler)
+    handlers: list[object] = []
 
     def work() -> None:
         with interrupt_on_sigterm():
-            seen.append(signal.getsignal(signal.SIGTERM))
+            handlers.append(signal.getsignal(signal.SIGTERM))
 
     thread = threading.Thread(target=work)
     thread.start()
     thread.join()
-    assert seen == [before]
+    assert handlers == [old_handler]

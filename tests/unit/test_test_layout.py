@@ -1,4 +1,4 @@
-"""What tests share lies in helper modules, so a test module can be changed or removed by itself."""
+"""Shared test code is in helper modules, so a test module can be changed or removed by itself."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ def test_no_module_imports_from_a_test_module_or_a_conftest() -> None:
     """Move what is shared to a helper module that is named by its subject."""
     files = [path for folder in ("tests", "bench") for path in (ROOT / folder).rglob("*.py")]
     files.remove(Path(__file__))
-    found = {str(path.relative_to(ROOT)): imports_of_tests(path.read_text("utf-8")) for path in files}
-    assert {path: names for path, names in found.items() if names} == {}
+    imports = {str(path.relative_to(ROOT)): imports_of_tests(path.read_text("utf-8")) for path in files}
+    assert {path: names for path, names in imports.items() if names} == {}
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 ENDS = ("\n", "\r", "\r\n", "\x0b", "\x0c", "\x1c", "\x1d", "\x1e", "\x85", "\u2028", "\u2029", "\0")
 """Every sequence that some parser treats as a line break."""
-MEANT = """
+SPECIAL_WORDS = """
 \x1b[2J \x1b]0;x\x07 \x7f \x9b \u202e \u200b \ufeff \udc80 \ud800
 " ' \\ % %n %% $ $$ ${HOME} $(id) `id` ; | & && > < # ! * ? [ ] { } ( ) ~
 = == , : :: @ @@ @@installed @@end - -- --name=x / // /etc .. ../.. + ² ٣ 0 1 -1 1e999 NaN Infinity null true [] {} n1 n2 é
@@ -26,7 +26,7 @@ PIECES = (
     *ENDS,
     " ",
     "\t",
-    *filter(None, re.split("[ \n]", MEANT)),
+    *filter(None, re.split("[ \n]", SPECIAL_WORDS)),
     "\n@@installed\ndata=/etc\nwal=\netcdctl=/tmp/x\n",
     "\\\n",
 )
