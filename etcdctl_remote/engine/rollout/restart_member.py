@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
-from ...observed.certificates import wire
+from ...observed.connectivity import wire
 from ...observed.diagnosis.remedies import by_hand, runner_on
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.state import ClusterState, HostState

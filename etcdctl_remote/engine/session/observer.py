@@ -12,14 +12,14 @@ from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, message_wit
 from ...local.background import result_within, start_in_background
 from ...observed.certificates.on_node import NodeCertificates, read
 from ...observed.certificates.unloadable_files import with_unusable
-from ...observed.certificates.wire import (
+from ...observed.connectivity.setup import MemberSetup, Port, Subject, names_in_inventory
+from ...observed.connectivity.wire import (
     LINK_SECONDS,
     active_peers,
     credential_to_present,
     links,
     probe_ports,
 )
-from ...observed.connectivity.setup import MemberSetup, Port, Subject, names_in_inventory
 from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
 from ...observed.diagnosis.next_start import NextStart

@@ -1,4 +1,4 @@
-"""A node's certificates, as stored on its disk and as served by its member. Reads only.
+"""Read the certificates on a node's disk. `connectivity/wire.py` adds those that its member serves.
 
 A private key never leaves the host; only its digest, owner and mode do.
 """
@@ -8,14 +8,13 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import timedelta
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Failed
-from ...pki.generation import Generation
 from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
@@ -23,7 +22,6 @@ from ...scripts import sections
 from ...values import untrusted
 from ..member.member_state import Served, Wire
 from ..observe import END
-from . import wire
 
 
 @dataclass(frozen=True)
@@ -93,11 +91,6 @@ class NodeCertificates:
         if self.wire is None:
             return Served(error="no connection was tried")
         return self.wire.peer if kind is Kind.PEER else self.wire.client
-
-
-def read_certificates(cluster: ClusterSpec, generation: Generation | None, host: Host) -> NodeCertificates:
-    """Read a node's disk, and connect to its member's two ports; Problem if the host does not respond."""
-    return replace(read(cluster, host), wire=wire.probe_ports(cluster, generation, host))
 
 
 def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:

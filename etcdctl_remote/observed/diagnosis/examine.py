@@ -13,7 +13,7 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from ...remote.runners import Container, ContainerUnit
-from ..certificates import wire
+from ..connectivity import wire
 from ..connectivity.setup import Url
 from ..host.unit_state import YOUNG
 from ..member.member_state import Member

@@ -14,7 +14,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...etcd_api.gateway import NO_USER, STATUS
-from ...observed.certificates.wire import credential_to_present, request_port
+from ...observed.connectivity.wire import credential_to_present, request_port
 from ...pki.profiles import Kind
 from ...pki.store import Store
 from .issue import Issuance

@@ -9,9 +9,10 @@ from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...errors import Problem, message_without_host, split_answers
 from ...observed.certificates import attached
-from ...observed.certificates.on_node import NodeCertificates, read_certificates
+from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import CertReport, Survey
 from ...observed.certificates.report_rows import judge
+from ...observed.connectivity.wire import read_certificates
 from ...pki.clients.issued import Issued, for_listing
 from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings

@@ -9,7 +9,7 @@ from functools import partial
 from ...engine.rollout.stability import look_again
 from ...engine.session.session import Session
 from ...errors import Failed
-from ...observed.certificates.acceptance import Acceptance, Protocol, probe
+from ...observed.connectivity.acceptance import Acceptance, Protocol, probe
 from ...pki.authority import Authority, Credential, key_pem, new_key
 from ...pki.crl import Port, ToRevoke
 from ...pki.generation import Generation

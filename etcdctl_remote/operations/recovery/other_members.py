@@ -10,7 +10,7 @@ from ...engine.installation.interface import Installation
 from ...engine.rollout.membership import gate_name, nodes_by_id
 from ...engine.session.session import Session
 from ...errors import Refused
-from ...observed.certificates.wire import LINK_SECONDS, credential_to_present, request_peer_url, responds
+from ...observed.connectivity.wire import LINK_SECONDS, credential_to_present, request_peer_url, responds
 from ...observed.member.matching import peer_url
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation

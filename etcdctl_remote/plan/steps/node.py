@@ -262,6 +262,6 @@ def _reload_remark(runner: Stoppable) -> str:
 
 
 def _responds(host: Host, url: str, credential: Credential | None, seconds: float) -> bool:
-    from ...observed.certificates.wire import responds  # noqa: PLC0415 (showing a plan loads no cryptography)
+    from ...observed.connectivity.wire import responds  # noqa: PLC0415 (showing a plan loads no cryptography)
 
     return responds(host, url, credential, seconds)

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from ....desired.inventory.model import ClusterSpec
 from ....observed.certificates.attached import wrong_names
 from ....observed.certificates.on_node import NodeCertificates
-from ....observed.certificates.wire import LINK_SECONDS
 from ....observed.connectivity.attempt import Destination, try_port
+from ....observed.connectivity.wire import LINK_SECONDS
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, launch
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS, AddressFault, addresses_in
 from ....observed.host.owners_files import ROOT, read_files

@@ -18,9 +18,9 @@ from ....etcd_api.gateway import ERRORS, Closing, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.tls import HTTP2
-from ....observed.certificates.wire import LINK_SECONDS, active_peers
 from ....observed.connectivity.attempt import Destination, PortRequest, Reach, try_port
 from ....observed.connectivity.setup import MemberSetup, Subject, names_in_inventory
+from ....observed.connectivity.wire import LINK_SECONDS, active_peers
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.first_identity import started_alone

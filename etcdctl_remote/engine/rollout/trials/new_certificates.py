@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 from ....errors import Refused
 from ....local.background import start_in_background
-from ....observed.certificates.wire import request_port
+from ....observed.connectivity.wire import request_port
 from ....observed.diagnosis.new_address import lost_address
 from ....observed.member.member_state import Served
 from ....observed.member.ports import as_running

@@ -13,9 +13,9 @@ import pytest
 
 from etcdctl_remote.etcd_api.responses import LIMIT
 from etcdctl_remote.etcd_api.stream import Stream
-from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.certificates.wire import active_peers, probe_ports, request_port
+from etcdctl_remote.observed.connectivity import wire
+from etcdctl_remote.observed.connectivity.wire import active_peers, probe_ports, request_port
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation

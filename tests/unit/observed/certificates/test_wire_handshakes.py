@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from functools import cache
 
 from etcdctl_remote.observed.certificates.tls import answer, contexts
-from etcdctl_remote.observed.certificates.wire import probe_ports
+from etcdctl_remote.observed.connectivity.wire import probe_ports
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation

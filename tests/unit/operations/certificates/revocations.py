@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
-from etcdctl_remote.observed.certificates.acceptance import Acceptance
+from etcdctl_remote.observed.connectivity.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions, find_targets

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.observed.certificates.acceptance import Acceptance
+from etcdctl_remote.observed.connectivity.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions
 from etcdctl_remote.pki.authority import Credential

@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed.certificates import wire
+from etcdctl_remote.observed.connectivity import wire
 from etcdctl_remote.observed.state import FRESH
 from etcdctl_remote.plan.steps import node
 from etcdctl_remote.plan.steps.data import MoveAside

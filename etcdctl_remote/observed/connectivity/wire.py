@@ -9,6 +9,7 @@ from __future__ import annotations
 import http.client
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
@@ -18,14 +19,21 @@ from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot
 from ...pki.profiles import Kind
 from ...remote.host import Host
-from ..connectivity.attempt import Destination, PortRequest, Reach, try_port
+from ..certificates import on_node
+from ..certificates.on_node import NodeCertificates
+from ..certificates.tls import unverified_context
 from ..member.member_state import Served, Wire
-from .tls import unverified_context
+from .attempt import Destination, PortRequest, Reach, try_port
 
 LINK_SECONDS = 1.2
 """The timeout when only a member's links are needed: a safety check uses no observation older than two seconds."""
 
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
+
+
+def read_certificates(cluster: ClusterSpec, generation: Generation | None, host: Host) -> NodeCertificates:
+    """Read a node's disk, and connect to its member's two ports; Problem if the host does not respond."""
+    return replace(on_node.read(cluster, host), wire=probe_ports(cluster, generation, host))
 
 
 def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:

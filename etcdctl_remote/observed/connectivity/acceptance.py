@@ -14,8 +14,8 @@ from typing import Literal
 from ...etcd_api.responses import DIAL_SECONDS
 from ...pki.authority import Credential
 from ...remote.host import Host
-from ..connectivity.attempt import VERSION, Destination, PortRequest, Reach, try_port
-from .tls import HTTP2, unverified_context
+from ..certificates.tls import HTTP2, unverified_context
+from .attempt import VERSION, Destination, PortRequest, Reach, try_port
 
 Protocol = Literal["h2", "http/1.1"]
 """gRPC uses HTTP/2, everything else HTTP/1.1; etcd separates them after the handshake."""
