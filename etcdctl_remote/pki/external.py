@@ -21,7 +21,8 @@ from ..local.disk import explain_write_errors, hold_lock
 from ..values.secret import Secret
 from . import formats
 from .authority import Credential
-from .outgoing_csr import KeyedCsr, Request, accept_answer
+from .csr import KeyedCsr
+from .outgoing_csr import Request, accept_answer, still_fits
 
 PENDING = "pending"
 """Where in the store the private keys of requests wait."""
@@ -112,7 +113,9 @@ class RequestFolder:
         for request in requests:
             pending = _read_pending(self.store / PENDING / request.label)
             keyed_csr = (
-                pending if pending and pending.fits(request.profile) else KeyedCsr.make(request.profile)
+                pending
+                if pending and still_fits(pending, request.profile)
+                else KeyedCsr.make(request.profile)
             )
             name = f"{request.label}.crt"
             try:

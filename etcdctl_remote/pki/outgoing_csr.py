@@ -1,4 +1,4 @@
-"""The signing requests (CSR) that go to an external CA, and the checks of its answers.
+"""The leaves that wait for a signer, and the checks of an external CA's answers.
 
 Requests that come from applications are in `incoming_csr`.
 """
@@ -10,23 +10,12 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
 
-from ..values.secret import Secret
 from . import chain
-from .authority import (
-    BACKDATE,
-    Authority,
-    Credential,
-    common_name,
-    key_pem,
-    load_key,
-    named,
-    new_key,
-    plain_name,
-    requested_extensions,
-)
+from .authority import BACKDATE, Authority, Credential, common_name, plain_name
+from .csr import KeyedCsr, requested_extensions
 from .inspect import Leaf, is_ca, key_type, read_leaf
+from .keys import load_key
 from .profiles import Profile
 
 
@@ -57,42 +46,21 @@ class Request:
         return f"{describe_subject(self.profile.common_name)}; names {names}; usages {usages}; {self.profile.days} days"
 
 
-@dataclass(frozen=True)
-class KeyedCsr:
-    """A request as it was sent, and its private key."""
-
-    csr: bytes
-    key: Secret
-
-    @classmethod
-    def make(cls, profile: Profile) -> KeyedCsr:
-        """Make a new key, and the request for it."""
-        key = new_key(profile.key)
-        builder = x509.CertificateSigningRequestBuilder(named(profile.common_name))
-        for extension, critical in requested_extensions(profile, key.public_key()):
-            builder = builder.add_extension(extension, critical)
-        csr = builder.sign(key, hashes.SHA384() if key.key_size == 384 else hashes.SHA256())
-        return cls(csr.public_bytes(serialization.Encoding.PEM), key_pem(key))
-
-    def fits(self, profile: Profile) -> bool:
-        """Whether this request still matches `profile` and its own key."""
-        try:
-            csr = x509.load_pem_x509_csr(self.csr)
-            key = load_key(self.key)
-        except (ValueError, TypeError):
-            return False
-        expected = requested_extensions(profile, key.public_key())
-        return (
-            csr.public_key() == key.public_key()
-            and csr.is_signature_valid
-            and plain_name(csr.subject) == profile.common_name
-            and [(extension.value, extension.critical) for extension in csr.extensions] == expected
-            and key_type(csr) == profile.key
-        )
-
-    def is_for(self, certificate: x509.Certificate) -> bool:
-        """Whether this key is the certificate's."""
-        return load_key(self.key).public_key() == certificate.public_key()
+def still_fits(keyed_csr: KeyedCsr, profile: Profile) -> bool:
+    """Whether a request from an earlier run matches `profile` and its own key."""
+    try:
+        csr = x509.load_pem_x509_csr(keyed_csr.csr)
+        key = load_key(keyed_csr.key)
+    except (ValueError, TypeError):
+        return False
+    expected = requested_extensions(profile, key.public_key())
+    return (
+        csr.public_key() == key.public_key()
+        and csr.is_signature_valid
+        and plain_name(csr.subject) == profile.common_name
+        and [(extension.value, extension.critical) for extension in csr.extensions] == expected
+        and key_type(csr) == profile.key
+    )
 
 
 def accept_answer(
@@ -109,7 +77,7 @@ def accept_answer(
     leaf = read_leaf(pem)
     if errors := [*_leaf_errors(keyed_csr, request, leaf, now), *_chain_errors(path, request.authority, now)]:
         raise ValueError("; ".join(errors))
-    return Credential(pem, keyed_csr.key)
+    return Credential(pem, keyed_csr.key, keyed_csr.csr)
 
 
 def _leaf_errors(keyed_csr: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -> Iterator[str]:

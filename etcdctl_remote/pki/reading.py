@@ -305,7 +305,7 @@ def _read_pairs(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]
 
 
 def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
-    """Read a leaf and its key; None if both are missing, because then a new leaf can be issued."""
+    """Read a leaf, its key and any request; None without the first two, because then a new leaf can be issued."""
     key_file = path.with_suffix(".key")
     pem = _read(path)
     key = read_private_key(key_file, store=path.parents[3])
@@ -319,7 +319,7 @@ def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
             f"copy it again, or remove {other.name} so that the next deploy issues a new certificate and key",
         )
     try:
-        return Credential(pem, key), read_leaf(pem, key)
+        return Credential(pem, key, _read(path.with_suffix(".csr")) or b""), read_leaf(pem, key)
     except ValueError as error:
         raise UsageError(
             f"{path} or its key cannot be read: {error}",

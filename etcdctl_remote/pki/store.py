@@ -3,7 +3,7 @@
     ca/0001/           ca.crt ca.key, and peer-ca.crt peer-ca.key if peers have their own;
                        ca.key.age instead for an encrypted key, ca.external for an external CA
     generations/0003/  generation.json ca.crt peer-ca.crt, and a directory for each node
-                       with server, peer and etcdctl, .crt and .key;
+                       with server, peer and etcdctl: .crt, .key, and .csr if the request was made here;
                        ca.crl, peer-ca.crl once something is revoked
     pending/           keys of requests that wait for an external CA
     formed/TOKEN/      cluster.json: the cluster with this token was seen running
@@ -362,6 +362,8 @@ def _files(generation: Generation) -> dict[str, bytes]:
         _refuse_unusable_folder_name(node)
         files[f"{node}/{kind.stem}.crt"] = credential.certificate_pem
         files[f"{node}/{kind.stem}.key"] = credential.key_pem.reveal
+        if credential.csr_pem:
+            files[f"{node}/{kind.stem}.csr"] = credential.csr_pem
     return files
 
 

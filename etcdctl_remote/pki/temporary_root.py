@@ -9,7 +9,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from .authority import named, new_key, requested_extensions
+from .csr import named, requested_extensions
+from .keys import new_key
 from .profiles import Profile
 
 

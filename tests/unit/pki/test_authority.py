@@ -18,7 +18,8 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory.model import KeyType
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.pki.authority import Authority, Credential, load_key
+from etcdctl_remote.pki.authority import Authority, Credential
+from etcdctl_remote.pki.keys import load_key
 from etcdctl_remote.pki.profiles import Profile, split_names
 
 NOW = datetime(2030, 5, 17, 12, 0, 0, 123456, tzinfo=UTC)

@@ -58,6 +58,17 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     )
 
 
+def test_signed_requests_are_kept_beside_their_certificates(
+    folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+) -> None:
+    refusal(folder, Refused)
+    root = Store.beside(folder).root
+    request = (root / "requests/n1-peer.csr").read_bytes()
+    sign_requests(folder, ca, peer_ca)
+    deploy(folder)
+    assert (root / "current/n1/peer.csr").read_bytes() == request
+
+
 def test_used_certificate_is_not_reused_after_a_killed_run(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:

@@ -10,7 +10,8 @@ import pytest
 
 from etcdctl_remote.pki import chain, formats
 from etcdctl_remote.pki.authority import Authority
-from etcdctl_remote.pki.outgoing_csr import KeyedCsr, Request, accept_answer
+from etcdctl_remote.pki.csr import KeyedCsr
+from etcdctl_remote.pki.outgoing_csr import Request, accept_answer
 from etcdctl_remote.pki.profiles import Profile
 
 from . import openssl

@@ -8,8 +8,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdctl_remote.pki.authority import Authority, key_pem, new_key
+from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.inspect import Leaf, is_ca, key_matches, read_leaf
+from etcdctl_remote.pki.keys import key_pem, new_key
 from etcdctl_remote.pki.profiles import Profile
 from etcdctl_remote.pki.reasons import Trigger, why_renew
 from etcdctl_remote.values.secret import Secret

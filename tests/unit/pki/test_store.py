@@ -15,8 +15,9 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.pki import authority
+from etcdctl_remote.pki import authority, csr
 from etcdctl_remote.pki.generation import Due
+from etcdctl_remote.pki.keys import new_key
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import KEPT, Store
 from etcdctl_remote.values.secret import Secret
@@ -252,7 +253,7 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
     )
     synced = {line.removeprefix("fsync ") for line in log[:last] if line.startswith("fsync ")}
     made = {line.removeprefix("mkdir ") for line in log if line.startswith("mkdir ")}
-    assert len(written) == 1 + 4 + 3 + 18
+    assert len(written) == 1 + 4 + 3 + 27
     assert written | {path for path in made if ".partial-" in path} <= synced
     assert {f"{root}/ca", f"{root}/generations", str(root)} <= synced
     assert log[last + 1] == f"fsync {root}"
@@ -284,8 +285,8 @@ def test_preparing_three_nodes_stays_within_the_call_budget(
 ) -> None:
     """Two CAs and nine leaves take 7400 calls and one key each (8 ms). An unchanged store takes 3600 and no key (4 ms)."""
     made = list[str]()
-    new_key = authority.new_key
-    monkeypatch.setattr(authority, "new_key", lambda kind: (made.append(kind), new_key(kind))[1])
+    for module in (authority, csr):
+        monkeypatch.setattr(module, "new_key", lambda kind: (made.append(kind), new_key(kind))[1])
     fresh = Store(store.root.with_name("fresh"))
     assert calls(lambda: fresh.prepare(cluster, NOW)) < 15_000
     assert made == ["ecdsa-p256"] * 11 * 2

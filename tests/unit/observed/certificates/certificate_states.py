@@ -18,9 +18,10 @@ from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
 from etcdctl_remote.observed.certificates.report_model import Row, Survey
 from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served, Wire
-from etcdctl_remote.pki.authority import Authority, Credential, load_key
+from etcdctl_remote.pki.authority import Authority, Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
+from etcdctl_remote.pki.keys import load_key
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
 from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.values.secret import Secret
@@ -39,17 +40,19 @@ def generation() -> Generation:
     return renew_leaves(first_generation(CLUSTER, BORN), CLUSTER, BORN)
 
 
-def healthy_certificates(held: Generation | None = None, now: datetime = BORN) -> Survey:
+def healthy_certificates(stored: Generation | None = None, now: datetime = BORN) -> Survey:
     """Return the survey of a freshly deployed cluster, as seen at `now`."""
-    held = held or generation()
-    return Survey(CLUSTER, held, {node.name: node_certificates(held, node.name) for node in NODES}, {}, now)
+    stored = stored or generation()
+    return Survey(
+        CLUSTER, stored, {node.name: node_certificates(stored, node.name) for node in NODES}, {}, now
+    )
 
 
-def node_certificates(held: Generation, node: str) -> NodeCertificates:
+def node_certificates(stored: Generation, node: str) -> NodeCertificates:
     """Return a node that has and serves the store's certificates for it."""
-    files = {name: pki_file(content) for name, content in held.node_files(node).items()}
+    files = {name: pki_file(content) for name, content in stored.node_files(node).items()}
     wire = Wire(
-        serving_port(held.credential(node, Kind.SERVER)), serving_port(held.credential(node, Kind.PEER))
+        serving_port(stored.credential(node, Kind.SERVER)), serving_port(stored.credential(node, Kind.PEER))
     )
     return NodeCertificates(node, "/etc/etcd/pki/current", files, timedelta(), True, False, wire)
 
@@ -66,47 +69,47 @@ def serving_port(credential: Credential) -> Served:
     return Served(credential.certificate_pem, True)
 
 
-def with_node(sight: Survey, node: str, **changes: Any) -> Survey:
+def with_node(survey: Survey, node: str, **changes: Any) -> Survey:
     """Return the survey with changed fields for one node."""
-    return replace(sight, nodes={**sight.nodes, node: replace(sight.nodes[node], **changes)})
+    return replace(survey, nodes={**survey.nodes, node: replace(survey.nodes[node], **changes)})
 
 
-def with_files(sight: Survey, node: str, files: Mapping[str, File | None]) -> Survey:
+def with_files(survey: Survey, node: str, files: Mapping[str, File | None]) -> Survey:
     """Return the survey with other files on one node; None removes a file."""
-    merged = {**sight.nodes[node].files, **files}
-    return with_node(sight, node, files={name: each for name, each in merged.items() if each})
+    merged = {**survey.nodes[node].files, **files}
+    return with_node(survey, node, files={name: each for name, each in merged.items() if each})
 
 
 def issue_leaf(
-    kind: Kind, node: str = "n1", ca: Authority | None = None, at: datetime = BORN, **says: Any
+    kind: Kind, node: str = "n1", ca: Authority | None = None, at: datetime = BORN, **changes: Any
 ) -> Credential:
     """Issue another certificate for a node, with the given changes to its profile."""
-    profile: Profile = replace(node_profiles(CLUSTER, CLUSTER.node(node))[kind], **says)
+    profile: Profile = replace(node_profiles(CLUSTER, CLUSTER.node(node))[kind], **changes)
     return (ca or generation().authorities.signer(kind)).issue(profile, at)
 
 
-def with_leaf(sight: Survey, kind: Kind, credential: Credential, node: str = "n1") -> Survey:
+def with_leaf(survey: Survey, kind: Kind, credential: Credential, node: str = "n1") -> Survey:
     """Return the survey with this certificate and key on a node's disk, and served by its member."""
     files = {
         f"{kind.stem}.crt": pki_file(credential.certificate_pem),
         f"{kind.stem}.key": pki_file(credential.key_pem),
     }
-    sight, wire = with_files(sight, node, files), sight.nodes[node].wire
+    survey, wire = with_files(survey, node, files), survey.nodes[node].wire
     assert wire
     if kind is Kind.CLIENT:
-        return sight
+        return survey
     if kind is Kind.SERVER:
-        return with_node(sight, node, wire=replace(wire, client=serving_port(credential)))
-    return with_node(sight, node, wire=replace(wire, peer=serving_port(credential)))
+        return with_node(survey, node, wire=replace(wire, client=serving_port(credential)))
+    return with_node(survey, node, wire=replace(wire, peer=serving_port(credential)))
 
 
 def with_stored_leaf(kind: Kind, credential: Credential, node: str = "n1") -> Generation:
     """Return the store's generation with one leaf replaced."""
-    held = generation()
+    stored = generation()
     slot = (node, kind)
     leaf = read_leaf(credential.certificate_pem, credential.key_pem)
     return replace(
-        held, credentials={**held.credentials, slot: credential}, leaves={**held.leaves, slot: leaf}
+        stored, credentials={**stored.credentials, slot: credential}, leaves={**stored.leaves, slot: leaf}
     )
 
 
@@ -126,14 +129,14 @@ def intermediate(root: Authority, days: int = 1000) -> tuple[Authority, bytes]:
     return Authority(pem + root.certificate, own.key), pem
 
 
-def judged_rows(sight: Survey) -> dict[Where, Row]:
+def judged_rows(survey: Survey) -> dict[Where, Row]:
     """Return the judged rows by node, role and place. Of several CAs in a bundle, the last one wins."""
-    return {(row.node, row.role, row.place): row for row in judge(sight)}
+    return {(row.node, row.role, row.place): row for row in judge(survey)}
 
 
-def bad_verdicts(sight: Survey) -> dict[Where, str]:
+def bad_verdicts(survey: Survey) -> dict[Where, str]:
     """The verdicts that are not ok."""
-    return {where: str(row.verdict) for where, row in judged_rows(sight).items() if row.faults}
+    return {where: str(row.verdict) for where, row in judged_rows(survey).items() if row.faults}
 
 
 OTHER_CA = Authority.create("another CA", "ecdsa-p256", 3650, BORN)

@@ -17,9 +17,9 @@ from etcdctl_remote.etcd_api.stream import Stream
 from etcdctl_remote.observed.certificates.tls import answer, contexts
 from etcdctl_remote.observed.connectivity.attempt import PortRequest, Reach, exchange
 from etcdctl_remote.pki import chain
-from etcdctl_remote.pki.authority import load_key
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.inspect import read_leaf
+from etcdctl_remote.pki.keys import load_key
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
@@ -71,7 +71,7 @@ def test_another_clusters_client_is_rejected() -> None:
 
 
 def with_subject_of_ca(held, slot, signer):
-    """Sign a leaf again as Go does when both have one subject: without the identifier of the CA's key."""
+    """Reissue a leaf with its CA's subject. As Go does in that case, leave out the authority key identifier."""
     old = held.leaves[slot].certificate
     name = held.authorities.client.parsed.subject
     names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value

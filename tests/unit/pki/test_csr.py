@@ -1,0 +1,106 @@
+"""Every node's certificate answers a signing request, which the store keeps beside it."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import replace
+
+import pytest
+from cryptography import x509
+
+from etcdctl_remote.pki import history
+from etcdctl_remote.pki.authority import Authority
+from etcdctl_remote.pki.csr import KeyedCsr
+from etcdctl_remote.pki.generation import Due
+from etcdctl_remote.pki.inspect import read_leaf
+from etcdctl_remote.pki.profiles import Kind, Profile
+from etcdctl_remote.pki.store import Store
+
+from .external_ca import deploy
+from .stores import NOW, contents
+
+RENEW_N1 = Due(only=["n1"], force=True)
+RENEW_N1_IN_0_6 = """
+import sys
+from datetime import datetime
+from pathlib import Path
+from etcdctl_remote.desired.inventory.reader import load
+from etcdctl_remote.pki.generation import Due
+from etcdctl_remote.pki.store import Store
+
+cluster = load(Path(sys.argv[1]))
+store = Store.beside(cluster)
+store.save(store.prepare(cluster, datetime.fromisoformat(sys.argv[2]), Due(only=["n1"], force=True)))
+"""
+
+
+def requests_in(store):
+    """Return the requests of the current generation, by their paths in it."""
+    current = store.root / "current"
+    return {str(path.relative_to(current)): path.read_bytes() for path in current.glob("*/*.csr")}
+
+
+def delete_requests(store):
+    for path in store.root.rglob("*.csr"):
+        path.unlink()
+
+
+@pytest.mark.parametrize("signer", ["cluster", "commanded"], ids=["our CA", "a command"])
+def test_each_certificate_has_its_request_beside_it(signer, request):
+    cluster = request.getfixturevalue(signer)
+    deploy(cluster)
+    paths = sorted((Store.beside(cluster).root / "current").glob("*/*.crt"))
+    assert len(paths) == 9
+    for path in paths:
+        certificate = x509.load_pem_x509_certificate(path.read_bytes())
+        csr = x509.load_pem_x509_csr(path.with_suffix(".csr").read_bytes())
+        assert csr.is_signature_valid
+        assert (csr.public_key(), csr.subject) == (certificate.public_key(), certificate.subject)
+
+
+def test_our_ca_takes_names_and_usages_from_the_profile():
+    profile = Profile("etcd-peer-n1", ("n1",), (), ("client",), days=1)
+    greedy = KeyedCsr.make(replace(profile, common_name="root", dns=("n2",), usages=("server", "client")))
+    credential = Authority.create("ca", "ecdsa-p256", 10, NOW).sign_request(greedy, profile, NOW)
+    leaf = read_leaf(credential.certificate_pem, credential.key_pem)
+    assert leaf.certificate.subject.rfc4514_string() == "CN=etcd-peer-n1"
+    assert (leaf.names, set(leaf.usages)) == ({"n1"}, {"client"})
+
+
+def test_renewal_replaces_only_the_requests_of_renewed_certificates(store, cluster):
+    before = requests_in(store)
+    store.save(store.prepare(cluster, NOW, RENEW_N1))
+    after = requests_in(store)
+    assert after.keys() == before.keys()
+    assert {path for path in after if after[path] != before[path]} == {f"n1/{kind.stem}.csr" for kind in Kind}
+
+
+def test_requests_are_neither_shipped_nor_part_of_the_stamp(store):
+    with_requests = store.load()
+    delete_requests(store)
+    without_requests = store.load()
+    assert with_requests.node_files("n1") == without_requests.node_files("n1")
+    assert history.parts(store.root, with_requests) == history.parts(store.root, without_requests)
+
+
+def test_store_without_requests_gets_them_only_with_new_certificates(store, cluster):
+    delete_requests(store)
+    before = contents(store.root)
+    store.save(store.prepare(cluster, NOW))
+    assert contents(store.root) == before
+    store.save(store.prepare(cluster, NOW, RENEW_N1))
+    assert set(requests_in(store)) == {f"n1/{kind.stem}.csr" for kind in Kind}
+    assert not list(store.root.glob("generations/0001/*/*.csr"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("former", ["0.6.0"], indirect=True)
+def test_0_6_renews_a_certificate_in_a_store_with_requests(former, store, cluster):
+    nodes = ", ".join(f"{node.name}: {node.address}" for node in cluster.nodes)
+    cluster.source.write_text(f'cluster: demo\nversion: "{cluster.version}"\nnodes: {{{nodes}}}\n')
+    before = store.load()
+    subprocess.run([*former.python, "-c", RENEW_N1_IN_0_6, cluster.source, NOW.isoformat()], check=True)
+    after = store.load()
+    assert after.node_files("n1") != before.node_files("n1")
+    assert after.node_files("n2") == before.node_files("n2")
+    assert not store.prepare(cluster, NOW).issued
