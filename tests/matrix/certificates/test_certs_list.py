@@ -30,131 +30,136 @@ def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
     assert "is not deployed yet" in done.out
     saved_cluster.restore(lab3)
     with drive.untouched(lab3, "/var/lib/etcd"):
-        fine(lab3)
-        monitored(lab3)
-    spoil(lab3)
+        assert_all_places_agree(lab3)
+        check_monitoring(lab3)
+    damage_certificates(lab3)
     done = drive.run(lab3, "certs", "-o", "json", "--fail-within", "30d")
     assert done.code == 1, done
-    diagnosed(done.json())
-    without_store(lab3)
+    assert_faults_reported(done.json())
+    check_without_store(lab3)
     execute(lab3.node("n3"), "systemctl stop ssh")
     done = drive.run(lab3, "certs", "-o", "json", "--metrics", str(lab3.state / "certs.prom"))
     assert done.code == 3, done
-    diagnosed(done.json())
-    gone = [row for row in done.json()["certificates"] if row["node"] == "n3" and row["place"] != "laptop"]
-    assert {row["verdict"] for row in gone} == {"not seen"}
+    assert_faults_reported(done.json())
+    unreachable_rows = [
+        row for row in done.json()["certificates"] if row["node"] == "n3" and row["place"] != "laptop"
+    ]
+    assert {row["verdict"] for row in unreachable_rows} == {"not seen"}
     assert "etcdctl_remote_certs_unreachable_hosts" in (lab3.state / "certs.prom").read_text("utf-8")
 
 
-def fine(lab: Lab) -> None:
+def assert_all_places_agree(lab: Lab) -> None:
     """Assert that store, disks and ports agree, and that the served certificates are those that openssl sees."""
-    found = drive.document(lab, "certs")
-    assert found["verdict"] == "ok"
-    assert found["unreachable"] == {}
-    assert len(found["certificates"]) == 3 * (3 + 3 + 2)
-    assert {row["mode"] for row in found["certificates"] if row["place"] == "disk"} == {"0640"}
-    by_place = {(row["node"], row["role"], row["place"]): row for row in found["certificates"]}
-    served = each(lab.nodes, lambda node: {role: seen_by_openssl(node, port) for role, port in PORTS.items()})
-    for node, shown in zip(lab.nodes, served, strict=True):
-        for role, fingerprint in shown.items():
+    report = drive.document(lab, "certs")
+    assert report["verdict"] == "ok"
+    assert report["unreachable"] == {}
+    assert len(report["certificates"]) == 3 * (3 + 3 + 2)
+    assert {row["mode"] for row in report["certificates"] if row["place"] == "disk"} == {"0640"}
+    by_place = {(row["node"], row["role"], row["place"]): row for row in report["certificates"]}
+    served = each(
+        lab.nodes, lambda node: {role: served_fingerprint(node, port) for role, port in PORTS.items()}
+    )
+    for node, fingerprints in zip(lab.nodes, served, strict=True):
+        for role, fingerprint in fingerprints.items():
             for place in ("laptop", "disk", f"wire:{PORTS[role]}"):
                 assert by_place[node.name, role, place]["fingerprint"] == fingerprint
-    assert {row["role"] for row in found["authorities"] if row["signs"]} == {"client CA", "peer CA"}
+    assert {row["role"] for row in report["authorities"] if row["signs"]} == {"client CA", "peer CA"}
 
 
-def seen_by_openssl(node: LabNode, port: int) -> str:
-    """Return the fingerprint of what a port shows, as the openssl program sees it."""
-    dial = ["openssl", "s_client", "-connect", f"{node.address}:{port}"]
-    shown = subprocess.run(dial, input=b"", capture_output=True, check=False).stdout
+def served_fingerprint(node: LabNode, port: int) -> str:
+    """Return the fingerprint of the certificate that a port serves, as the openssl program sees it."""
+    connect = ["openssl", "s_client", "-connect", f"{node.address}:{port}"]
+    handshake = subprocess.run(connect, input=b"", capture_output=True, check=False).stdout
     digest = ["openssl", "x509", "-noout", "-fingerprint", "-sha256"]
-    printed = subprocess.run(digest, input=shown, capture_output=True, check=True).stdout.decode()
+    printed = subprocess.run(digest, input=handshake, capture_output=True, check=True).stdout.decode()
     return printed.strip().partition("=")[2].replace(":", "").lower()
 
 
-def monitored(lab: Lab) -> None:
+def check_monitoring(lab: Lab) -> None:
     """Check the exit codes for cron, and the world-readable textfile for Prometheus."""
     file = lab.state / "certs.prom"
-    result = drive.must(
+    output = drive.must(
         lab, "certs", "--fail-within", "30d", "--metrics", str(file), program=drive.INVOKE
     ).out
     for node in lab.nodes:
-        assert re.search(rf"^{node.name} +server +laptop disk wire +\d{{4}}-.* ok$", result, re.MULTILINE), (
-            result
+        assert re.search(rf"^{node.name} +server +laptop disk wire +\d{{4}}-.* ok$", output, re.MULTILINE), (
+            output
         )
     assert file.stat().st_mode & 0o777 == 0o644
     text = file.read_text("utf-8")
-    ends = re.findall(r"^etcdctl_remote_certificate_not_after_timestamp_seconds\{.*\} (\d+)$", text, re.M)
-    assert len(ends) == 24
+    expiry_times = re.findall(
+        r"^etcdctl_remote_certificate_not_after_timestamp_seconds\{.*\} (\d+)$", text, re.M
+    )
+    assert len(expiry_times) == 24
     assert set(re.findall(r"^etcdctl_remote_certificate_ok\{.*\} (\d)$", text, re.M)) == {"1"}
-    soon = drive.run(lab, "certs", "--fail-within", "400d")
-    assert (soon.code, "fails: n1 (server" in soon.out) == (1, True), soon
-    bad = drive.run(lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom"))
-    assert bad.code == 2, bad
-    assert "'soon' is not a duration" in bad.err
-    assert "there is no directory" in bad.err
+    expiring = drive.run(lab, "certs", "--fail-within", "400d")
+    assert (expiring.code, "fails: n1 (server" in expiring.out) == (1, True), expiring
+    wrong_usage = drive.run(
+        lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom")
+    )
+    assert wrong_usage.code == 2, wrong_usage
+    assert "'soon' is not a duration" in wrong_usage.err
+    assert "there is no directory" in wrong_usage.err
 
 
-def spoil(lab: Lab) -> None:
-    """Damage certificates. n1 gets a wrong key and loses a file.
-
-    n2 gets a peer certificate with wrong names, and an expired client certificate.
-    """
-    one = lab.node("n1")
-    two = lab.node("n2")
-    execute(one, 'cd "$1" && cat peer.key >server.key && rm etcdctl.crt', drive.PKI)
+def damage_certificates(lab: Lab) -> None:
+    """n1 gets a wrong key and loses a file. n2 gets a peer certificate with wrong names, and an expired client one."""
+    n1 = lab.node("n1")
+    n2 = lab.node("n2")
+    execute(n1, 'cd "$1" && cat peer.key >server.key && rm etcdctl.crt', drive.PKI)
     cluster = reader.load(lab.inventory)
-    held = store(lab)
+    generation = load_generation(lab)
     profiles = node_profiles(cluster, cluster.node("n2"))
-    begun = held.authorities.client.parsed.not_valid_before_utc + timedelta(seconds=1)
-    strange = replace(profiles[Kind.PEER], addresses=(), dns=("elsewhere",))
-    ended = replace(profiles[Kind.CLIENT], days=0)
-    put(two, "peer", held.authorities.peer.issue(strange, begun))
-    put(two, "etcdctl", held.authorities.client.issue(ended, begun))
+    issued_at = generation.authorities.client.parsed.not_valid_before_utc + timedelta(seconds=1)
+    wrong_names = replace(profiles[Kind.PEER], addresses=(), dns=("elsewhere",))
+    expired = replace(profiles[Kind.CLIENT], days=0)
+    overwrite_certificate(n2, "peer", generation.authorities.peer.issue(wrong_names, issued_at))
+    overwrite_certificate(n2, "etcdctl", generation.authorities.client.issue(expired, issued_at))
 
 
-def store(lab: Lab) -> Generation:
-    held = Store.beside(reader.load(lab.inventory)).load()
-    assert held is not None
-    return held
+def load_generation(lab: Lab) -> Generation:
+    generation = Store.beside(reader.load(lab.inventory)).load()
+    assert generation is not None
+    return generation
 
 
-def put(node: LabNode, stem: str, issued: Credential) -> None:
+def overwrite_certificate(node: LabNode, stem: str, issued: Credential) -> None:
     """Overwrite a certificate and its key in place, so that owner and mode stay."""
     for suffix, content in (("crt", issued.certificate_pem), ("key", issued.key_pem.reveal)):
         write(node, "/root/new", content)
         execute(node, 'cat /root/new >"$1" && rm /root/new', f"{drive.PKI}/{stem}.{suffix}")
 
 
-def diagnosed(found: Any) -> None:
+def assert_faults_reported(report: Any) -> None:
     """Assert that each fault is reported with its place, its details and advice, and that nothing else is."""
-    bad = {
+    faulty = {
         f"{row['node']} {row['role']} {row['place']}": row
-        for row in found["certificates"]
+        for row in report["certificates"]
         if row["verdict"] != "ok" and row["node"] != "n3"
     }
-    assert {name: row["verdict"] for name, row in bad.items()} == {
+    assert {name: row["verdict"] for name, row in faulty.items()} == {
         "n1 server disk": "wrong key",
         "n1 server wire:2379": "not seen",
         "n1 client disk": "missing",
         "n2 peer disk": "wrong names",
         "n2 peer wire:2380": "wrong names",
         "n2 client disk": "expired",
-    }, json.dumps(bad, indent=1)
-    assert all(fault["do"] and fault["seen"] for row in bad.values() for fault in row["faults"])
-    assert "differs from laptop" in {fault["verdict"] for fault in bad["n2 peer wire:2380"]["faults"]}
+    }, json.dumps(faulty, indent=1)
+    assert all(fault["do"] and fault["seen"] for row in faulty.values() for fault in row["faults"])
+    assert "differs from laptop" in {fault["verdict"] for fault in faulty["n2 peer wire:2380"]["faults"]}
 
 
-def without_store(lab: Lab) -> None:
+def check_without_store(lab: Lab) -> None:
     """Without a certificate store, as on a monitoring machine, disks and ports are still checked."""
     certs = lab.state / "certs"
     aside = lab.state / "aside"
     certs.rename(aside)
     try:
-        found = drive.document(lab, "certs")
+        report = drive.document(lab, "certs")
     finally:
         aside.rename(certs)
-    assert {row["place"] for row in found["certificates"]} == {"disk", "wire:2379", "wire:2380"}
-    seen = {(r["node"], r["role"], r["place"]): r["verdict"] for r in found["certificates"]}
-    assert seen["n3", "peer", "wire:2380"] == seen["n1", "peer", "disk"] == "ok"
-    assert seen["n2", "peer", "wire:2380"] == "wrong names"
-    assert "the nodes are not compared" in found["notes"][0]
+    assert {row["place"] for row in report["certificates"]} == {"disk", "wire:2379", "wire:2380"}
+    verdicts = {(r["node"], r["role"], r["place"]): r["verdict"] for r in report["certificates"]}
+    assert verdicts["n3", "peer", "wire:2380"] == verdicts["n1", "peer", "disk"] == "ok"
+    assert verdicts["n2", "peer", "wire:2380"] == "wrong names"
+    assert "the nodes are not compared" in report["notes"][0]

@@ -1,4 +1,4 @@
-"""The debug log of a whole life with auth names all work, and has no key, password or token."""
+"""From deploy to destroy with auth on, the debug log names every request, and has no key, password or token."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ RELOAD_PASSWORD = "inside-a-reload-command"
 VALUE = "the-value-of-a-key"
 TOKEN = re.compile(r"eyJ[\w-]{8,}")
 """The beginning of every JSON web token."""
-WORK = re.compile(r"^debug: \S+Z (?P<host>\S*) ?\| #\d+ end (?P<work>.*)", re.M)
+WORK_LINE = re.compile(r"^debug: \S+Z (?P<host>\S*) ?\| #\d+ end (?P<work>.*)", re.M)
 
 
-class Life:
+class DebugRecorder:
     """Runs tasks with `--debug`, and collects the log and every secret that the store has ever had."""
 
     def __init__(self, lab):
@@ -39,52 +39,55 @@ class Life:
 
 
 @pytest.mark.timeout(600)
-def test_the_log_of_a_life_with_auth_has_no_secret(lab_factory, tmp_path, record_property):
+def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, record_property):
     lab = lab_factory(2)
     n1 = lab.node("n1")
-    agreed = ("--confirm", lab.name)
-    life = Life(lab)
+    consent = ("--confirm", lab.name)
+    recorder = DebugRecorder(lab)
     drive.name_only(lab, "n1")
     drive.edit(lab, settings="{client-cert-auth: false}")  # so that our own tasks use a password too
     web = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": f"true {RELOAD_PASSWORD}"}
     clients.declare(lab, True, web=web)
 
-    life.run("deploy", *agreed)
+    recorder.run("deploy", *consent)
     passwords = [clients.read(lab, n1, "web", "password")]
-    life.run("etcdctl", "-c", f"--user web:{passwords[0]} put /app/a {VALUE}")
-    assert VALUE in life.run("etcdctl", "-c", "get /app/a").out
-    life.run("etcdctl", "-c", f"user add theirs:{TYPED_PASSWORD}")
-    denied = life.run("etcdctl", "-c", f"--user web:{TYPED_PASSWORD} get /app/a", code=2)
+    recorder.run("etcdctl", "-c", f"--user web:{passwords[0]} put /app/a {VALUE}")
+    assert VALUE in recorder.run("etcdctl", "-c", "get /app/a").out
+    recorder.run("etcdctl", "-c", f"user add theirs:{TYPED_PASSWORD}")
+    denied = recorder.run("etcdctl", "-c", f"--user web:{TYPED_PASSWORD} get /app/a", code=2)
     assert "authentication failed" in denied.err
-    life.run("certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
-    life.run("backup")
-    life.run("rotate-certs", "--passwords", *agreed)
+    recorder.run("certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
+    recorder.run("backup")
+    recorder.run("rotate-certs", "--passwords", *consent)
     passwords.append(clients.read(lab, n1, "web", "password"))
-    life.run("rotate-certs", "--ca", *agreed)
+    recorder.run("rotate-certs", "--ca", *consent)
     drive.name_only(lab, "n1", "n2")
-    life.run("add-node", *agreed)
-    life.run("restore", "--from", "latest", *agreed)
-    life.run("status")
-    life.run("logs")
-    life.run("destroy", *agreed)
+    recorder.run("add-node", *consent)
+    recorder.run("restore", "--from", "latest", *consent)
+    recorder.run("status")
+    recorder.run("logs")
+    recorder.run("destroy", *consent)
 
-    log = "\n".join(life.lines)
+    log = "\n".join(recorder.lines)
     (tmp_path / "debug.log").write_text(log)
-    keys = life.keys | secrets.Keys.below(tmp_path / "app")
+    keys = recorder.keys | secrets.Keys.below(tmp_path / "app")
     keys |= secrets.Keys.of(
         frozenset(word.encode() for word in (TYPED_PASSWORD, RELOAD_PASSWORD, VALUE)), frozenset()
     )
     record_property(
-        SUMMARY_LINE, f"debug log: {len(life.lines)} lines, searched for {len(keys.secrets)} secrets"
+        SUMMARY_LINE, f"debug log: {len(recorder.lines)} lines, searched for {len(keys.secrets)} secrets"
     )
     assert not keys.shown_in(log.encode())
     assert len(set(passwords)) == 2
     assert all(keys.shown_in(f"{log} {password}".encode()) for password in passwords), "the search is blind"
 
-    work = WORK.findall(log)
-    assert {host for host, text in work if text.startswith(("script", "gRPC", "POST", "TLS"))} - {
-        "laptop"
-    } == {"n1", "n2"}
+    assert_names_all_work(log)
+
+
+def assert_names_all_work(log):
+    work = WORK_LINE.findall(log)
+    hosts = {host for host, text in work if text.startswith(("script", "gRPC", "POST", "TLS"))}
+    assert hosts - {"laptop"} == {"n1", "n2"}
     assert "unnamed" not in log
     for expected in (
         "login as ",

@@ -20,16 +20,16 @@ from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-LIFE = timedelta(seconds=30)
+CA_TIME_LEFT = timedelta(seconds=30)
 """The remaining lifetime of a CA that must expire during the test. A deploy takes about 8 s."""
 
 
-def store_made(
+def create_backdated_store(
     lab: Lab, ago: timedelta, ca_days: int = 3650, leaf_days: int = 365
 ) -> tuple[ClusterSpec, Store]:
     """Make the store as it would have been made some time ago."""
-    found = reader.load(lab.inventory)
-    cluster = replace(found, pki=replace(found.pki, ca_days=ca_days, leaf_days=leaf_days))
+    inventory = reader.load(lab.inventory)
+    cluster = replace(inventory, pki=replace(inventory.pki, ca_days=ca_days, leaf_days=leaf_days))
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC) - ago))
     return cluster, store
@@ -37,35 +37,35 @@ def store_made(
 
 def install_by_hand(lab: Lab, store: Store) -> None:
     """Copy the store's leaves to where etcd reads them, without the program."""
-    held = store.load()
-    assert held is not None
+    generation = store.load()
+    assert generation is not None
     for node in lab.nodes:
-        for name, content in held.node_files(node.name).items():
+        for name, content in generation.node_files(node.name).items():
             text = content if isinstance(content, bytes) else content.reveal
             execute(node, f'printf %s "$1" >{drive.PKI}/{name}', text.decode())
 
 
-def verdicts(lab: Lab) -> set[str]:
-    """Return what `certs` finds wrong, as a monitoring script asks it."""
-    found = drive.run(lab, "certs", "--fail-within", "1d", "-o", "json")
-    assert found.code == 1, found
-    return {fault["verdict"] for one in found.json()["certificates"] for fault in one["faults"]}
+def fault_verdicts(lab: Lab) -> set[str]:
+    """Run `certs` as a monitoring script would, and return the verdicts of its faults."""
+    done = drive.run(lab, "certs", "--fail-within", "1d", "-o", "json")
+    assert done.code == 1, done
+    return {fault["verdict"] for row in done.json()["certificates"] for fault in row["faults"]}
 
 
 def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab) -> None:
-    cluster, store = store_made(lab3, timedelta(days=10))
+    cluster, store = create_backdated_store(lab3, timedelta(days=10))
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "before", "1")
-    held = store.load()
-    assert held is not None
-    short = replace(cluster, pki=replace(cluster.pki, leaf_days=1))
-    store.save(renew_leaves(held, short, datetime.now(UTC) - timedelta(days=5), Due(force=True)))
+    generation = store.load()
+    assert generation is not None
+    short_lived = replace(cluster, pki=replace(cluster.pki, leaf_days=1))
+    store.save(renew_leaves(generation, short_lived, datetime.now(UTC) - timedelta(days=5), Due(force=True)))
     install_by_hand(lab3, store)
-    fallen = lab3.nodes[1]
-    execute(fallen, "systemctl stop etcd.service")
+    stopped = lab3.nodes[1]
+    execute(stopped, "systemctl stop etcd.service")
     pids = drive.pids(lab3)
     assert drive.run(lab3, "health").code == 1
-    assert verdicts(lab3) >= {"expired"}
+    assert fault_verdicts(lab3) >= {"expired"}
     done = drive.must(lab3, "rotate-certs", "-y")
     drive.assert_line(done, "server certificate for n1", "expired on")
     drive.assert_line(done, "n1, n2, n3", "are unhealthy")
@@ -73,23 +73,23 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     drive.must(lab3, "start", "-y")
     drive.must(lab3, "health")
     after = drive.pids(lab3)
-    assert {name: pid for name, pid in after.items() if name != fallen.name} == {
-        name: pid for name, pid in pids.items() if name != fallen.name
+    assert {name: pid for name, pid in after.items() if name != stopped.name} == {
+        name: pid for name, pid in pids.items() if name != stopped.name
     }
     assert drive.get(lab3.nodes[2], "before") == "1"
     drive.assert_converged(lab3)
 
 
 def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(lab3: Lab) -> None:
-    store_made(lab3, timedelta(days=1) - LIFE, ca_days=1, leaf_days=1)
-    end = time.time() + LIFE.total_seconds()
+    create_backdated_store(lab3, timedelta(days=1) - CA_TIME_LEFT, ca_days=1, leaf_days=1)
+    expiry = time.time() + CA_TIME_LEFT.total_seconds()
     drive.edit(lab3, pki="{leaf_days: 300}")
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "before", "1")
     pids = drive.pids(lab3)
-    while time.time() < end:
+    while time.time() < expiry:
         time.sleep(0.5)
-    assert verdicts(lab3) >= {"expired"}
+    assert fault_verdicts(lab3) >= {"expired"}
     (advice,) = drive.document(lab3, "status")["advice"]
     assert advice.startswith("the CA has expired")
     assert "`rotate-certs`" in advice
@@ -106,17 +106,17 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
 
 def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
-    one, two, three = lab3.nodes
-    execute(one, f"rm {drive.PKI}/server.key")
-    execute(two, f"cp {drive.PKI}/server.key {drive.PKI}/peer.key; systemctl kill -s KILL etcd.service")
+    n1, n2, n3 = lab3.nodes
+    execute(n1, f"rm {drive.PKI}/server.key")
+    execute(n2, f"cp {drive.PKI}/server.key {drive.PKI}/peer.key; systemctl kill -s KILL etcd.service")
     execute(
-        three,
-        'cat >"$1" <<"END"\n' + execute(one, f"cat {drive.PKI}/server.crt") + "END\n",
+        n3,
+        'cat >"$1" <<"END"\n' + execute(n1, f"cat {drive.PKI}/server.crt") + "END\n",
         f"{drive.PKI}/server.crt",
     )
     before = drive.certificates(lab3)
     pids = drive.pids(lab3)
-    assert verdicts(lab3) >= {"missing", "wrong key", "wrong names"}
+    assert fault_verdicts(lab3) >= {"missing", "wrong key", "wrong names"}
     done = drive.must(lab3, "rotate-certs", "-y")
     drive.assert_line(done, "n1", "server.key is missing")
     drive.assert_line(done, "n2", "peer.key is not the one that was issued")

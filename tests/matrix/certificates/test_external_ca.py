@@ -26,38 +26,38 @@ def authority(tmp_path: Path) -> openssl.Made:
 
 
 @pytest.fixture
-def peers(tmp_path: Path) -> openssl.Made:
+def peer_authority(tmp_path: Path) -> openssl.Made:
     return openssl.root(tmp_path, "peer-root")
 
 
-def external(authority: openssl.Made, peers: openssl.Made, more: str = "") -> str:
+def external_pki(authority: openssl.Made, peer_authority: openssl.Made, extra_keys: str = "") -> str:
     root = authority.certificate.with_name("root.crt")
-    return f"{{external: {{trust: {root}, peer_trust: {peers.certificate}{more}}}}}"
+    return f"{{external: {{trust: {root}, peer_trust: {peer_authority.certificate}{extra_keys}}}}}"
 
 
-def shown(lab: Lab) -> tuple[x509.Certificate, x509.Certificate]:
-    """What the member serves to clients and to peers."""
+def served_certificates(lab: Lab) -> tuple[x509.Certificate, x509.Certificate]:
+    """Return the certificates that the member serves to clients and to peers."""
     return drive.served(lab.nodes[0], 2379), drive.served(lab.nodes[0], 2380)
 
 
 def issuers(lab: Lab) -> list[str]:
-    return [one.issuer.rfc4514_string() for one in shown(lab)]
+    return [leaf.issuer.rfc4514_string() for leaf in served_certificates(lab)]
 
 
 @pytest.mark.preinstalled
 def test_cluster_runs_on_certificates_signed_by_an_external_command(
-    lab1: Lab, authority: openssl.Made, peers: openssl.Made, tmp_path: Path
+    lab1: Lab, authority: openssl.Made, peer_authority: openssl.Made, tmp_path: Path
 ) -> None:
     lab = lab1
-    commands = [openssl.command(each, tmp_path)[0] for each in (authority, peers)]
-    more = f", command: [{commands[0]}], peer_command: [{commands[1]}]"
-    drive.edit(lab, pki=external(authority, peers, more))
+    commands = [openssl.command(ca, tmp_path)[0] for ca in (authority, peer_authority)]
+    extra_keys = f", command: [{commands[0]}], peer_command: [{commands[1]}]"
+    drive.edit(lab, pki=external_pki(authority, peer_authority, extra_keys))
     plan = drive.run(lab, "plan")
     assert plan.code == 5, plan
     assert f"to be signed externally, by {commands[0]}: n1-server, n1-peer, n1-client" in plan.out
     assert not (tmp_path / "log").exists()
-    asked = drive.run(lab, "deploy")
-    assert (asked.code, "--yes" in asked.err) == (2, True), asked
+    unconfirmed = drive.run(lab, "deploy")
+    assert (unconfirmed.code, "--yes" in unconfirmed.err) == (2, True), unconfirmed
     assert not (tmp_path / "log").exists(), "nobody agreed"
     assert not (lab.state / "certs").exists()
 
@@ -71,85 +71,89 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
         f"n1 server serverAuth,clientAuth {names}",
     ]
     drive.assert_converged(lab)
-    before = shown(lab)
-    running = drive.pids(lab)
+    before = served_certificates(lab)
+    pids = drive.pids(lab)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert not {one.serial_number for one in shown(lab)} & {one.serial_number for one in before}
-    assert drive.pids(lab) == running
+    assert not {leaf.serial_number for leaf in served_certificates(lab)} & {
+        leaf.serial_number for leaf in before
+    }
+    assert drive.pids(lab) == pids
     drive.must(lab, "health")
     assert not list(lab.state.glob("certs/*/ca/*/*.key*"))
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
-    assert app_is_let_in(lab.nodes[0], tmp_path / "app") == 200
-    their_list_is_taken(lab, authority, tmp_path)
+    assert http_status_for_app(lab.nodes[0], tmp_path / "app") == 200
+    revoke_with_external_crl(lab, authority, tmp_path)
 
 
-def app_is_let_in(node: LabNode, folder: Path) -> int:
-    """Ask the member with an application's files, and nothing else."""
+def http_status_for_app(node: LabNode, folder: Path) -> int:
+    """Send a request to the member, using only an application's certificate files."""
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
     context.load_cert_chain(folder / "app.crt", folder / "app.key")
-    opened = HTTPSConnection(node.address, 2379, timeout=10, context=context)
-    opened.request("GET", "/version")
-    status = opened.getresponse().status
-    opened.close()
+    connection = HTTPSConnection(node.address, 2379, timeout=10, context=context)
+    connection.request("GET", "/version")
+    status = connection.getresponse().status
+    connection.close()
     return status
 
 
-def their_list_is_taken(lab: Lab, authority: openssl.Made, folder: Path) -> None:
+def revoke_with_external_crl(lab: Lab, authority: openssl.Made, folder: Path) -> None:
     """Revoke with a CRL from the issuing intermediate CA. Without that CRL, the task changes nothing."""
     refused = drive.run(lab, "certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
     assert refused.code == 4, refused
     drive.assert_line(refused, "no revocation list can be signed", "nothing was changed")
     drive.assert_line(refused, "give the new list with --crl FILE")
-    made = openssl.revoke(authority, folder / "app" / "app.crt", folder)
-    done = drive.must(lab, "certs.revoke", "--name", "app", "--crl", str(made), "-y", "--confirm", lab.name)
+    crl = openssl.revoke(authority, folder / "app" / "app.crt", folder)
+    done = drive.must(lab, "certs.revoke", "--name", "app", "--crl", str(crl), "-y", "--confirm", lab.name)
     assert "every member rejects the revoked certificate" in done.out
     drive.assert_converged(lab)
 
 
-def answer(lab: Lab, authority: openssl.Made, peers: openssl.Made) -> None:
+def sign_pending_requests(lab: Lab, authority: openssl.Made, peer_authority: openssl.Made) -> None:
     """Sign the pending requests, as the CA's operator would."""
     for csr in (lab.state / "certs" / lab.name / "requests").glob("*.csr"):
-        by = peers if csr.stem.endswith("-peer") else authority
-        leaf = openssl.sign(by, csr.read_bytes(), authority.key.parent)
-        csr.with_suffix(".crt").write_bytes(leaf + by.chain.read_bytes())
+        signer = peer_authority if csr.stem.endswith("-peer") else authority
+        leaf = openssl.sign(signer, csr.read_bytes(), authority.key.parent)
+        csr.with_suffix(".crt").write_bytes(leaf + signer.chain.read_bytes())
 
 
 def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
-    lab1: Lab, authority: openssl.Made, peers: openssl.Made, programs: Release
+    lab1: Lab, authority: openssl.Made, peer_authority: openssl.Made, programs: Release
 ) -> None:
     lab = lab1
-    drive.edit(lab, pki=external(authority, peers))
+    drive.edit(lab, pki=external_pki(authority, peer_authority))
     drive.fails(lab, 4, "n1-peer.csr: CN etcd-peer-n1", "n1-server.csr", "n1-client.csr", "NODE-KIND.crt")
     assert execute(lab.nodes[0], "ls -d /etc/etcd /opt/etcd /var/lib/etcd 2>/dev/null || :") == ""
-    answer(lab, authority, peers)
+    sign_pending_requests(lab, authority, peer_authority)
     drive.deploy(lab)
     assert issuers(lab) == ["CN=signer,O=Example", "CN=peer-root,O=Example"]
     drive.assert_converged(lab)
 
-    before = shown(lab)
-    running = drive.pids(lab)
+    before = served_certificates(lab)
+    pids = drive.pids(lab)
     again = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert again.code == 4, again
     drive.assert_line(again, "not signed yet: the existing n1-server.crt answers an earlier request")
-    assert shown(lab) == before
-    answer(lab, authority, peers)
+    assert served_certificates(lab) == before
+    sign_pending_requests(lab, authority, peer_authority)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert not {one.serial_number for one in shown(lab)} & {one.serial_number for one in before}
-    assert drive.pids(lab) == running
+    assert not {leaf.serial_number for leaf in served_certificates(lab)} & {
+        leaf.serial_number for leaf in before
+    }
+    assert drive.pids(lab) == pids
     assert not list(lab.state.glob(f"certs/{lab.name}/pending/*"))
     drive.must(lab, "health")
-    an_application_through_it(lab, authority, peers, programs(NEWEST))
-    to_own_cas_and_back(lab, authority, peers)
+    issue_application_certificate(lab, authority, peer_authority, programs(NEWEST))
+    switch_to_own_cas_and_back(lab, authority, peer_authority)
 
 
-def to_own_cas_and_back(lab: Lab, authority: openssl.Made, peers: openssl.Made) -> None:
+def switch_to_own_cas_and_back(lab: Lab, authority: openssl.Made, peer_authority: openssl.Made) -> None:
     """Replace the external CAs with our own, and back. The way back pauses for their signatures, and then continues."""
-    theirs = issuers(lab)
+    external_issuers = issuers(lab)
     drive.edit(lab, pki="{}")
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
-    assert not set(issuers(lab)) & set(theirs)
+    assert not set(issuers(lab)) & set(external_issuers)
     drive.assert_converged(lab)
-    drive.edit(lab, pki=external(authority, peers))
+    drive.edit(lab, pki=external_pki(authority, peer_authority))
     planned = drive.must(lab, "rotate-certs", "--ca", "-n").out
     assert "to be signed externally, from requests in" in planned
     assert "the task then stops with exit code 4; when they are signed" in planned
@@ -160,25 +164,27 @@ def to_own_cas_and_back(lab: Lab, authority: openssl.Made, peers: openssl.Made) 
         stopped, "3 of 3 certificates must be signed by the external CA", "before the task can continue"
     )
     assert "state 1 of 3" in drive.must(lab, "certs").out
-    answer(lab, authority, peers)
+    sign_pending_requests(lab, authority, peer_authority)
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
-    assert issuers(lab) == theirs
+    assert issuers(lab) == external_issuers
     drive.assert_converged(lab)
 
 
-def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.Made, programs: Path) -> None:
+def issue_application_certificate(
+    lab: Lab, authority: openssl.Made, peer_authority: openssl.Made, programs: Path
+) -> None:
     """Issue an application's certificate: the request waits in the folder, and once it is signed, members accept it."""
     out = lab.state / "app"
-    wanted = ("certs.issue", "--name", "app", "--out", str(out))
-    asked = drive.run(lab, *wanted)
-    assert asked.code == 4, asked
-    drive.assert_line(asked, "app-application.csr: CN app", "usages clientAuth")
-    drive.assert_line(asked, "its chain in the same folder as app-application.crt", "run the task again")
+    issue = ("certs.issue", "--name", "app", "--out", str(out))
+    waiting = drive.run(lab, *issue)
+    assert waiting.code == 4, waiting
+    drive.assert_line(waiting, "app-application.csr: CN app", "usages clientAuth")
+    drive.assert_line(waiting, "its chain in the same folder as app-application.crt", "run the task again")
     assert not out.exists()
     csr = lab.state / "certs" / lab.name / "requests" / "app-application.csr"
     assert openssl.openssl("req", "-verify", "-noout", "-subject", "-in", csr).strip().endswith(b"CN = app")
-    answer(lab, authority, peers)
-    drive.must(lab, *wanted)
+    sign_pending_requests(lab, authority, peer_authority)
+    drive.must(lab, *issue)
     assert not csr.exists()
     assert authorities.etcdctl(programs, lab, out, "app", "put", "app", "1").strip() == "OK"
 
@@ -188,10 +194,10 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     lab = lab1
     identity = tmp_path / "identity.txt"
     away = tmp_path / "away.txt"
-    made = pyrage.x25519.Identity.generate()
-    identity.write_text(f"{made}\n")
-    secrets.opened_by(made)
-    sealing = f"{{protect: age, recipients: [{made.to_public()}], identity: {identity}}}"
+    age_key = pyrage.x25519.Identity.generate()
+    identity.write_text(f"{age_key}\n")
+    secrets.opened_by(age_key)
+    sealing = f"{{protect: age, recipients: [{age_key.to_public()}], identity: {identity}}}"
     drive.edit(lab, pki=f"{{ca_key: {sealing}}}")
     drive.deploy(lab)
     store = lab.state / "certs" / lab.name
@@ -201,19 +207,19 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     identity.rename(away)
     drive.must(lab, "health")
     drive.assert_converged(lab)
-    before = shown(lab)
+    before = served_certificates(lab)
     assert "the CA key is encrypted" in drive.must(lab, "rotate-certs", "--force", "-n").out
-    for agreed, *words in (
+    for consent_flag, *words in (
         ("--yes", "rotate-certs", "--force"),
         ("--confirm", "certs.revoke", "--name", "app"),
     ):
-        asked = drive.run(lab, *words)
-        assert (asked.code, agreed in asked.err) == (2, True), asked
-        assert "the CA key is encrypted" in asked.out + asked.err
+        unconfirmed = drive.run(lab, *words)
+        assert (unconfirmed.code, consent_flag in unconfirmed.err) == (2, True), unconfirmed
+        assert "the CA key is encrypted" in unconfirmed.out + unconfirmed.err
     done = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert done.code == 2, done
     assert f"the identity {identity} cannot be read" in done.err
-    assert shown(lab) == before
+    assert served_certificates(lab) == before
     backup = tmp_path / "store.age"
     drive.must(lab, "certs.backup", "--out", str(backup))
 
@@ -222,7 +228,9 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     drive.assert_converged(lab)
     away.rename(identity)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert not {one.serial_number for one in shown(lab)} & {one.serial_number for one in before}
+    assert not {leaf.serial_number for leaf in served_certificates(lab)} & {
+        leaf.serial_number for leaf in before
+    }
     authorities.replaced(lab, "client")
     assert len(list(store.glob("ca/*/ca.key.age"))) == 2
     assert not list(store.glob("ca/*/*.key"))

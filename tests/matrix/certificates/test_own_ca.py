@@ -24,14 +24,14 @@ PORTS = "{metrics: 2381}"
 
 
 @pytest.fixture
-def phrases(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
+def passphrase_env(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
     for name in ("CA_PHRASE", "IMPORT_PHRASE", "BACKUP_PHRASE"):
         monkeypatch.setenv(name, f"the {name} of a test")
     secrets.opened_by("the CA_PHRASE of a test")
     return monkeypatch
 
 
-def encrypted(ca: openssl.Made) -> Path:
+def encrypt_key(ca: openssl.Made) -> Path:
     """Encrypt a CA's key as openssl does."""
     locked = ca.key.with_suffix(".locked")
     words = ("pkcs8", "-topk8", "-in", ca.key, "-passout", "env:IMPORT_PHRASE", "-out", locked)
@@ -41,56 +41,58 @@ def encrypted(ca: openssl.Made) -> Path:
 
 
 def test_imported_cas_work_for_deploy_issue_and_revoke(
-    lab3: Lab, programs: Release, tmp_path: Path, phrases: pytest.MonkeyPatch
+    lab3: Lab, programs: Release, tmp_path: Path, passphrase_env: pytest.MonkeyPatch
 ) -> None:
-    clients = openssl.root(tmp_path, "their-ca")
+    client_ca = openssl.root(tmp_path, "their-ca")
     root = openssl.root(tmp_path, "their-root", kind="rsa")
-    peers = openssl.below(root, tmp_path, "their-peers", kind="rsa")
-    taken_in(lab3, clients, peers, phrases)
+    peer_ca = openssl.below(root, tmp_path, "their-peers", kind="rsa")
+    import_and_deploy(lab3, client_ca, peer_ca, passphrase_env)
     for node in lab3.nodes:
-        authorities.verify(node, 2379, clients.certificate, tmp_path)
+        authorities.verify(node, 2379, client_ca.certificate, tmp_path)
         authorities.verify(node, 2380, root.certificate, tmp_path)
-    intermediates_are_listed(lab3)
-    kinds(lab3, programs(NEWEST), tmp_path)
+    assert_intermediates_listed(lab3)
+    issue_each_kind(lab3, programs(NEWEST), tmp_path)
     older = tmp_path / "older.age"
     app = tmp_path / "patroni"
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
-    a_former_peer(lab3, tmp_path)
+    revoke_former_peer_certificate(lab3, tmp_path)
     assert authorities.etcdctl(programs(NEWEST), lab3, app, "patroni", "put", "k", "after").strip() == "OK"
-    an_older_store(lab3, older)
+    check_older_store_is_refused(lab3, older)
 
 
-def taken_in(lab: Lab, clients: openssl.Made, peers: openssl.Made, phrases: pytest.MonkeyPatch) -> None:
+def import_and_deploy(
+    lab: Lab, client_ca: openssl.Made, peer_ca: openssl.Made, passphrase_env: pytest.MonkeyPatch
+) -> None:
     """Import the CAs, and deploy twice. The second deploy signs nothing, so it needs no passphrase."""
     drive.edit(lab, pki=PKI, ports=PORTS)
-    ours = f"{clients.certificate},{encrypted(clients)}"
-    theirs = f"{peers.chain},{encrypted(peers)}"
-    given = ("--import", ours, "--import-peer", theirs, "--passphrase", "env:IMPORT_PHRASE")
-    drive.must(lab, "certs.init", *given)
+    client_files = f"{client_ca.certificate},{encrypt_key(client_ca)}"
+    peer_files = f"{peer_ca.chain},{encrypt_key(peer_ca)}"
+    flags = ("--import", client_files, "--import-peer", peer_files, "--passphrase", "env:IMPORT_PHRASE")
+    drive.must(lab, "certs.init", *flags)
     store = lab.state / "certs" / lab.name
     assert {path.name for path in store.glob("ca/*/*key*")} == {"ca.key.age", "peer-ca.key.age"}
     drive.deploy(lab)
-    phrases.delenv("CA_PHRASE")
+    passphrase_env.delenv("CA_PHRASE")
     assert "nothing to do" in drive.deploy(lab).out
     drive.must(lab, "health")
-    phrases.setenv("CA_PHRASE", "the CA_PHRASE of a test")
+    passphrase_env.setenv("CA_PHRASE", "the CA_PHRASE of a test")
 
 
-def intermediates_are_listed(lab: Lab) -> None:
+def assert_intermediates_listed(lab: Lab) -> None:
     """`certs` lists the intermediate CAs on disk and on the wire, with the fingerprint that openssl sees."""
-    found = drive.document(lab, "certs", "--fail-within", "30d")
-    rows = [row for row in found["authorities"] if row["role"] == "peer intermediate CA"]
+    report = drive.document(lab, "certs", "--fail-within", "30d")
+    rows = [row for row in report["authorities"] if row["role"] == "peer intermediate CA"]
     places = [("n1", "disk"), ("n1", "wire:2380"), ("n2", "disk"), ("n2", "wire:2380")]
     places += [("n3", "disk"), ("n3", "wire:2380")]
     assert [(row["node"], row["place"]) for row in rows] == [(None, "laptop"), *places]
     assert {(row["subject"], row["verdict"], row["signs"]) for row in rows} == {("their-peers", "ok", True)}
-    leaf, between = authorities.shown(lab.nodes[0], 2380)
-    seen = x509.load_pem_x509_certificate(between)
-    assert {row["serial"] for row in rows} == {f"{seen.serial_number:x}"}
-    assert x509.load_pem_x509_certificate(leaf).issuer == seen.subject
+    leaf, intermediate_pem = authorities.shown(lab.nodes[0], 2380)
+    intermediate = x509.load_pem_x509_certificate(intermediate_pem)
+    assert {row["serial"] for row in rows} == {f"{intermediate.serial_number:x}"}
+    assert x509.load_pem_x509_certificate(leaf).issuer == intermediate.subject
 
 
-def kinds(lab: Lab, programs: Path, folder: Path) -> None:
+def issue_each_kind(lab: Lab, programs: Path, folder: Path) -> None:
     """Each kind of certificate is for clients only, and a member accepts it for its purpose."""
     for kind, common_name in (
         ("apiserver", "kube-apiserver-etcd-client"),
@@ -98,21 +100,21 @@ def kinds(lab: Lab, programs: Path, folder: Path) -> None:
         ("patroni", ""),
     ):
         out = folder / kind
-        made = drive.must(lab, "certs.issue", "--kind", kind, "--out", str(out), "-o", "json").json()
-        assert (made["common_name"], made["usages"]) == (common_name, ["client"])
+        issued = drive.must(lab, "certs.issue", "--kind", kind, "--out", str(out), "-o", "json").json()
+        assert (issued["common_name"], issued["usages"]) == (common_name, ["client"])
         (path,) = (path for path in out.glob("*.crt") if path.name != "ca.crt")
         leaf = x509.load_pem_x509_certificate(path.read_bytes())
         usages = leaf.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
         assert list(usages) == [ExtendedKeyUsageOID.CLIENT_AUTH]
         openssl.openssl("verify", "-purpose", "sslclient", "-CAfile", folder / "their-ca.crt", path)
         if kind == "prometheus":
-            assert [scraped(node, path, port) for node in lab.nodes for port in (2379, 2381)] == [200] * 6
+            assert [scrape(node, path, port) for node in lab.nodes for port in (2379, 2381)] == [200] * 6
         else:
             assert authorities.etcdctl(programs, lab, out, path.stem, "put", kind, "1").strip() == "OK"
             assert authorities.etcdctl(programs, lab, out, path.stem, "get", kind).split() == [kind, "1"]
 
 
-def scraped(node: LabNode, certificate: Path, port: int) -> int:
+def scrape(node: LabNode, certificate: Path, port: int) -> int:
     """Read the metrics as Prometheus does."""
     files = (certificate, certificate.with_suffix(".key"))
     status, text = authorities.asked(node.address, port, files, "/metrics")
@@ -120,33 +122,33 @@ def scraped(node: LabNode, certificate: Path, port: int) -> int:
     return status
 
 
-def a_former_peer(lab: Lab, folder: Path) -> None:
+def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
     """All members refuse n2's former peer certificate, even from n2's address, and accept the current ones."""
-    one, two, _ = lab.nodes
-    former = authorities.saved(lab, two, folder / "former")
+    n1, n2, _ = lab.nodes
+    former = authorities.saved(lab, n2, folder / "former")
     before = authorities.in_force(lab)
-    running = drive.pids(lab)
+    pids = drive.pids(lab)
     done = drive.must(lab, "rotate-certs", "--node", "n2", "--only", "peer", "--within", "400d", "-y")
     drive.assert_line(done, "peer certificate for n2 (expires in 364 days")
     assert authorities.changed(before, authorities.in_force(lab)) == {"n2": {"peer.crt", "peer.key"}}
-    assert drive.pids(lab) == running
+    assert drive.pids(lab) == pids
     quiet = drive.run(lab, "rotate-certs", "--if-needed", "-y")
     assert (quiet.code, quiet.out, quiet.err) == (0, "", "")
     for member in lab.nodes:
-        assert authorities.from_node(lab, two, member, former) == 200, "valid until it is revoked"
+        assert authorities.from_node(lab, n2, member, former) == 200, "valid until it is revoked"
     serial = x509.load_pem_x509_certificate(former[0].read_bytes()).serial_number
     done = drive.must(lab, "certs.revoke", "--serial", f"{serial:X}", "-y")
     assert "the former peer certificate of n2" in done.err
     assert "verified on n1, n2, n3" in done.err
-    present = {node: authorities.saved(lab, node, folder / node.name) for node in (one, two)}
+    current = {node: authorities.saved(lab, node, folder / node.name) for node in (n1, n2)}
     for member in lab.nodes:
-        assert authorities.from_node(lab, two, member, former) == 0
-        assert {authorities.from_node(lab, node, member, own) for node, own in present.items()} == {200}
+        assert authorities.from_node(lab, n2, member, former) == 0
+        assert {authorities.from_node(lab, node, member, files) for node, files in current.items()} == {200}
     drive.must(lab, "health")
     drive.assert_converged(lab)
 
 
-def an_older_store(lab: Lab, backup: Path) -> None:
+def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     """A store from before the revocation is refused with advice. Afterwards the newer store is put back."""
     certs = lab.state / "certs"
     (certs / lab.name).rename(certs / "newer")

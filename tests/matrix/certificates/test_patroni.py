@@ -1,4 +1,4 @@
-"""PostgreSQL under Patroni keeps its primary while the CAs are replaced, as often as the program asks for it."""
+"""PostgreSQL under Patroni keeps its primary during a CA replacement, if the operator follows each pause's advice."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ REPLACE = ("rotate-certs", "--ca", "--yes")
 
 @pytest.fixture
 def base() -> Iterator[Path]:
-    with postgres.folder() as made:
-        yield made
+    with postgres.folder() as folder:
+        yield folder
 
 
-def obeyed(lab: Lab, said: drive.Done) -> list[str]:
-    """Run the commands that a refusal names, word for word. The plan above it has some of them in its notes too."""
-    refusal = said.err.rpartition("error: ")[2]
+def run_advised_commands(lab: Lab, stopped: drive.Done) -> list[str]:
+    """Run the commands that the error names, and return their tasks. Skip the plan above it, whose notes repeat some."""
+    refusal = stopped.err.rpartition("error: ")[2]
     commands = re.findall(r"`(certs\.[^`]+)`", refusal)
     for command in commands:
         drive.must(lab, *shlex.split(command))
@@ -36,16 +36,16 @@ def obeyed(lab: Lab, said: drive.Done) -> list[str]:
 
 
 @pytest.mark.timeout(900)
-def test_a_new_ca_leaves_the_primary_alone(
+def test_ca_replacement_does_not_restart_or_demote_the_primary(
     lab3: Lab, base: Path, record_property: Callable[[str, object], None]
 ) -> None:
     saved_cluster.restore(lab3)
     out = base / "given"
     out.mkdir(mode=0o755)
     issued = drive.document(lab3, "certs.issue", "--kind", "patroni", "--out", str(out))
-    with postgres.serving(base, yaml.safe_load(issued["patroni"])["etcd3"]) as running:
-        since = running.ask("select pg_postmaster_start_time()")
-        named = []
+    with postgres.serving(base, yaml.safe_load(issued["patroni"])["etcd3"]) as database:
+        start_time = database.ask("select pg_postmaster_start_time()")
+        advised_tasks = []
         for _ in range(2):
             stopped = drive.run(lab3, *REPLACE)
             assert stopped.code == 4, stopped
@@ -53,13 +53,13 @@ def test_a_new_ca_leaves_the_primary_alone(
             again = drive.run(lab3, *REPLACE)
             assert (again.code, again.err.splitlines()[-1]) == (4, stopped.err.splitlines()[-1]), again
             assert (drive.certificates(lab3), drive.started(lab3)) == before, "it waits"
-            named += obeyed(lab3, again)
-        assert named == ["certs.export", "certs.issue"]
+            advised_tasks += run_advised_commands(lab3, again)
+        assert advised_tasks == ["certs.export", "certs.issue"]
         drive.must(lab3, *REPLACE)
         time.sleep(postgres.TTL + 10)
-        assert running.ask("select pg_is_in_recovery()") == "False"
-        assert running.ask("select pg_postmaster_start_time()") == since
-        assert "demot" not in running.log, running.log
-        assert running.longest_gap < 2, postgres.summary(running)
-        record_property(SUMMARY_LINE, f"PostgreSQL: {postgres.summary(running)}")
+        assert database.ask("select pg_is_in_recovery()") == "False"
+        assert database.ask("select pg_postmaster_start_time()") == start_time
+        assert "demot" not in database.log, database.log
+        assert database.longest_gap < 2, postgres.summary(database)
+        record_property(SUMMARY_LINE, f"PostgreSQL: {postgres.summary(database)}")
     drive.assert_converged(lab3)

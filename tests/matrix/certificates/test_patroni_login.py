@@ -25,9 +25,9 @@ def test_patroni_section_has_a_login_only_while_auth_is_enabled(
     export = ("certs.export", "--name", "patroni", "--out", str(tmp_path / "out"))
 
     def login(*words: str) -> tuple[set[str], bool]:
-        found = drive.document(lab, *words)
-        keys = set(yaml.safe_load(found["patroni"])["etcd3"]) & {"username", "password"}
-        return keys, any("whether etcd's auth is on" in note for note in found["notes"])
+        document = drive.document(lab, *words)
+        keys = set(yaml.safe_load(document["patroni"])["etcd3"]) & {"username", "password"}
+        return keys, any("whether etcd's auth is on" in note for note in document["notes"])
 
     drive.deploy(lab)
     assert login(*issue) == (set(), False)

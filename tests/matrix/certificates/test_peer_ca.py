@@ -21,22 +21,22 @@ def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "1")
     older = tmp_path / "older.age"
-    own = authorities.saved(lab3, lab3.nodes[1], tmp_path / "old")
+    former_files = authorities.saved(lab3, lab3.nodes[1], tmp_path / "old")
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
     authorities.replaced(lab3, "peer")
-    assert taken(lab3, own) == {0}
-    an_older_store(lab3, older)
-    back(lab3, own)
+    assert peer_statuses(lab3, former_files) == {0}
+    check_older_store_is_refused(lab3, older)
+    roll_back(lab3, former_files)
     for node in lab3.nodes:
         assert drive.get(node, "before") == "1"
 
 
-def taken(lab: Lab, own: Files) -> set[int]:
+def peer_statuses(lab: Lab, former_files: Files) -> set[int]:
     """Return the members' HTTP statuses for n2's former peer certificate, presented from n2."""
-    return {authorities.from_node(lab, lab.nodes[1], member, own) for member in lab.nodes}
+    return {authorities.from_node(lab, lab.nodes[1], member, former_files) for member in lab.nodes}
 
 
-def an_older_store(lab: Lab, backup: Path) -> None:
+def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     """A store from before the replacement is refused, because members would reject each other with its certificates."""
     certs = lab.state / "certs"
     (certs / lab.name).rename(certs / "newer")
@@ -52,7 +52,7 @@ def an_older_store(lab: Lab, backup: Path) -> None:
     drive.assert_converged(lab)
 
 
-def back(lab: Lab, own: Files) -> None:
+def roll_back(lab: Lab, former_files: Files) -> None:
     """Roll back one phase, with one restart each. The task warns that the removed CA is trusted again."""
     starts = drive.started(lab)
     done = drive.must(lab, "rotate-certs", "--back", "-y")
@@ -60,7 +60,7 @@ def back(lab: Lab, own: Files) -> None:
         done, "the removed CA", "will be trusted again", "Do not roll back if its key may have leaked"
     )
     assert authorities.restarts(lab, starts) == {1}
-    assert taken(lab, own) == {200}
+    assert peer_statuses(lab, former_files) == {200}
     drive.must(lab, "health")
     drive.assert_converged(lab)
     state = "a CA is being replaced (state 2 of 3, use new certificates)"

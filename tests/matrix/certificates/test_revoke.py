@@ -26,40 +26,40 @@ from tests.lab.fixture_types import NEWEST, Release
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-UNHEARD = "7F935E19AABBCCDDEEFF0011"
+UNKNOWN_SERIAL = "7F935E19AABBCCDDEEFF0011"
 """A serial that no certificate has."""
 
 
 @contextmanager
-def connection(node: LabNode, folder: Path, name: str) -> Iterator[HTTPSConnection]:
+def open_connection(node: LabNode, folder: Path, name: str) -> Iterator[HTTPSConnection]:
     """Keep a connection to a member's client port, with an application's certificate."""
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
     context.load_cert_chain(folder / f"{name}.crt", folder / f"{name}.key")
-    opened = HTTPSConnection(node.address, 2379, timeout=10, context=context)
+    connection = HTTPSConnection(node.address, 2379, timeout=10, context=context)
     try:
-        assert asked(opened) == 200
-        yield opened
+        assert version_status(connection) == 200
+        yield connection
     finally:
-        opened.close()
+        connection.close()
 
 
-def asked(opened: HTTPSConnection) -> int:
+def version_status(connection: HTTPSConnection) -> int:
     """Send a request over an open connection, and return its status."""
-    opened.request("GET", "/version")
-    answer = opened.getresponse()
+    connection.request("GET", "/version")
+    answer = connection.getresponse()
     answer.read()
     return answer.status
 
 
-def request(folder: Path, name: str) -> Path:
+def create_csr(folder: Path, name: str) -> Path:
     """Make a key that stays with its owner, and a request for it."""
     key = ec.generate_private_key(ec.SECP256R1())
     pem = serialization.Encoding.PEM
     pkcs8 = serialization.PrivateFormat.PKCS8
     (folder / f"{name}.key").write_bytes(key.private_bytes(pem, pkcs8, serialization.NoEncryption()))
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "somebody-else")])
-    made = x509.CertificateSigningRequestBuilder(subject).sign(key, hashes.SHA256())
-    (folder / f"{name}.csr").write_bytes(made.public_bytes(pem))
+    csr = x509.CertificateSigningRequestBuilder(subject).sign(key, hashes.SHA256())
+    (folder / f"{name}.csr").write_bytes(csr.public_bytes(pem))
     return folder / f"{name}.csr"
 
 
@@ -73,57 +73,57 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
     operator = exported["etcdctl"]
     snippet = yaml.safe_load(exported["kubeadm"])["etcd"]["external"]
     assert snippet["endpoints"] == [f"https://{node.address}:2379" for node in lab3.nodes]
-    found = run_printed_etcdctl(release, operator)
-    assert (found.returncode, len(found.stdout.splitlines())) == (0, 3), found
+    completed = run_printed_etcdctl(release, operator)
+    assert (completed.returncode, len(completed.stdout.splitlines())) == (0, 3), completed
 
     drive.must(lab3, "certs.issue", "--name", "app", "--out", str(out))
     app = operator.replace("operator.", "app.")
     assert members_accept(lab3, release, app) == {True}
-    older = shutil.copytree(store(lab3), tmp_path / "older", symlinks=True)
+    older = shutil.copytree(store_path(lab3), tmp_path / "older", symlinks=True)
     before = drive.pids(lab3)
-    with traffic(lab3, lab3.nodes[0]) as seen:
+    with traffic(lab3, lab3.nodes[0]) as writes:
         done = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
     drive.assert_line(done, "restarts every member once")
     assert "verified on n1, n2, n3" in done.err
     assert "every member rejects the revoked certificate" in done.out
-    assert seen.acknowledged > 10
+    assert writes.acknowledged > 10
     after = drive.pids(lab3)
     assert all(after[name] not in (0, before[name]) for name in before)
     assert members_accept(lab3, release, app) == {False}
     assert members_accept(lab3, release, operator) == {True}
 
-    by_serial(lab3, release, out, operator)
-    an_older_store(lab3, older)
-    again_and_refused(lab3)
+    revoke_by_serial(lab3, release, out, operator)
+    repair_older_store(lab3, older)
+    check_repeated_and_refused_revocations(lab3)
     keys = [line for key in out.glob("*.key") for line in key.read_text().splitlines()[1:-1]]
     journal = lab3.inventory.with_suffix(".journal.jsonl").read_text("utf-8")
     assert not [line for line in keys if line in journal]
     drive.assert_converged(lab3)
 
 
-def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
+def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
     """Revoke a certificate that was issued for a CSR, by its serial. No member restarts, and open connections stay open."""
     before = drive.pids(lab3)
-    signed = drive.must(lab3, "certs.issue", "--name", "other", "--csr", str(request(out, "other")))
+    signed = drive.must(lab3, "certs.issue", "--name", "other", "--csr", str(create_csr(out, "other")))
     (out / "other.crt").write_text(signed.out, encoding="utf-8")
     serial = x509.load_pem_x509_certificate(signed.out.encode()).serial_number
     other = operator.replace("operator.", "other.")
-    with connection(lab3.nodes[1], out, "other") as opened:
+    with open_connection(lab3.nodes[1], out, "other") as connection:
         assert members_accept(lab3, release, other) == {True}
         done = drive.must(lab3, "certs.revoke", "--serial", f"{serial:X}", "-y")
         drive.assert_line(done, "temporary certificate with the same serial")
         drive.assert_line(done, "connections that are already open keep working")
-        assert asked(opened) == 200
+        assert version_status(connection) == 200
     assert drive.pids(lab3) == before
     assert members_accept(lab3, release, other) == {False}
     assert members_accept(lab3, release, operator) == {True}
-    unheard = ("certs.revoke", "--serial", f"serial={UNHEARD}", "-y")
-    refused = drive.run(lab3, *unheard)
+    revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "-y")
+    refused = drive.run(lab3, *revoke_unknown)
     assert refused.code == 2, refused
     drive.assert_line(refused, "error: ", "no certificate with this serial is known")
     drive.assert_line(refused, f"to confirm, give --confirm {lab3.name}")
     before = drive.pids(lab3)
-    done = drive.must(lab3, *unheard, "--confirm", lab3.name)
+    done = drive.must(lab3, *revoke_unknown, "--confirm", lab3.name)
     drive.assert_line(done, "temporary certificate with the same serial")
     assert "verified on n1, n2, n3" in done.err
     assert "also includes the changes of `deploy`" not in done.out + done.err
@@ -134,35 +134,35 @@ def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
         assert mode == ["644", "root"]
 
 
-def store(lab: Lab) -> Path:
+def store_path(lab: Lab) -> Path:
     return lab.state / "certs" / lab.name
 
 
-def an_older_store(lab3: Lab, older: Path) -> None:
+def repair_older_store(lab3: Lab, older: Path) -> None:
     """A store from before all revocations is refused. A node's revocation lists repair it, without a change on any node."""
-    shutil.rmtree(store(lab3))
-    older.rename(store(lab3))
+    shutil.rmtree(store_path(lab3))
+    older.rename(store_path(lab3))
     refused = drive.run(lab3, "plan")
     assert refused.code == 4, refused
     drive.assert_line(refused, "old copy", "revocations were changed by")
     lists = [lab3.state / name for name in ("ca.crl", "peer-ca.crl")]
     for path in lists:
         path.write_bytes(base64.b64decode(execute(lab3.nodes[0], 'base64 "$1"', f"{drive.PKI}/{path.name}")))
-    given = ",".join(map(str, lists))
+    crl_paths = ",".join(map(str, lists))
     with drive.untouched(lab3, "/var/lib/etcd"):
-        done = drive.must(lab3, "certs.revoke", "--serial", UNHEARD, "--crl", given, "-y")
+        done = drive.must(lab3, "certs.revoke", "--serial", UNKNOWN_SERIAL, "--crl", crl_paths, "-y")
     drive.assert_line(done, "only imported into the certificate store")
     drive.assert_line(done, "verified on n1, n2, n3")
     drive.assert_converged(lab3)
 
 
-def again_and_refused(lab3: Lab) -> None:
+def check_repeated_and_refused_revocations(lab3: Lab) -> None:
     """Revoking again only verifies the revocation, and a certificate that a node uses cannot be revoked."""
     again = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
     assert "nothing to do" in again.out
     assert "verified on n1, n2, n3" in again.err
-    own = drive.certificates(lab3)["n2/etcdctl"]
-    refused = drive.run(lab3, "certs.revoke", "--serial", f"{own:x}", "-y")
+    node_serial = drive.certificates(lab3)["n2/etcdctl"]
+    refused = drive.run(lab3, "certs.revoke", "--serial", f"{node_serial:x}", "-y")
     assert (refused.code, "would lock that node out" in refused.err) == (4, True), refused
 
 
@@ -173,9 +173,9 @@ def test_etcd_3_4_refuses_a_revoked_certificate(
     lab = lab_factory(1, version="3.4.23")
     drive.deploy(lab)
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path))
-    line = f"etcdctl --endpoints= --cacert={tmp_path}/ca.crt --cert={tmp_path}/app.crt --key={tmp_path}/app.key get x"
+    command = f"etcdctl --endpoints= --cacert={tmp_path}/ca.crt --cert={tmp_path}/app.crt --key={tmp_path}/app.key get x"
     release = programs(NEWEST)
-    assert members_accept(lab, release, line) == {True}
+    assert members_accept(lab, release, command) == {True}
     drive.must(lab, "certs.revoke", "--name", "app", "--confirm", lab.name)
-    assert members_accept(lab, release, line) == {False}
+    assert members_accept(lab, release, command) == {False}
     drive.assert_converged(lab)

@@ -18,70 +18,70 @@ from tests.reporting import SUMMARY_LINE, RecordProperty
 
 pytestmark = [pytest.mark.alone, pytest.mark.cluster, pytest.mark.preinstalled]
 
-TURNS = Path("/sys/fs/cgroup/cpu")
+CPU_CGROUP = Path("/sys/fs/cgroup/cpu")
 """The root of the CPU controller on a machine with cgroups v1."""
 
 
-def deployed(lab_factory: Factory, pair: Pair) -> Lab:
+def deploy_cluster(lab_factory: Factory, pair: Pair) -> Lab:
     lab = lab_factory(3, version=pair.version, os=pair.os, disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     for node in lab.nodes:
-        apart(node)
+        leave_engine_cgroup(node)
     return lab
 
 
-def apart(node: LabNode) -> None:
+def leave_engine_cgroup(node: LabNode) -> None:
     """Move a node's processes out of the engine's CPU cgroup, so that nodes do not wait for each other.
 
     In those groups, an etcd with a millisecond of work waited up to 150 ms because the containers had been busy. A
     process that starts later is in the engine's group again.
     """
-    own = TURNS / "docker" / (node.handle().id or "") / "cgroup.procs"
-    while own.is_file() and (left := own.read_text("ascii").split()):
-        for process in left:
+    procs_file = CPU_CGROUP / "docker" / (node.handle().id or "") / "cgroup.procs"
+    while procs_file.is_file() and (remaining := procs_file.read_text("ascii").split()):
+        for process in remaining:
             with suppress(ProcessLookupError):
-                (TURNS / own.name).write_text(process, "ascii")
+                (CPU_CGROUP / procs_file.name).write_text(process, "ascii")
 
 
 @pytest.mark.timeout(900)
 def test_applications_keep_writing_during_leaf_and_ca_rotation(
     lab_factory: Factory, tmp_path: Path, record_property: RecordProperty, pair: Pair
 ) -> None:
-    lab = deployed(lab_factory, pair)
-    record_property(SUMMARY_LINE, f"leaves: {new_leaves(lab, tmp_path / 'leaves')}")
+    lab = deploy_cluster(lab_factory, pair)
+    record_property(SUMMARY_LINE, f"leaves: {renew_leaves(lab, tmp_path / 'leaves')}")
     record_property(SUMMARY_LINE, f"leaves, {rotation_killed.new_leaves(lab, tmp_path / 'leaves', pair)}")
     record_property(SUMMARY_LINE, f"CA: {new_ca(lab, tmp_path / 'ca', tmp_path / 'old')}")
     killed = rotation_killed.new_ca(lab, tmp_path / "ca-killed", tmp_path / "old-killed", pair)
     record_property(SUMMARY_LINE, f"CA, {killed}")
 
 
-def new_leaves(lab: Lab, folder: Path) -> str:
+def renew_leaves(lab: Lab, folder: Path) -> str:
     """No request fails, none is repeated, no process ends, and every port shows a new certificate."""
     clients.equip(lab, folder)
     before = drive.pids(lab), drive.certificates(lab), served_serials(lab)
-    with clients.writing(lab, folder) as found:
+    with clients.writing(lab, folder) as writes:
         drive.must(lab, "rotate-certs", "--force", "-y")
     after = drive.pids(lab), drive.certificates(lab), served_serials(lab)
     assert after[0] == before[0], "no process was restarted"
     assert not set(after[1].values()) & set(before[1].values()), "every leaf on every disk is new"
     assert not set(after[2].values()) & set(before[2].values()), "every port shows a new one"
-    assert_no_request_repeated(lab, found)
+    assert_no_request_repeated(lab, writes)
     drive.assert_converged(lab)
-    return clients.summary(found)
+    return clients.summary(writes)
 
 
-def test_new_names_renew_the_leaves_concerned_and_no_other(lab3: Lab) -> None:
+def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None:
     drive.deploy(lab3)
     before = drive.certificates(lab3)
     pids = drive.pids(lab3)
     drive.edit_node(lab3, "n2", f'{{address: "{lab3.nodes[1].address}", names: [etcd.example.org]}}')
-    planned = drive.run(lab3, "plan", "-o", "json").json()
-    alone = drive.document(lab3, "rotate-certs", "--dry-run")
-    for found in (planned, alone):
-        assert [(step["host"], stage["title"]) for stage in found["stages"] for step in stage["steps"]] == [
+    deploy_plan = drive.run(lab3, "plan", "-o", "json").json()
+    rotation_plan = drive.document(lab3, "rotate-certs", "--dry-run")
+    for plan in (deploy_plan, rotation_plan):
+        assert [(step["host"], stage["title"]) for stage in plan["stages"] for step in stage["steps"]] == [
             ("n2", "Switch n2 to its new certificates")
         ]
-    assert {note for note in alone["notes"] if "names changed" in note} == {
+    assert {note for note in rotation_plan["notes"] if "names changed" in note} == {
         f"{kind} certificate for n2 (names changed: +etcd.example.org)" for kind in ("server", "peer")
     }
     drive.deploy(lab3)

@@ -25,79 +25,81 @@ PHRASE = "a secret of this test"
 def identity(tmp_path: Path) -> Path:
     """Return the age identity that decrypts the sealed CA keys."""
     path = tmp_path / "identity.txt"
-    made = pyrage.x25519.Identity.generate()
-    path.write_text(f"{made}\n")
-    secrets.opened_by(made)
+    age_key = pyrage.x25519.Identity.generate()
+    path.write_text(f"{age_key}\n")
+    secrets.opened_by(age_key)
     return path
 
 
 @pytest.fixture
 def lab(lab_factory: drive.Factory, identity: Path) -> Lab:
-    """One fresh node, and CAs whose keys are to be sealed."""
-    made = lab_factory(1)
+    """One fresh node, with an inventory that asks for encrypted CA keys."""
+    lab = lab_factory(1)
     public = pyrage.x25519.Identity.from_str(identity.read_text().strip()).to_public()
-    drive.edit(made, pki=f"{{ca_key: {{protect: age, recipients: [{public}], identity: {identity}}}}}")
-    return made
+    drive.edit(lab, pki=f"{{ca_key: {{protect: age, recipients: [{public}], identity: {identity}}}}}")
+    return lab
 
 
 def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     lab: Lab, identity: Path, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
-    can_tell = not why_no_audit(lab.nodes[0])
+    has_audit = not why_no_audit(lab.nodes[0])
     node = lab.nodes[0]
     out = tmp_path / "app"
     copy = str(tmp_path / "copy.age")
-    by = ("--passphrase", "env:PHRASE")
-    agreed = ("-y", "--confirm", lab.name)
+    passphrase = ("--passphrase", "env:PHRASE")
+    consent = ("-y", "--confirm", lab.name)
     runs = (
         ("deploy", "-y"),
         ("certs.issue", "--name", "app", "--out", str(out)),
         ("certs.export", "--out", str(tmp_path / "operator")),
         ("rotate-certs", "--force", "-y"),
-        ("certs.revoke", "--name", "app", *agreed),
-        ("rotate-certs", "--ca", *agreed),
-        ("certs.backup", "--out", copy, *by),
-        ("certs.restore", "--from", copy, *by),
+        ("certs.revoke", "--name", "app", *consent),
+        ("rotate-certs", "--ca", *consent),
+        ("certs.backup", "--out", copy, *passphrase),
+        ("certs.restore", "--from", copy, *passphrase),
     )
     keys = secrets.Keys.below()
-    said = []
-    with watched(node) as seen:
+    outputs = []
+    with watched(node) as arguments:
         for words in runs:
             done = drive.run(lab, *words, program=drive.TYPED, env={"PHRASE": PHRASE})
             assert done.code == 0, done
             keys |= secrets.Keys.below(secrets.stores(lab), tmp_path)
-            said += [done.out.encode(), done.err.encode()]
-    record_property(SUMMARY_LINE, f"arguments of processes: {len(seen.texts)} records, by {seen.by}")
-    assert (seen.by == BY_AUDIT) == can_tell
+            outputs += [done.out.encode(), done.err.encode()]
+    record_property(
+        SUMMARY_LINE, f"arguments of processes: {len(arguments.texts)} records, by {arguments.by}"
+    )
+    assert (arguments.by == BY_AUDIT) == has_audit
     assert len(keys.secrets) >= 3 * 3 + 2 + 4, "three times three leaves, two handed out, four of CAs"
-    found = secrets.look(node)
-    texts = [*seen.texts, *said, found.journal, Path(copy).read_bytes()]
-    assert any(b"certs.restore" in text for text in seen.texts)
-    assert any(b"sha256sum" in text for text in seen.texts), "what the node runs is seen"
+    on_node = secrets.look(node)
+    texts = [*arguments.texts, *outputs, on_node.journal, Path(copy).read_bytes()]
+    assert any(b"certs.restore" in text for text in arguments.texts)
+    assert any(b"sha256sum" in text for text in arguments.texts), "what the node runs is seen"
     assert not [text for text in texts if keys.shown_in(text)]
     for secret in (PHRASE, identity.read_text().strip()):
-        assert not [text for text in (*texts, *found.files.values()) if secret.encode() in text]
+        assert not [text for text in (*texts, *on_node.files.values()) if secret.encode() in text]
     assert {path.suffix for path in secrets.stores(lab).glob("*/ca/*/*key*")} == {".age"}
     private = [Path(copy), out / "app.key", tmp_path / "operator" / "operator.key"]
     assert [path.stat().st_mode & 0o777 for path in private] == [0o600] * 3
-    rights_and_owners(found.modes)
-    what_is_planted_is_found(lab, keys)
+    assert_modes_and_owners(on_node.modes)
+    check_search_finds_planted_keys(lab, keys)
 
 
-def rights_and_owners(modes: dict[str, str]) -> None:
+def assert_modes_and_owners(modes: dict[str, str]) -> None:
     """Check who may read what below etcd's directory on the node."""
-    by_suffix = {Path(path).suffix or Path(path).name: about for path, about in modes.items()}
+    by_suffix = {Path(path).suffix or Path(path).name: mode for path, mode in modes.items()}
     assert by_suffix[".key"] == by_suffix[".env"] == "f 640 root:etcd"
     assert by_suffix[".crt"] == by_suffix[".crl"] == by_suffix["identity"] == "f 644 root:root"
-    assert {about for about in modes.values() if about[0] == "d"} == {"d 750 root:etcd"}
+    assert {mode for mode in modes.values() if mode[0] == "d"} == {"d 750 root:etcd"}
 
 
-def what_is_planted_is_found(lab: Lab, keys: secrets.Keys) -> None:
+def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
     """The search that follows every test on nodes finds a planted key, and a key with loose permissions."""
     node = lab.nodes[0]
     assert list(secrets.complaints(secrets.look(node), keys)) == []
     sealed = next(secrets.stores(lab).glob("*/ca/*/peer-ca.key.age")).read_bytes()
-    ca = der(secrets.opened(sealed))
+    ca = pem_to_der(secrets.opened(sealed))
     pem = (secrets.stores(lab) / lab.name / "current" / "n1" / "server.key").read_bytes()
     write(node, "/var/tmp/left.pem", pem)
     write(node, "/root/left.der", ca)
@@ -106,20 +108,22 @@ def what_is_planted_is_found(lab: Lab, keys: secrets.Keys) -> None:
         f"""cp -p {drive.PKI}/server.key {drive.PKI}/server.key.bak && chmod 644 {drive.PKI}/peer.key
         systemd-cat echo {base64.b64encode(ca).decode()} && journalctl --sync""",
     )
-    found = list(secrets.complaints(secrets.look(node), keys))
-    held = execute(node, 'readlink -f "$1"', drive.PKI).strip()
-    assert sorted(found) == [
-        f"{held}/peer.key is 'f 644 root:etcd', wanted 'f 640 root:etcd'",
-        f"{held}/server.key.bak has a private key",
-        f"{held}/server.key.bak is 'f 640 root:etcd', wanted 'nothing'",
+    complaints = list(secrets.complaints(secrets.look(node), keys))
+    pki_folder = execute(node, 'readlink -f "$1"', drive.PKI).strip()
+    assert sorted(complaints) == [
+        f"{pki_folder}/peer.key is 'f 644 root:etcd', wanted 'f 640 root:etcd'",
+        f"{pki_folder}/server.key.bak has a private key",
+        f"{pki_folder}/server.key.bak is 'f 640 root:etcd', wanted 'nothing'",
         "/root/left.der has a private key",
         "/var/tmp/left.pem has a private key",
         "the systemd journal has a private key",
     ]
-    rights = f"chmod 640 {drive.PKI}/peer.key; rm /var/tmp/left.pem /root/left.der {drive.PKI}/server.key.bak"
-    execute(node, f"{rights}; journalctl -q --rotate --vacuum-time=1s >/dev/null 2>&1")
+    clean_up = (
+        f"chmod 640 {drive.PKI}/peer.key; rm /var/tmp/left.pem /root/left.der {drive.PKI}/server.key.bak"
+    )
+    execute(node, f"{clean_up}; journalctl -q --rotate --vacuum-time=1s >/dev/null 2>&1")
 
 
-def der(pem: bytes) -> bytes:
+def pem_to_der(pem: bytes) -> bytes:
     pkcs8 = ser.PrivateFormat.PKCS8, ser.NoEncryption()
     return ser.load_pem_private_key(pem, None).private_bytes(ser.Encoding.DER, *pkcs8)

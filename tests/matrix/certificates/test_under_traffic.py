@@ -15,18 +15,18 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 def test_leaves_and_cas_are_replaced_while_applications_write(lab3: Lab, tmp_path: Path) -> None:
     drive.deploy(lab3)
-    new_leaves(lab3, tmp_path / "leaves")
+    renew_leaves(lab3, tmp_path / "leaves")
     new_ca(lab3, tmp_path / "ca", tmp_path / "old", wait=1.0)
 
 
-def new_leaves(lab: Lab, folder: Path) -> None:
+def renew_leaves(lab: Lab, folder: Path) -> None:
     """Every port shows a new certificate, and no member restarts."""
     clients.equip(lab, folder)
     pids = drive.pids(lab)
-    shown = served_serials(lab)
-    with clients.writing_on(lab, folder) as seen:
+    old_serials = served_serials(lab)
+    with clients.writing_on(lab, folder) as writes:
         drive.must(lab, "rotate-certs", "--force", "-y")
-    invariants.nothing_lost(lab, seen)
+    invariants.nothing_lost(lab, writes)
     assert drive.pids(lab) == pids
-    assert not set(served_serials(lab).values()) & set(shown.values())
+    assert not set(served_serials(lab).values()) & set(old_serials.values())
     drive.assert_converged(lab)
