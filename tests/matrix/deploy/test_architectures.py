@@ -16,37 +16,37 @@ from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.alone, pytest.mark.cluster]
 
-KINDS = {"amd64": ("x86_64", "3e00"), "arm64": ("aarch64", "b700")}
+ARCHITECTURES = {"amd64": ("x86_64", "3e00"), "arm64": ("aarch64", "b700")}
 """For each architecture, the output of `uname -m` and the machine field of an ELF header."""
 
-PATIENT = (
+PATIENT_PROGRAM = (
     sys.executable,
     "-c",
     "from etcdctl_remote.plan import execute; execute.FRESH = 8.0; from etcdctl_remote.program import main; main()",
 )
-"""The program with a longer limit on an observation's age. Under emulation, one takes over two seconds when idle."""
+"""The program with a longer limit on an observation's age. Under emulation, observing takes over 2 s even when idle."""
 
 
 def test_mixed_amd64_and_arm64_cluster_works(lab3: Lab) -> None:
     """One of the three nodes runs the other architecture's programs under emulation."""
-    here = machine.arch()
-    there = "arm64" if here == "amd64" else "amd64"
+    native = machine.arch()
+    foreign = "arm64" if native == "amd64" else "amd64"
     try:
-        emulation.emulate(there)
-        releases.ensure(NEWEST, machine=there)
+        emulation.emulate(foreign)
+        releases.ensure(NEWEST, machine=foreign)
     except Failed as error:
         pytest.skip(str(error))
-    odd = lab3.nodes[0]
-    variants.architecture(odd, KINDS[there][0])
+    emulated = lab3.nodes[0]
+    variants.architecture(emulated, ARCHITECTURES[foreign][0])
     drive.deploy(lab3)
-    elf = "od -An -tx1 -j18 -N2 /usr/local/bin/etcd | tr -d ' \n'"
-    assert each(lab3.nodes, lambda node: execute(node, elf)) == [
-        KINDS[there if node is odd else here][1] for node in lab3.nodes
+    read_elf_machine = "od -An -tx1 -j18 -N2 /usr/local/bin/etcd | tr -d ' \n'"
+    assert each(lab3.nodes, lambda node: execute(node, read_elf_machine)) == [
+        ARCHITECTURES[foreign if node is emulated else native][1] for node in lab3.nodes
     ]
     drive.assert_converged(lab3)
     assert drive.document(lab3, "health")["healthy"] is True
-    drive.put(odd, "written", "by emulation")
+    drive.put(emulated, "written", "by emulation")
     assert drive.get(lab3.nodes[1], "written") == "by emulation"
     drive.edit(lab3, settings="{heartbeat-interval: 120}")
-    drive.must(lab3, "deploy", "-y", "--no-canary", program=PATIENT)
+    drive.must(lab3, "deploy", "-y", "--no-canary", program=PATIENT_PROGRAM)
     drive.assert_converged(lab3)

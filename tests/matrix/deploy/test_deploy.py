@@ -1,4 +1,4 @@
-"""A first deploy on real nodes: every etcd line, two systems, one, three and five nodes."""
+"""A first deploy on real nodes: every minor version of etcd, two systems, and one, three and five nodes."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ NOT_WRITTEN_YET = ("failed to update storage version", "missing term information
 See `UnsafeDetectSchemaVersion` in server/storage/schema/schema.go.
 """
 HEALTHY = r"https://{address}:2379 is healthy: successfully committed proposal: took = [0-9.]+(µs|ms|s)"
-TOP = {"cluster", "cluster_id", "version", "leader", "tolerates", "members"}
-MEMBER = {
+STATUS_KEYS = {"cluster", "cluster_id", "version", "leader", "tolerates", "members"}
+MEMBER_KEYS = {
     "node",
     "id",
     "role",
@@ -68,7 +68,7 @@ KINDS = (
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Run each test on every kind of cluster, or only on the largest if it uses that fixture."""
     kinds = KINDS[:1] if "largest" in metafunc.fixturenames else KINDS
-    metafunc.parametrize("fresh", kinds, ids=str, indirect=True, scope="module")
+    metafunc.parametrize("fresh_cluster", kinds, ids=str, indirect=True, scope="module")
 
 
 @dataclass(frozen=True)
@@ -81,7 +81,7 @@ class Cluster:
 
 
 @pytest.fixture(scope="module")
-def fresh(request: pytest.FixtureRequest, lab_for_module: Callable[[Shape, str], Lab]) -> Cluster:
+def fresh_cluster(request: pytest.FixtureRequest, lab_for_module: Callable[[Shape, str], Lab]) -> Cluster:
     """Deploy once for all read-only tests of this module."""
     kind: Kind = request.param
     lab = lab_for_module(Shape(kind.nodes, kind.os), kind.version)
@@ -89,10 +89,10 @@ def fresh(request: pytest.FixtureRequest, lab_for_module: Callable[[Shape, str],
 
 
 @pytest.fixture
-def cluster(fresh: Cluster, release: Callable[[str], Path]) -> Cluster:
+def cluster(fresh_cluster: Cluster, release: Callable[[str], Path]) -> Cluster:
     """Return the deployed cluster, and record that the test covers its version of etcd."""
-    release(fresh.kind.version)
-    return fresh
+    release(fresh_cluster.kind.version)
+    return fresh_cluster
 
 
 @pytest.fixture
@@ -118,11 +118,11 @@ def test_health_prints_one_line_per_endpoint_like_etcdctl(largest: Cluster) -> N
 
 
 def test_health_json_has_the_expected_fields(largest: Cluster) -> None:
-    found = drive.document(largest.lab, "health")
-    assert found.keys() == {"cluster", "healthy", "endpoints"}
-    assert found["cluster"] == largest.lab.name
-    assert found["healthy"] is True
-    for endpoint, node in zip(found["endpoints"], largest.lab.nodes, strict=True):
+    health = drive.document(largest.lab, "health")
+    assert health.keys() == {"cluster", "healthy", "endpoints"}
+    assert health["cluster"] == largest.lab.name
+    assert health["healthy"] is True
+    for endpoint, node in zip(health["endpoints"], largest.lab.nodes, strict=True):
         assert endpoint.keys() == {
             "node",
             "endpoint",
@@ -140,17 +140,17 @@ def test_health_json_has_the_expected_fields(largest: Cluster) -> None:
 
 
 def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> None:
-    found = drive.document(cluster.lab, "status")
-    assert found.keys() >= TOP
-    assert found["version"] == cluster.kind.version
-    assert found["tolerates"] == (cluster.kind.nodes - 1) // 2
-    assert re.fullmatch("[0-9a-f]{1,16}", found["cluster_id"])
-    members = {member["node"]: member for member in found["members"]}
+    status = drive.document(cluster.lab, "status")
+    assert status.keys() >= STATUS_KEYS
+    assert status["version"] == cluster.kind.version
+    assert status["tolerates"] == (cluster.kind.nodes - 1) // 2
+    assert re.fullmatch("[0-9a-f]{1,16}", status["cluster_id"])
+    members = {member["node"]: member for member in status["members"]}
     assert list(members) == [node.name for node in cluster.lab.nodes]
-    assert [name for name, m in members.items() if m["role"] == "leader"] == [found["leader"]]
+    assert [name for name, m in members.items() if m["role"] == "leader"] == [status["leader"]]
     assert {m["role"] for m in members.values()} <= {"leader", "voter"}
     for member in members.values():
-        assert member.keys() >= MEMBER
+        assert member.keys() >= MEMBER_KEYS
         assert re.fullmatch("[0-9a-f]{1,16}", member["id"])
         assert member["version"] == cluster.kind.version
         assert 0 < member["db_in_use"] <= member["db_size"]
@@ -168,13 +168,15 @@ def test_status_text_lists_all_nodes_and_the_tolerance(largest: Cluster) -> None
         assert any(line.split()[:1] == [node.name] for line in text.splitlines()), text
 
 
-def test_the_ids_are_those_that_were_computed_beforehand(largest: Cluster) -> None:
+def test_computed_cluster_and_member_ids_match_those_of_etcd(largest: Cluster) -> None:
     """The marker is written with the computed IDs before etcd runs, so they must match etcd's own."""
-    token = _flag(largest.lab.nodes[0], "initial-cluster-token")
-    wanted = {node.name: member_id([f"https://{node.address}:2380"], token) for node in largest.lab.nodes}
+    token = _unit_flag(largest.lab.nodes[0], "initial-cluster-token")
+    computed_ids = {
+        node.name: member_id([f"https://{node.address}:2380"], token) for node in largest.lab.nodes
+    }
     listed = json.loads(execute(largest.lab.nodes[0], "etcdctl.sh member list -w json"))
-    assert {member["name"]: member["ID"] for member in listed["members"]} == wanted
-    assert listed["header"]["cluster_id"] == cluster_id(list(wanted.values()))
+    assert {member["name"]: member["ID"] for member in listed["members"]} == computed_ids
+    assert listed["header"]["cluster_id"] == cluster_id(list(computed_ids.values()))
     status = drive.document(largest.lab, "status")
     assert status["cluster_id"] == f"{listed['header']['cluster_id']:x}"
     for node in largest.lab.nodes:
@@ -182,7 +184,7 @@ def test_the_ids_are_those_that_were_computed_beforehand(largest: Cluster) -> No
         assert marker == {
             "cluster": largest.lab.name,
             "cluster_id": status["cluster_id"],
-            "member_id": f"{wanted[node.name]:x}",
+            "member_id": f"{computed_ids[node.name]:x}",
             "name": node.name,
         }
 
@@ -207,12 +209,12 @@ def test_etcd_logs_no_unknown_or_deprecated_settings(cluster: Cluster) -> None:
         assert "unrecognized environment" not in journal.lower()
         assert "is deprecated" not in journal, journal
         assert '"level":"info"' in journal, "the words below are how it says it"
-        grave = re.findall(r'.*"level":"(?:error|dpanic|panic|fatal)".*', journal)
-        assert [line for line in grave if not all(word in line for word in NOT_WRITTEN_YET)] == []
+        errors = re.findall(r'.*"level":"(?:error|dpanic|panic|fatal)".*', journal)
+        assert [line for line in errors if not all(word in line for word in NOT_WRITTEN_YET)] == []
 
 
 def test_keys_and_data_have_restrictive_permissions(largest: Cluster) -> None:
-    kept = {
+    expected = {
         "/etc/etcd": "750 root:etcd",
         "/etc/etcd/pki": "750 root:etcd",
         "/var/lib/etcd": "700 etcd:etcd",
@@ -224,8 +226,8 @@ def test_keys_and_data_have_restrictive_permissions(largest: Cluster) -> None:
         **{f"{drive.PKI}/{leaf}.crt": "644 root:root" for leaf in drive.LEAVES},
     }
     for node in largest.lab.nodes:
-        seen = execute(node, 'stat -Lc "%n %a %U:%G" "$@"', *kept)
-        assert dict(line.split(" ", 1) for line in seen.splitlines()) == kept
+        listing = execute(node, 'stat -Lc "%n %a %U:%G" "$@"', *expected)
+        assert dict(line.split(" ", 1) for line in listing.splitlines()) == expected
         keys = execute(node, "find /etc /opt /var /usr/local -name '*.key' -path '*etcd*' -perm /007")
         assert keys == ""
         version = largest.kind.version
@@ -236,12 +238,12 @@ def test_no_ca_key_ever_reaches_a_node(largest: Cluster) -> None:
     keys = sorted(largest.lab.state.glob("certs/*/ca/*/*.key"))
     assert len(keys) == 2, "a CA for servers and clients, another for peers"
     assert all(key.stat().st_mode & 0o077 == 0 for key in keys)
-    needles = "\n".join(needle for key in keys for needle in _needles(key))
+    fragments = "\n".join(fragment for key in keys for fragment in _key_fragments(key))
     script = 'grep -rlF -e "$1" /etc /opt /var /usr/local /run /tmp /root /home 2>/dev/null; true'
-    own = execute(largest.lab.nodes[0], 'sed -n 2p "$1"', f"{drive.PKI}/server.key").strip()
-    assert execute(largest.lab.nodes[0], script, own), "the search finds what is there"
+    node_key_line = execute(largest.lab.nodes[0], 'sed -n 2p "$1"', f"{drive.PKI}/server.key").strip()
+    assert execute(largest.lab.nodes[0], script, node_key_line), "the search finds what is there"
     for node in largest.lab.nodes:
-        assert execute(node, script, needles) == ""
+        assert execute(node, script, fragments) == ""
 
 
 def test_etcdctl_wrapper_works_for_root_and_advises_others_to_use_sudo(largest: Cluster) -> None:
@@ -260,7 +262,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
     In the last five minutes before a shutdown, the host lets only root log in.
     """
     node = cluster.lab.nodes[-1]
-    before = _around(cluster, node)
+    before = _observe_host(cluster, node)
     started = datetime.fromisoformat(node.handle().attrs["State"]["StartedAt"][:19]).replace(tzinfo=UTC)
     assert before.booted is not None
     assert abs(before.booted - (datetime.now(UTC) - started).total_seconds()) < 10
@@ -269,7 +271,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
     execute(node, "mkfifo /run/slow && systemd-run -q --unit=thief sh -c 'dpkg --set-selections <>/run/slow'")
     execute(node, "until grep -q 'POSIX.*WRITE' /proc/locks; do sleep 0.02; done")
     try:
-        during = _around(cluster, node)
+        during = _observe_host(cluster, node)
         due = re.fullmatch(r"reboot is scheduled for (\S+)", during.halting)
         assert due, during.halting
         assert 1740 < (datetime.fromisoformat(due[1]) - datetime.now(UTC)).total_seconds() <= 1800
@@ -277,13 +279,13 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
         assert re.fullmatch(locks, during.packaging), during.packaging
     finally:
         execute(node, "systemctl stop thief; rm /run/slow; shutdown -c 2>/dev/null")
-    after = _around(cluster, node)
+    after = _observe_host(cluster, node)
     assert (after.halting, after.packaging) == ("", "")
 
 
-def _around(cluster: Cluster, node: LabNode) -> HostState:
-    with open_session(cluster.lab.inventory, read_policy("look")) as opened:
-        return opened.observe().hosts[node.name]
+def _observe_host(cluster: Cluster, node: LabNode) -> HostState:
+    with open_session(cluster.lab.inventory, read_policy("look")) as session:
+        return session.observe().hosts[node.name]
 
 
 def test_a_second_deploy_has_nothing_to_do(cluster: Cluster) -> None:
@@ -298,13 +300,13 @@ def test_nothing_temporary_is_left(largest: Cluster) -> None:
     assert drive.leftovers(largest.lab) == []
 
 
-def _flag(node: LabNode, name: str) -> str:
-    found = re.search(rf"--{name}=(\S+)", execute(node, 'cat "$1"', UNIT))
-    assert found, name
-    return found[1]
+def _unit_flag(node: LabNode, name: str) -> str:
+    match = re.search(rf"--{name}=(\S+)", execute(node, 'cat "$1"', UNIT))
+    assert match, name
+    return match[1]
 
 
-def _needles(key: Path) -> list[str]:
+def _key_fragments(key: Path) -> list[str]:
     """Return pieces of a private key's base64 lines to search for."""
     text = key.read_text(encoding="ascii")
     lines = [line for line in text.splitlines() if line and not line.startswith("-----")]

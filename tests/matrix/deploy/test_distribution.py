@@ -12,7 +12,7 @@ from tests.cluster.debian_packages import MIRROR, VERSIONS, fetched
 pytestmark = pytest.mark.cluster
 
 
-def with_mirror(lab, packages, version):
+def offer_on_mirrors(lab, packages, version):
     each(lab.nodes, lambda node: debian_packages.offer(node, packages))
     drive.edit(lab, version=f'"{version}"', release="{from: distribution}")
 
@@ -21,7 +21,7 @@ def with_mirror(lab, packages, version):
 def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_path, os, size):
     lab = lab_factory(size, os=os)
     packages = fetched(os)
-    with_mirror(lab, packages, VERSIONS[os])
+    offer_on_mirrors(lab, packages, VERSIONS[os])
     assert f"offers etcd {VERSIONS[os]}" in drive.must(lab, "check").out
     drive.deploy(lab)
     assert set(invariants.running_releases(lab).values()) == {VERSIONS[os]}
@@ -30,30 +30,30 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     drive.must(lab, "backup")
 
     fixed = debian_packages.rebuilt(packages, tmp_path)
-    with_mirror(lab, fixed, VERSIONS[os])
+    offer_on_mirrors(lab, fixed, VERSIONS[os])
     each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
     assert "a newer build" in drive.must(lab, "versions").out
     assert drive.run(lab, "plan").code == 5
     before = drive.pids(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing_on(lab, tmp_path) as seen:
+    with clients.writing_on(lab, tmp_path) as writes:
         drive.deploy(lab)
-    invariants.nothing_lost(lab, seen)
+    invariants.nothing_lost(lab, writes)
     assert not before.items() & drive.pids(lab).items()
     for node in lab.nodes:
         assert execute(node, "cat /opt/etcd/v*/.build").strip() == debian_packages.build_of(fixed[0])
 
-    with_mirror(lab, packages, VERSIONS[os])
+    offer_on_mirrors(lab, packages, VERSIONS[os])
     assert "nothing to do" in drive.deploy(lab).out, "a mirror that is behind takes nothing back"
 
 
 def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
-    with_mirror(lab3, fetched("debian12"), "3.4.23")
+    offer_on_mirrors(lab3, fetched("debian12"), "3.4.23")
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     refused = drive.run(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
     assert (refused.code, "offers etcd 3.4.23" in refused.err) == (2, True), refused
-    with_mirror(lab3, fetched("debian13"), "3.4.23")
+    offer_on_mirrors(lab3, fetched("debian13"), "3.4.23")
     drive.must(lab3, "check")
     assert "`upgrade --to 3.5.16`" in drive.must(lab3, "versions").out
     drive.must(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
@@ -63,7 +63,7 @@ def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
 
 
 def test_a_package_that_differs_from_the_mirrors_list_is_not_unpacked(lab3):
-    with_mirror(lab3, fetched("debian12"), "3.4.23")
+    offer_on_mirrors(lab3, fetched("debian12"), "3.4.23")
     execute(
         lab3.node("n2"),
         f"printf x | dd of=$(echo {MIRROR}/etcd-server*) bs=1 seek=100000 conv=notrunc status=none",

@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 DROPIN = "/etc/systemd/system/etcd.service.d/mine.conf"
 
 
-def clear(node: LabNode, key: str) -> None:
+def clear_by_drop_in(node: LabNode, key: str) -> None:
     script = 'mkdir -p "${1%/*}" && printf "[Service]\\n%s=\\n" "$2" >"$1" && systemctl daemon-reload'
     execute(node, script, DROPIN, key)
 
@@ -24,15 +24,15 @@ def test_a_founding_member_starts_again_without_our_variables(lab3: Lab, key: st
     saved_cluster.restore(lab3)
     third = lab3.nodes[2]
     drive.put(third, "precious", "kept")
-    clear(third, key)
+    clear_by_drop_in(third, key)
     execute(third, "systemctl restart etcd")
     assert drive.get(third, "precious") == "kept"
 
 
 def test_first_start_is_refused_if_a_drop_in_clears_a_required_key(lab3: Lab) -> None:
     first, second, _ = lab3.nodes
-    clear(first, "ExecStartPre")
-    clear(second, "EnvironmentFile")
+    clear_by_drop_in(first, "ExecStartPre")
+    clear_by_drop_in(second, "EnvironmentFile")
     with drive.untouched(lab3):
         drive.fails(lab3, 4, f"{DROPIN}:ExecStartPre=", f"{DROPIN}:EnvironmentFile=")
     for node in (first, second):

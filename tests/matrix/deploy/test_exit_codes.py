@@ -29,9 +29,9 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
         assert done.json().keys() == drive.ERROR
         assert str(path) in json.dumps(done.json())
         assert done.err.strip(), "a person reads standard error"
-    every = drive.run(lab3, "plan", inventory=bad)
-    assert every.out == ""
-    assert len(re.findall(rf"{re.escape(str(bad))}:\d+:\d+", every.err)) >= 3, "all mistakes at once"
+    invalid = drive.run(lab3, "plan", inventory=bad)
+    assert invalid.out == ""
+    assert len(re.findall(rf"{re.escape(str(bad))}:\d+:\d+", invalid.err)) >= 3, "all mistakes at once"
     saved_cluster.restore(lab3)
     for words in (["stop"], ["destroy"], ["destroy", "--confirm", "other"]):
         done = drive.run(lab3, *words, "-o", "json")
@@ -52,28 +52,28 @@ def test_wrong_usage_exits_2(lab3: Lab) -> None:
         assert done.err.strip()
         assert "Traceback" not in done.err
     before = drive.all_files(lab3)
-    helped = drive.run(lab3, "deploy", "--help")
-    assert helped.code == 0
-    assert "--dry-run" in helped.out
+    help_run = drive.run(lab3, "deploy", "--help")
+    assert help_run.code == 0
+    assert "--dry-run" in help_run.out
     assert not drive.differences(before, drive.all_files(lab3))
 
 
 def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> None:
     before = drive.all_files(lab3)
-    here = set(drive.folder(lab3.state))
+    local_files = set(drive.folder(lab3.state))
     done = drive.run(lab3, "deploy")
     assert done.code == 2
     assert "start etcd" in done.err
     assert "--yes" in done.err
     assert not drive.differences(before, drive.all_files(lab3))
-    assert set(drive.folder(lab3.state)) - here == {str(lab3.state / "inventory.journal.jsonl")}
+    assert set(drive.folder(lab3.state)) - local_files == {str(lab3.state / "inventory.journal.jsonl")}
 
 
 def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     before = drive.all_files(lab3)
     drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
-    here = set(drive.folder(lab3.state))
+    local_files = set(drive.folder(lab3.state))
     for words in (["deploy", "-y", "-o", "json"], ["plan", "-o", "json"]):
         done = drive.run(lab3, *words)
         assert done.code == 3, done
@@ -84,7 +84,7 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     after = drive.all_files(lab3)
     assert not {path for path in drive.changed(before, after) if not path.startswith("n3:")}
     assert not [path for path in after if "etcd.service" in path or "/opt/etcd" in path]
-    assert set(drive.folder(lab3.state)) - here == {str(lab3.state / "inventory.journal.jsonl")}
+    assert set(drive.folder(lab3.state)) - local_files == {str(lab3.state / "inventory.journal.jsonl")}
     drive.deploy(lab3)
     drive.must(lab3, "health")
 
@@ -97,10 +97,10 @@ def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
     unhealthy = drive.run(lab3, "health", "-o", "json")
     assert unhealthy.code == 1
     assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [True, True, False]
-    found = drive.document(lab3, "status")
-    assert found["tolerates"] == 0
-    assert [m["node"] for m in found["members"]] == ["n1", "n2", "n3"]
-    assert found["members"][2]["role"] == "unreachable"
+    status = drive.document(lab3, "status")
+    assert status["tolerates"] == 0
+    assert [m["node"] for m in status["members"]] == ["n1", "n2", "n3"]
+    assert status["members"][2]["role"] == "unreachable"
     assert drive.must(lab3, "etcdctl", "-c", "put a b").out == "OK\n"
     assert drive.run(lab3, "etcdctl", "-c", "get a", "--node", "n3").code == 3
     done = drive.run(lab3, "deploy", "-y", "-o", "json")
@@ -120,7 +120,7 @@ def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
         assert done.json()["hosts"].keys() == {"n1", "n2", "n3"}
 
 
-def interrupted_at_the_question(lab: Lab) -> None:
+def interrupt_at_question(lab: Lab) -> None:
     """Press Ctrl-C at the question, while one of the locked hosts is frozen."""
     pressed = 0.0
 
@@ -137,7 +137,7 @@ def interrupted_at_the_question(lab: Lab) -> None:
     assert "Traceback" not in done.out
 
 
-LATE = (
+EVERY_ANSWER_LATE = (
     "from etcdctl_remote.engine.session import consent; consent.STALE = 0.0; "
     "from etcdctl_remote.program import main; main()"
 )
@@ -149,21 +149,21 @@ def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
     """The inventory is edited while the question is open, or the answer is late. The task exits 4, and changes nothing."""
     saved_cluster.restore(lab3)
     drive.edit(lab3, settings="{heartbeat-interval: 110}")
-    program = (sys.executable, "-c", LATE)
+    program = (sys.executable, "-c", EVERY_ANSWER_LATE)
 
-    def edited() -> str:
+    def edit_and_agree() -> str:
         drive.edit(lab3, settings="{heartbeat-interval: 120}")
         return "y\r"
 
-    def stopped() -> str:
+    def stop_member_and_agree() -> str:
         execute(lab3.nodes[1], "systemctl stop etcd")
         return "y\r"
 
     with drive.untouched(lab3, "/var/lib/etcd"):
-        done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", edited)])
+        done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", edit_and_agree)])
         assert (done.code, "was edited while this run waited" in done.out) == (4, True), done
     before = drive.pids(lab3)
-    done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", stopped)], program=program)
+    done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", stop_member_and_agree)], program=program)
     assert (done.code, "minutes old" in done.out) == (4, True), done
     assert drive.pids(lab3) == {**before, "n2": 0}
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", lambda: "y\r")])
@@ -179,7 +179,7 @@ def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> Non
         ("done", "install"),
         ("step", "start etcd"),
     )
-    interrupted_at_the_question(lab3)
+    interrupt_at_question(lab3)
     for number, (event, text) in enumerate(moments, 1):
         process = drive.start(lab3, "deploy", "-y", program=drive.FIRST)
         drive.await_event(lab3, process, event, text, runs=number)

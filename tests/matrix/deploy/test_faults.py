@@ -28,22 +28,22 @@ WantedBy=multi-user.target
 """
 
 
-# -- what is somebody else's -----------------------------------------------------------------
+# -- foreign files and installations ---------------------------------------------------------
 
 
 def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, release: Release) -> None:
-    theirs = lab3.node("n3")
+    foreign_host = lab3.node("n3")
     execute(lab3.node("n2"), 'mkdir -p "$1" && echo precious >"$1/notes.txt"', DATA)
-    _install_foreign_etcd(theirs, release(NEWEST))
-    execute(theirs, "systemctl enable --now etcd && /srv/etcd/etcdctl put theirs kept")
+    _install_foreign_etcd(foreign_host, release(NEWEST))
+    execute(foreign_host, "systemctl enable --now etcd && /srv/etcd/etcdctl put theirs kept")
     with drive.untouched(lab3, but=f"n3:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
     drive.assert_line(done, "n2:", DATA, "not etcd's")
     drive.assert_line(
         done, "n3:", f"etcd {NEWEST} from another installation is running here and has data", "/srv/etcd/etcd"
     )
-    assert "kept" in execute(theirs, "/srv/etcd/etcdctl get theirs")
-    execute(theirs, "systemctl disable --now etcd 2>/dev/null")
+    assert "kept" in execute(foreign_host, "/srv/etcd/etcdctl get theirs")
+    execute(foreign_host, "systemctl disable --now etcd 2>/dev/null")
     with drive.untouched(lab3):
         done = drive.fails(lab3, 4, "nothing was changed")
     drive.assert_line(done, "n3:", DATA, "from another installation is stopped here and has data")
@@ -65,24 +65,24 @@ def _install_foreign_etcd(node: LabNode, archive: Path) -> None:
 
 def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Path) -> None:
     good = release(NEWEST)
-    theirs = good.read_bytes()
-    ours = tmp_path / good.name
+    content = good.read_bytes()
+    archive = tmp_path / good.name
     drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
     sums = tmp_path / "SHA256SUMS"
-    right = hashlib.sha256(theirs).hexdigest()
+    digest = hashlib.sha256(content).hexdigest()
     with drive.untouched(lab3):
-        drive.fails(lab3, 2, f"{ours}: there is no such archive", "release.archive")
+        drive.fails(lab3, 2, f"{archive}: there is no such archive", "release.archive")
         checked = drive.run(lab3, "check", "-o", "json")
-        (bad,) = (row for row in checked.json()["result"] if row["result"] == "fail")
-        assert (checked.code, bad["node"], bad["check"]) == (1, "laptop", "release")
-        assert f"{ours}: there is no such archive" in bad["message"]
-        ours.write_bytes(theirs)
-        drive.fails(lab3, 2, f"{ours}: no checksum", "SHA256SUMS")
+        (failure,) = (row for row in checked.json()["result"] if row["result"] == "fail")
+        assert (checked.code, failure["node"], failure["check"]) == (1, "laptop", "release")
+        assert f"{archive}: there is no such archive" in failure["message"]
+        archive.write_bytes(content)
+        drive.fails(lab3, 2, f"{archive}: no checksum", "SHA256SUMS")
         sums.write_text(f"{'0' * 64}  {good.name}\n")
-        drive.fails(lab3, 1, f"expected {'0' * 64}", str(sums), f"seen     {right}")
-        ours.write_bytes(theirs[: len(theirs) // 2])
-        sums.write_text(f"{right}  {good.name}\n")
-        drive.fails(lab3, 1, f"expected {right}", f"({len(theirs) // 2} bytes)", "damaged or incomplete")
+        drive.fails(lab3, 1, f"expected {'0' * 64}", str(sums), f"seen     {digest}")
+        archive.write_bytes(content[: len(content) // 2])
+        sums.write_text(f"{digest}  {good.name}\n")
+        drive.fails(lab3, 1, f"expected {digest}", f"({len(content) // 2} bytes)", "damaged or incomplete")
     assert not (lab3.state / "certs").exists()
 
 
@@ -104,7 +104,7 @@ def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
             assert execute(node, "find /opt/etcd -mindepth 1 -type d") == ""
     wrong.write_bytes(good.read_bytes())
     (tmp_path / "SHA256SUMS").write_bytes(good.with_name("SHA256SUMS").read_bytes())
-    _deploy_in_the_end(lab3)
+    _deploy_and_verify(lab3)
     assert drive.leftovers(lab3) == []
 
 
@@ -125,7 +125,7 @@ def _archive_of(program: bytes) -> bytes:
 def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
     node = lab3.node("n2")
     drive.edit(lab3, service="{MemoryMax: lots, Foo: 1}")
-    with _holding(node, 2380):
+    with _port_taken(node, 2380):
         pid = execute(node, "systemctl show -P MainPID thief").strip()
         with drive.untouched(lab3):
             done = drive.fails(lab3, 4, "nothing was changed")
@@ -140,12 +140,12 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
 
 def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
     node = lab3.node("n2")
-    with _holding(node, 2380, when="[ -e /opt/etcd/v* ]"):
+    with _port_taken(node, 2380, when="[ -e /opt/etcd/v* ]"):
         done = drive.fails(lab3, 1, "Start all members together", "ss -ltnp")
         address = f"{node.address}:2380"
         drive.assert_line(done, f"listen tcp {address}: bind: address already in use")
         drive.assert_line(done, "n2:", f"another process listens on {address}")
-    _deploy_in_the_end(lab3)
+    _deploy_and_verify(lab3)
     assert drive.leftovers(lab3) == []
 
 
@@ -158,11 +158,11 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
     drive.assert_line(done, "Failed with result 'timeout'")
     drive.assert_line(done, "remove TimeoutStartSec from `service`")
     drive.edit(lab, service="{}")
-    _deploy_in_the_end(lab)
+    _deploy_and_verify(lab)
 
 
 @contextmanager
-def _holding(node: LabNode, port: int, when: str = "true") -> Iterator[None]:
+def _port_taken(node: LabNode, port: int, when: str = "true") -> Iterator[None]:
     """Have another process listen on a node's port as soon as the shell condition `when` holds there."""
     listen = f"exec systemd-socket-activate -l {node.address}:{port} sleep 600"
     script = f"until {when}; do sleep 0.02; done; {listen}"
@@ -179,44 +179,48 @@ def _holding(node: LabNode, port: int, when: str = "true") -> Iterator[None]:
 
 
 @pytest.fixture
-def small(lab_factory: LabFactory) -> Lab:
+def small_disks(lab_factory: LabFactory) -> Lab:
     """Three nodes whose releases and data lie on small disks of their own."""
     lab = lab_factory(disks={"/opt": 320, "/mnt/disk": 320})
     drive.edit(lab, paths="{data: /mnt/disk/etcd}")
     return lab
 
 
-def test_a_full_disk_is_refused_before_the_first_change(small: Lab) -> None:
-    faults.fill(small.node("n2"), "/opt", leave_kb=40 << 10)
-    faults.fill(small.node("n3"), "/mnt/disk", leave_kb=40 << 10)
-    with drive.untouched(small):
-        done = drive.fails(small, 4, "nothing was changed")
+def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> None:
+    faults.fill(small_disks.node("n2"), "/opt", leave_kb=40 << 10)
+    faults.fill(small_disks.node("n3"), "/mnt/disk", leave_kb=40 << 10)
+    with drive.untouched(small_disks):
+        done = drive.fails(small_disks, 4, "nothing was changed")
     opt = "only 40 MiB free on /opt"
     data = "only 40 MiB free on /mnt/disk"
     drive.assert_line(done, "n2:", opt, "256 MiB are needed to install etcd")
     drive.assert_line(done, "n3:", data, "256 MiB are needed")
-    assert not (small.state / "certs").exists()
+    assert not (small_disks.state / "certs").exists()
 
 
-def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small: Lab) -> None:
-    second = small.node("n2")
-    third = small.node("n3")
-    with _filling(second, "/opt", when="id etcd"):
-        done = drive.fails(small, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
+def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_disks: Lab) -> None:
+    second = small_disks.node("n2")
+    third = small_disks.node("n3")
+    with _disk_filled(second, "/opt", when="id etcd"):
+        done = drive.fails(small_disks, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
     assert "n2" in done.err
     assert execute(second, "find /opt/etcd -mindepth 1 -type d") == "", done
-    assert [path for path in drive.leftovers(small) if path.startswith("n2:")] == []
-    once = "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
-    drop_in(third, f"[Service]\nExecStartPre=-+/bin/sh -c '{once}'\n")
-    done = drive.fails(small, 1, "n3: the disk /mnt/disk on n3 is full", "free some space, then run `start`")
+    assert [path for path in drive.leftovers(small_disks) if path.startswith("n2:")] == []
+    fill_once = (
+        "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
+    )
+    write_drop_in(third, f"[Service]\nExecStartPre=-+/bin/sh -c '{fill_once}'\n")
+    done = drive.fails(
+        small_disks, 1, "n3: the disk /mnt/disk on n3 is full", "free some space, then run `start`"
+    )
     execute(third, "rm /etc/systemd/system/etcd.service.d/odd.conf")
     faults.free(third, "/mnt/disk")
-    _deploy_in_the_end(small)
-    assert drive.leftovers(small) == []
+    _deploy_and_verify(small_disks)
+    assert drive.leftovers(small_disks) == []
 
 
 @contextmanager
-def _filling(node: LabNode, folder: str, when: str) -> Iterator[None]:
+def _disk_filled(node: LabNode, folder: str, when: str) -> Iterator[None]:
     """Fill a node's disk until 10 MiB are free, as soon as the shell condition `when` holds. Free it after the block."""
     script = f"""until {when}; do sleep 0.01; done
         free=$(df -Pk {folder} | awk 'NR==2 {{print $4}}'); fallocate -l $((free - 10240))K {folder}/lab-ballast"""
@@ -231,30 +235,30 @@ def _filling(node: LabNode, folder: str, when: str) -> Iterator[None]:
 # -- a start that fails ----------------------------------------------------------------------
 
 
-def drop_in(node: LabNode, text: str) -> None:
+def write_drop_in(node: LabNode, text: str) -> None:
     """Write an operator's drop-in; deploy never touches it, and takes it into account."""
     execute(node, "mkdir -p /etc/systemd/system/etcd.service.d")
     write(node, "/etc/systemd/system/etcd.service.d/odd.conf", text.encode())
 
 
 def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
-    flag, user, pair = lab3.nodes
+    bad_flag, bad_user, bad_key = lab3.nodes
     write(
-        flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n"
+        bad_flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n"
     )  # a trial start does not read this file
-    drop_in(flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
-    drop_in(user, "[Service]\nUser=nobody\n")
-    drop_in(pair, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
+    write_drop_in(bad_flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
+    write_drop_in(bad_user, "[Service]\nUser=nobody\n")
+    write_drop_in(bad_key, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
     done = drive.fails(lab3, 4, "Install on all hosts failed on 2 hosts")  # tried before any start
     drive.assert_line(done, "n2:", "the user nobody cannot write to /var/lib/etcd", "nothing was started")
     drive.assert_line(done, "n3:", "private key does not match public key", "nothing was started")
-    each([user, pair], lambda node: execute(node, "rm /etc/systemd/system/etcd.service.d/odd.conf"))
+    each([bad_user, bad_key], lambda node: execute(node, "rm /etc/systemd/system/etcd.service.d/odd.conf"))
     done = drive.fails(lab3, 1, "Start all members together")
     drive.assert_line(done, "n1:", "does not support the flag --no-such-flag")
     drive.assert_line(done, "flag provided but not defined: -no-such-flag")
     drive.assert_line(done, "→", "remove `no-such-flag` from")
     each(lab3.nodes, lambda node: execute(node, "rm -f /etc/systemd/system/etcd.service.d/odd.conf"))
-    _deploy_in_the_end(lab3)
+    _deploy_and_verify(lab3)
     assert drive.leftovers(lab3) == []
 
 
@@ -266,18 +270,18 @@ def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) 
     faults.cut(first, second)
     with drive.untouched(lab3):
         done = drive.fails(lab3, 4, "nothing was changed")
-    for one, other in ((first, second), (second, first)):
-        words = (f"port 2380 of {one.name} ({one.address})", f"from {other.name} ({other.address})")
+    for target, source in ((first, second), (second, first)):
+        words = (f"port 2380 of {target.name} ({target.address})", f"from {source.name} ({source.address})")
         drive.assert_line(done, *words)
     assert f"of {third.name} " not in done.err
     faults.heal(first, second)
     assert drive.run(lab3, "check").code == 0
 
 
-# -- what tests share ------------------------------------------------------------------------
+# -- helpers ---------------------------------------------------------------------------------
 
 
-def _deploy_in_the_end(lab: Lab) -> None:
+def _deploy_and_verify(lab: Lab) -> None:
     """Deploy, and assert that nothing is left to do and that every member reads a new key."""
     drive.deploy(lab)
     drive.assert_converged(lab)

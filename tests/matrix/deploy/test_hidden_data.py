@@ -15,21 +15,21 @@ from tests.cluster.status_queries import DATA, member_ids, status_advice, wait_u
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 UNIT = "/etc/systemd/system/etcd.service"
-SEND = f"""sed -i "s#--data-dir={DATA}#--data-dir=$1#" {UNIT}
+SET_DATA_DIR = f"""sed -i "s#--data-dir={DATA}#--data-dir=$1#" {UNIT}
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
-DROPIN = f"""mkdir -p {UNIT}.d; {{ echo '[Service]'; echo 'ExecStart='; sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT}; }} |
+DIR_DROP_IN = f"""mkdir -p {UNIT}.d; {{ echo '[Service]'; echo 'ExecStart='; sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT}; }} |
 sed 's#--data-dir={DATA}#--data-dir=/srv/etcd#' >{UNIT}.d/mine.conf
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
-CLEARING = f"mkdir -p {UNIT}.d; printf '[Service]\\nExecStartPre=\\n' >{UNIT}.d/mine.conf"
-MOUNTED = f"""systemctl stop etcd; mv {DATA} /srv/disk; mkdir {DATA}
+CLEAR_START_PRE = f"mkdir -p {UNIT}.d; printf '[Service]\\nExecStartPre=\\n' >{UNIT}.d/mine.conf"
+HIDE_DATA_ON_MOUNT = f"""systemctl stop etcd; mv {DATA} /srv/disk; mkdir {DATA}
 printf '[Mount]\\nWhat=/srv/disk\\nWhere={DATA}\\nType=none\\nOptions=bind\\n' >/etc/systemd/system/var-lib-etcd.mount
 systemctl daemon-reload; systemctl start etcd; systemctl stop var-lib-etcd.mount; sleep 2"""
 """Moves a member's data to a separate mount and then unmounts it, which also stops etcd."""
-UNMOUNT = f"""systemctl stop etcd var-lib-etcd.mount; rm /etc/systemd/system/var-lib-etcd.mount; systemctl daemon-reload
+REMOVE_MOUNT = f"""systemctl stop etcd var-lib-etcd.mount; rm /etc/systemd/system/var-lib-etcd.mount; systemctl daemon-reload
 rmdir {DATA}; mv /srv/disk {DATA}; systemctl start etcd"""
 
 
-def all_kept(lab: Lab) -> None:
+def assert_key_kept(lab: Lab) -> None:
     assert [drive.get(node, "precious") for node in lab.nodes] == ["kept"] * len(lab.nodes)
 
 
@@ -39,39 +39,39 @@ def test_wrong_data_path_or_unmounted_disk_needs_no_replacement(lab3: Lab) -> No
     drive.put(first, "precious", "kept")
     before = member_ids(lab3)
 
-    for sent, nodes in (("/srv/etcd", [third]), ("/srv/etcd", lab3.nodes), (f"{DATA}/default", [third])):
-        each(nodes, lambda node, sent=sent: execute(node, SEND, sent))
-        assert f"etcd.service points etcd to {sent}, but its data is in {DATA}" in status_advice(lab3)
+    for data_dir, nodes in (("/srv/etcd", [third]), ("/srv/etcd", lab3.nodes), (f"{DATA}/default", [third])):
+        each(nodes, lambda node, data_dir=data_dir: execute(node, SET_DATA_DIR, data_dir))
+        assert f"etcd.service points etcd to {data_dir}, but its data is in {DATA}" in status_advice(lab3)
         assert follow(lab3) == ["deploy"]
-    execute(third, DROPIN)
+    execute(third, DIR_DROP_IN)
     assert follow(lab3) == [f"sudo mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off", "deploy"]
-    execute(third, MOUNTED)
+    execute(third, HIDE_DATA_ON_MOUNT)
     assert follow(lab3)[0] == "sudo systemctl start var-lib-etcd.mount"
-    execute(third, UNMOUNT)
+    execute(third, REMOVE_MOUNT)
     assert member_ids(lab3) == before
-    all_kept(lab3)
+    assert_key_kept(lab3)
 
 
 def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
-    each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
+    each(lab3.nodes, lambda node: execute(node, SET_DATA_DIR, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
     assert f"etcd.service points etcd to {DATA}/default, but its data is in {DATA}" in status_advice(lab3)
     assert follow(lab3) == ["deploy"]
-    all_kept(lab3)
+    assert_key_kept(lab3)
 
 
 def test_no_empty_cluster_starts_if_a_drop_in_clears_exec_start_pre(lab3: Lab) -> None:
     """With `ExecStartPre=` cleared, the marker is not checked. So nothing from the first start may still say `new`."""
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
-    each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEARING}"))
-    each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
+    each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEAR_START_PRE}"))
+    each(lab3.nodes, lambda node: execute(node, SET_DATA_DIR, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
     assert follow(lab3) == ["deploy"]
-    all_kept(lab3)
+    assert_key_kept(lab3)
 
 
 def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> None:
@@ -80,24 +80,27 @@ def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> Non
     drive.put(lab3.nodes[0], "precious", "kept")
     before = member_ids(lab3)
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
-    each(lab3.nodes, lambda node: execute(node, DROPIN.replace("/srv/etcd", f"{DATA}/default")))
+    each(
+        lab3.nodes,
+        lambda node: execute(node, DIR_DROP_IN.replace("/srv/etcd", f"{DATA}/default")),
+    )
     move = f"mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off"
     assert status_advice(lab3).count(f"`sudo {move}`") == len(lab3.nodes)
     each(lab3.nodes, lambda node: execute(node, move))
     drive.assert_line(drive.deploy(lab3), "Stop the members that keep restarting with a wrong unit")
     assert member_ids(lab3) == before
-    all_kept(lab3)
+    assert_key_kept(lab3)
 
 
 def test_member_that_rejoined_from_a_wrong_data_path_is_replaced(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")
-    execute(third, SEND, f"{DATA}/default")
+    execute(third, SET_DATA_DIR, f"{DATA}/default")
     execute(lab3.node(drive.document(lab3, "status")["leader"]), "systemctl restart etcd")
     wait_until(lambda: bool(execute(third, "etcdctl.sh endpoint health >/dev/null 2>&1 && echo yes; true")))
     assert follow(lab3) == ["replace-node --name n3"]
-    all_kept(lab3)
+    assert_key_kept(lab3)
 
 
 def test_deploy_restores_a_replaced_members_deleted_config_directory(lab3: Lab) -> None:

@@ -19,15 +19,17 @@ from tests.cluster.sandbox_cases import SANDBOX_CASES
 
 pytestmark = pytest.mark.cluster
 
-TRY = """mkdir -p "$1"; echo 1 >"$1/here"; shift
+TRY_IN_SANDBOX = """mkdir -p "$1"; echo 1 >"$1/here"; shift
 systemd-run -q --wait "$@" >/dev/null 2>&1 && echo yes || echo no"""
 
 
-def bad(lab: labs.Lab, change: ClusterSpec | None = None, *, network: bool = False) -> list[Finding]:
+def problems(
+    lab: labs.Lab, changed_cluster: ClusterSpec | None = None, *, network: bool = False
+) -> list[Finding]:
     """Return the preflight's warnings and failures."""
     with connected(lab) as (cluster, generation, fleet):
-        found = checks.run(change or cluster, generation, fleet, checks.Scope(network=network))
-    return [finding for finding in found if finding.result is not Grade.PASS]
+        findings = checks.run(changed_cluster or cluster, generation, fleet, checks.Scope(network=network))
+    return [finding for finding in findings if finding.result is not Grade.PASS]
 
 
 def cluster_of(lab: labs.Lab) -> ClusterSpec:
@@ -36,69 +38,73 @@ def cluster_of(lab: labs.Lab) -> ClusterSpec:
 
 
 def test_sandbox_model_matches_what_systemd_enforces(lab3: labs.Lab) -> None:
-    def tried(path: str, options: dict[str, str], *words: str) -> bool:
+    def succeeds(path: str, options: dict[str, str], *words: str) -> bool:
         lines = [word for key, value in options.items() for word in ("-p", f"{key}={value}")]
-        return execute(lab3.nodes[0], TRY, path, *lines, *words).strip() == "yes"
+        return execute(lab3.nodes[0], TRY_IN_SANDBOX, path, *lines, *words).strip() == "yes"
 
     for path, options, sees, writes in SANDBOX_CASES:
-        seen = tried(path, options, "cat", f"{path}/here")
-        written = tried(path, options, "-p", f"ReadWritePaths={path}", "touch", f"{path}/here")
-        assert (path, options, seen, written) == (path, options, sees, writes)
+        readable = succeeds(path, options, "cat", f"{path}/here")
+        writable = succeeds(path, options, "-p", f"ReadWritePaths={path}", "touch", f"{path}/here")
+        assert (path, options, readable, writable) == (path, options, sees, writes)
 
 
 def test_link_into_a_path_hidden_by_systemd_is_refused_with_the_reason(lab3: labs.Lab) -> None:
-    one, two, three = lab3.nodes
+    n1, n2, n3 = lab3.nodes
     dropin = """d=/etc/systemd/system/etcd.service.d; mkdir -p $d; printf '[Service]\n%s\n' "$1" >$d/x.conf"""
-    execute(one, "mkdir -p /home/kv; ln -s /home/kv /var/lib/etcd")
-    execute(two, "mkdir -p /home/kv; ln -s /home/kv /var/lib/etcd")
-    execute(two, dropin, "ProtectHome=no")
-    execute(three, dropin, "InaccessiblePaths=/opt")
-    found = {finding.node: finding for finding in bad(lab3)}
-    assert found.keys() == {"n1", "n3"}
-    assert {(one.check, one.result) for one in found.values()} == {("sandbox", Grade.FAIL)}
+    execute(n1, "mkdir -p /home/kv; ln -s /home/kv /var/lib/etcd")
+    execute(n2, "mkdir -p /home/kv; ln -s /home/kv /var/lib/etcd")
+    execute(n2, dropin, "ProtectHome=no")
+    execute(n3, dropin, "InaccessiblePaths=/opt")
+    by_node = {finding.node: finding for finding in problems(lab3)}
+    assert by_node.keys() == {"n1", "n3"}
+    assert {(finding.check, finding.result) for finding in by_node.values()} == {("sandbox", Grade.FAIL)}
     assert (
         "/var/lib/etcd resolves to /home/kv, and the systemd unit hides /home/ from etcd (ProtectHome)"
-        in found["n1"].message
+        in by_node["n1"].message
     )
-    assert "change InaccessiblePaths in the drop-in in etcd.service.d" in found["n3"].message
+    assert "change InaccessiblePaths in the drop-in in etcd.service.d" in by_node["n3"].message
 
 
 @pytest.fixture
-def named(lab3: labs.Lab) -> Iterator[ClusterSpec]:
+def named_cluster(lab3: labs.Lab) -> Iterator[ClusterSpec]:
     """A cluster whose members are advertised by name, on hosts as Debian's installer leaves them."""
     cluster = cluster_of(lab3)
-    others = "\n".join(f"{node.address} {node.name}.etcd.test" for node in lab3.nodes)
+    entries = "\n".join(f"{node.address} {node.name}.etcd.test" for node in lab3.nodes)
     each(
         lab3.nodes,
-        lambda node: execute(node, 'cp /etc/hosts /run/hosts.before; echo "$1" >>/etc/hosts', others),
+        lambda node: execute(node, 'cp /etc/hosts /run/hosts.before; echo "$1" >>/etc/hosts', entries),
     )
-    own = 'sed "s/^[^ ]* \\($1[.]\\)/127.0.1.1 \\1/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
-    each(lab3.nodes, lambda node: execute(node, own, node.name))
+    point_own_name_at_loopback = (
+        'sed "s/^[^ ]* \\($1[.]\\)/127.0.1.1 \\1/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
+    )
+    each(lab3.nodes, lambda node: execute(node, point_own_name_at_loopback, node.name))
     yield replace(
         cluster, nodes=tuple(replace(node, advertise=f"{node.name}.etcd.test") for node in cluster.nodes)
     )
     each(lab3.nodes, lambda node: execute(node, "cat /run/hosts.before >/etc/hosts"))
 
 
-def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(lab3: labs.Lab, named: ClusterSpec) -> None:
-    found = bad(lab3, named)
-    assert {(one.check, one.result) for one in found} == {("names", Grade.WARN)}
-    for node, one in zip(lab3.nodes, found, strict=True):
-        assert f": `127.0.1.1 {node.name}.etcd.test`)" in one.message
-        line = one.message.partition("(line ")[2].split()[0]
-        assert one.message.endswith(f"change the address to {node.address}")
+def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(
+    lab3: labs.Lab, named_cluster: ClusterSpec
+) -> None:
+    findings = problems(lab3, named_cluster)
+    assert {(finding.check, finding.result) for finding in findings} == {("names", Grade.WARN)}
+    for node, finding in zip(lab3.nodes, findings, strict=True):
+        assert f": `127.0.1.1 {node.name}.etcd.test`)" in finding.message
+        line = finding.message.partition("(line ")[2].split()[0]
+        assert finding.message.endswith(f"change the address to {node.address}")
         mend = 'sed "$1s/^[^ ]*/$2/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
         execute(node, mend, line, node.address)
-    assert bad(lab3, named) == []
+    assert problems(lab3, named_cluster) == []
 
 
 def test_high_latency_gets_suggested_heartbeat_and_election_settings(lab3: labs.Lab) -> None:
     """n1 is 150 ms from the others. The suggested settings fit that latency, and the warning ends once they are set."""
     with delayed(lab3.nodes[0], 150):
-        (one,) = bad(lab3, network=True)
-        assert (one.check, one.result) == ("latency", Grade.WARN)
-        assert "n1" in (one.node, one.message.partition("round trip to ")[2].split()[0])
-        assert one.lines == ("settings:", "  heartbeat-interval: 200", "  election-timeout: 2000")
+        (finding,) = problems(lab3, network=True)
+        assert (finding.check, finding.result) == ("latency", Grade.WARN)
+        assert "n1" in (finding.node, finding.message.partition("round trip to ")[2].split()[0])
+        assert finding.lines == ("settings:", "  heartbeat-interval: 200", "  election-timeout: 2000")
         text = lab3.inventory.read_text(encoding="utf-8")
-        lab3.inventory.write_text(text + "\n".join(one.lines) + "\n", encoding="utf-8")
-        assert bad(lab3, network=True) == []
+        lab3.inventory.write_text(text + "\n".join(finding.lines) + "\n", encoding="utf-8")
+        assert problems(lab3, network=True) == []

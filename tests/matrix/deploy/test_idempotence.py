@@ -15,17 +15,17 @@ REVISION = """etcdctl.sh get a -w fields | grep '^"Revision"'"""
 
 
 def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
-    nodes = drive.all_files(lab3)
-    here = drive.folder(lab3.state)
+    node_files = drive.all_files(lab3)
+    local_files = drive.folder(lab3.state)
     text = drive.run(lab3, "plan")
-    found = drive.run(lab3, "plan", "-o", "json")
+    as_json = drive.run(lab3, "plan", "-o", "json")
     dry = drive.run(lab3, "deploy", "--dry-run", "-o", "json")
     in_checkout = drive.run(lab3, "deploy", "-n", program=drive.INVOKE)
-    assert (text.code, found.code, dry.code, in_checkout.code) == (5, 5, 0, 0), text
-    assert not drive.differences(nodes, drive.all_files(lab3))
-    assert not drive.differences(here, drive.folder(lab3.state))
+    assert (text.code, as_json.code, dry.code, in_checkout.code) == (5, 5, 0, 0), text
+    assert not drive.differences(node_files, drive.all_files(lab3))
+    assert not drive.differences(local_files, drive.folder(lab3.state))
 
-    plan = found.json()
+    plan = as_json.json()
     steps = [step for stage in plan["stages"] for step in stage["steps"]]
     assert plan["changes"] == len(steps) == dry.json()["changes"] > 0
     assert {step["host"] for step in steps} == {"n1", "n2", "n3"}
@@ -33,21 +33,21 @@ def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
     unit = next(step["diff"] for step in steps if "etcd.service" in step["step"])
     assert "+Type=notify" in unit
     assert "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START" in unit
-    assert "PRIVATE KEY" not in found.out + text.out
+    assert "PRIVATE KEY" not in as_json.out + text.out
     for word in ("install etcd 3.6.18", "start etcd", "+Type=notify"):
         assert word in text.out
         assert word in in_checkout.out
 
 
 @pytest.mark.preinstalled
-def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
+def test_read_only_tasks_change_nothing_on_a_running_cluster(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "a", "b")
     revision = execute(lab3.nodes[0], REVISION)
     term = drive.document(lab3, "status")["members"][0]["raft_term"]
-    nodes = at_rest(lab3)
-    here = drive.folder(lab3.state)
-    running = drive.pids(lab3)
+    node_files = files_at_rest(lab3)
+    local_files = drive.folder(lab3.state)
+    pids = drive.pids(lab3)
     for words in (
         ["plan"],
         ["plan", "-o", "json"],
@@ -62,38 +62,40 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
     after = drive.all_files(lab3)
     if drive.document(lab3, "status")["members"][0]["raft_term"] != term:
         # A very busy machine has caused an election, which changes the members' logs.
-        nodes = without_data(nodes)
+        node_files = without_data(node_files)
         after = without_data(after)
-    assert not drive.differences(nodes, after)
+    assert not drive.differences(node_files, after)
 
-    # The test write of these two tasks lists the alarms. That goes through the log of raft, but changes no key.
+    # These two tasks test writing by listing the alarms. That goes through the raft log, but changes no key.
     before_test_writes = drive.all_files(lab3)
     drive.must(lab3, "status")
     drive.must(lab3, "health")
     written = drive.changed(before_test_writes, drive.all_files(lab3))
     assert [path for path in written if not path.endswith((".wal", "/member/snap/db"))] == []
     assert execute(lab3.nodes[0], REVISION) == revision
-    assert not drive.differences(without_data(nodes), without_data(drive.all_files(lab3)))
-    assert not drive.differences(here, drive.folder(lab3.state))
-    assert drive.pids(lab3) == running
+    assert not drive.differences(without_data(node_files), without_data(drive.all_files(lab3)))
+    assert not drive.differences(local_files, drive.folder(lab3.state))
+    assert drive.pids(lab3) == pids
 
 
-def at_rest(lab: Lab) -> dict[str, str]:
+def files_at_rest(lab: Lab) -> dict[str, str]:
     """List all files once etcd has no pending writes.
 
     Each member still records its storage version some seconds after the first start.
     """
-    noted = 'until etcdctl.sh endpoint status -w json | grep -q \'"storageVersion":"3\'; do sleep 0.2; done'
-    each(lab.nodes, lambda node: execute(node, noted))
+    await_storage_version = (
+        'until etcdctl.sh endpoint status -w json | grep -q \'"storageVersion":"3\'; do sleep 0.2; done'
+    )
+    each(lab.nodes, lambda node: execute(node, await_storage_version))
     deadline = time.monotonic() + 60
     before = {"": ""}
-    now = drive.all_files(lab)
-    while drive.changed(before, now):
-        assert time.monotonic() < deadline, drive.differences(before, now)
+    current = drive.all_files(lab)
+    while drive.changed(before, current):
+        assert time.monotonic() < deadline, drive.differences(before, current)
         time.sleep(0.5)
-        before = now
-        now = drive.all_files(lab)
-    return now
+        before = current
+        current = drive.all_files(lab)
+    return current
 
 
 def without_data(listing: dict[str, str]) -> dict[str, str]:
@@ -101,19 +103,21 @@ def without_data(listing: dict[str, str]) -> dict[str, str]:
     return {path: line for path, line in listing.items() if "/var/lib/etcd/" not in path}
 
 
-def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
+def test_a_second_deploy_changes_nothing(lab3: Lab) -> None:
     first = drive.deploy(lab3)
     assert "every member is healthy. Next" in first.out
-    nodes = without_data(drive.all_files(lab3))
-    here = drive.folder(lab3.state)
-    running = drive.pids(lab3)
+    node_files = without_data(drive.all_files(lab3))
+    local_files = drive.folder(lab3.state)
+    pids = drive.pids(lab3)
     serials = drive.certificates(lab3)
     again = drive.must(lab3, "deploy", "-y", "-o", "json")
     assert again.json()["changes"] == 0
     assert "nothing to do" in drive.must(lab3, "deploy", "-y", program=drive.INVOKE).out
-    assert not drive.differences(nodes, without_data(drive.all_files(lab3)))
-    assert drive.changed(here, drive.folder(lab3.state)) == {str(lab3.state / "inventory.journal.jsonl")}
-    assert drive.pids(lab3) == running
+    assert not drive.differences(node_files, without_data(drive.all_files(lab3)))
+    assert drive.changed(local_files, drive.folder(lab3.state)) == {
+        str(lab3.state / "inventory.journal.jsonl")
+    }
+    assert drive.pids(lab3) == pids
     assert drive.certificates(lab3) == serials
     assert drive.document(lab3, "plan")["changes"] == 0
 
@@ -122,13 +126,13 @@ def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
 def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     before = drive.all_files(lab3)
-    running = drive.pids(lab3)
-    one, two, three = lab3.nodes
+    pids = drive.pids(lab3)
+    n1, n2, n3 = lab3.nodes
     # Leave the data directory's owner alone: etcd lists its log every 30 s, and would exit.
-    execute(one, "chmod 0644 /etc/etcd/pki/current/server.key; chown ops /etc/etcd/pki/current/server.crt")
-    execute(one, "chgrp ops /var/lib/etcd")
-    execute(two, "rm /etc/etcd/etcdctl.env; echo broken >/usr/local/bin/etcdctl.sh")
-    execute(three, "systemctl disable --quiet etcd; rm /usr/local/bin/etcdctl")
+    execute(n1, "chmod 0644 /etc/etcd/pki/current/server.key; chown ops /etc/etcd/pki/current/server.crt")
+    execute(n1, "chgrp ops /var/lib/etcd")
+    execute(n2, "rm /etc/etcd/etcdctl.env; echo broken >/usr/local/bin/etcdctl.sh")
+    execute(n3, "systemctl disable --quiet etcd; rm /usr/local/bin/etcdctl")
     done = drive.run(lab3, "plan", "-o", "json")
     assert done.code == 5
     steps = [(step["host"], step["step"]) for stage in done.json()["stages"] for step in stage["steps"]]
@@ -137,7 +141,7 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     drive.deploy(lab3)
     records = {f"{node.name}:/var/lib/etcdctl-remote/last-change" for node in lab3.nodes}
     assert drive.changed(_without_times(drive.all_files(lab3)), _without_times(before)) == records
-    assert drive.pids(lab3) == running
+    assert drive.pids(lab3) == pids
     drive.assert_converged(lab3)
 
 

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.cluster
 STASH = "/var/cache/lab-release"
 
 
-def begin_again(lab: Lab, *, installed: bool) -> None:
+def reset_lab(lab: Lab, *, installed: bool) -> None:
     """Reset the nodes and the operator's folder to before the first deploy. `installed` keeps the release, to save time."""
     faults.reset(lab)
     shutil.rmtree(lab.state / "certs", ignore_errors=True)
@@ -27,20 +27,20 @@ def begin_again(lab: Lab, *, installed: bool) -> None:
         each(lab.nodes, lambda node: execute(node, f"cp -al {STASH} /opt/etcd"))
 
 
-def early(lab: Lab) -> bool:
+def write_if_serving(lab: Lab) -> bool:
     """Write a key if the cluster serves already, and return whether it does. An acknowledged write must survive."""
-    ready = each(lab.nodes, lambda node: execute(node, "systemctl is-active etcd || true").strip())
-    if "active" not in ready:
+    states = each(lab.nodes, lambda node: execute(node, "systemctl is-active etcd || true").strip())
+    if "active" not in states:
         return False
-    drive.put(lab.nodes[ready.index("active")], "early", "kept")
+    drive.put(lab.nodes[states.index("active")], "early", "kept")
     return True
 
 
-def first_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
+def kill_and_finish_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
     """Kill a first deploy at this point. The next run must do the rest, and restart no member that serves."""
-    begin_again(lab, installed=installed)
+    reset_lab(lab, installed=installed)
     killed_at(lab, cut)
-    served = early(lab)
+    served = write_if_serving(lab)
     pids = drive.pids(lab)
     converges(lab)
     if served:
@@ -52,14 +52,14 @@ def first_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
 @pytest.mark.timeout(900)
 def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> None:
     drive.deploy(lab3)
-    all_ = points(lab3)
+    all_points = points(lab3)
     each(lab3.nodes, lambda node: execute(node, f"rm -rf {STASH}; cp -al /opt/etcd {STASH}"))
-    begin_again(lab3, installed=True)
+    reset_lab(lab3, installed=True)
     drive.deploy(lab3)
     quick = points(lab3)
     # Unpacking the release takes half of a deploy's time, so it is repeated only for the kill points in that step.
-    slow = [cut for cut in all_ if cut.step.startswith("install etcd")]
+    slow = [cut for cut in all_points if cut.step.startswith("install etcd")]
     assert len(slow) == 2
     assert {cut.host for cut in quick if cut.when == "after"} == {node.name for node in lab3.nodes}
-    assert len(slow) + len(quick) == len(all_)
-    at_each([*slow, *quick], lambda cut: first_deploy(lab3, cut, installed=cut not in slow))
+    assert len(slow) + len(quick) == len(all_points)
+    at_each([*slow, *quick], lambda cut: kill_and_finish_deploy(lab3, cut, installed=cut not in slow))

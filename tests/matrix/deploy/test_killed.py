@@ -1,4 +1,4 @@
-"""A deploy is killed twice, and a second operator runs a task during another one."""
+"""A deploy is killed twice, and a second operator tries to deploy while the first holds the lock."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_killed_deploy_is_finished_by_the_next_run(lab3: Lab) -> None:
-    first_start(lab3)
-    rolling_change(lab3)
-    one_at_a_time(lab3)
+    kill_first_start(lab3)
+    kill_rolling_change(lab3)
+    deploy_while_locked(lab3)
 
 
-def first_start(lab: Lab) -> None:
-    """No member that serves by then is started again."""
+def kill_first_start(lab: Lab) -> None:
+    """The next run does not restart a member that already serves."""
     killed_once_all_did(lab, "start etcd")
     converges(lab)
     assert set(drive.started(lab).values()) == {1}
 
 
-def rolling_change(lab: Lab) -> None:
+def kill_rolling_change(lab: Lab) -> None:
     """A member that has restarted already is not restarted again."""
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     before = drive.started(lab)
@@ -39,15 +39,15 @@ def rolling_change(lab: Lab) -> None:
     assert drive.started(lab) == {name: count + 1 for name, count in before.items()}
 
 
-def one_at_a_time(lab: Lab) -> None:
+def deploy_while_locked(lab: Lab) -> None:
     """The second operator is told who holds the lock. Then the first one presses Ctrl-C."""
     drive.edit(lab, settings="{heartbeat-interval: 160}")
     runs = len(drive.document(lab, "audit")["runs"])
-    working = drive.start(lab, "deploy", "-y", program=drive.FIRST)
-    drive.await_event(lab, working, "step", "restart etcd", runs=runs)
-    drive.suspend(working)  # otherwise it might finish first
+    process = drive.start(lab, "deploy", "-y", program=drive.FIRST)
+    drive.await_event(lab, process, "step", "restart etcd", runs=runs)
+    drive.suspend(process)  # otherwise it might finish first
     drive.fails(lab, 4, "the cluster is locked", "has been running deploy since")
-    working.send_signal(signal.SIGCONT)
-    done = drive.interrupt(working)
+    process.send_signal(signal.SIGCONT)
+    done = drive.interrupt(process)
     assert done.code == 130, done
     converges(lab)

@@ -16,16 +16,16 @@ pytestmark = pytest.mark.cluster
 DATA = "/var/lib/etcd"
 
 
-def only(lab: Lab, *names: str) -> None:
+def list_only(lab: Lab, *names: str) -> None:
     """Write these nodes into the inventory, and no other."""
     text = "".join(f"\n  {lab.node(name).name}: {lab.node(name).address}" for name in names)
     drive.edit(lab, nodes=text.removeprefix(" "))
 
 
-def refused(lab: Lab, *said: str) -> None:
+def assert_refused(lab: Lab, *fragments: str) -> None:
     """Assert that plan and deploy name host, difference and task."""
     for task in ("plan", "deploy"):
-        drive.assert_line(drive.fails(lab, 4, "nothing was changed", task=task), *said)
+        drive.assert_line(drive.fails(lab, 4, "nothing was changed", task=task), *fragments)
 
 
 def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
@@ -38,7 +38,7 @@ def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
     server = serve(mirror)
     try:
         drive.edit(lab3, release=f"{{url: '{mirror.url}', sha256: {{'{archive.name}': {pin}}}}}")
-        only(lab3, "n1", "n2")
+        list_only(lab3, "n1", "n2")
         cache = {"XDG_CACHE_HOME": str(lab3.state / "cache")}
         done = drive.run(lab3, "deploy", "-y", env=cache)
         assert done.code == 0, done
@@ -49,14 +49,16 @@ def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
         server.shutdown()
         server.server_close()
     with drive.untouched(lab3, DATA):
-        only(lab3, "n1", "n2", "n3")
-        refused(lab3, "n3:", "is not in the member list", "add-node")
-        only(lab3, "n1")
-        refused(lab3, "n2:", "is not in the inventory", "remove-node")
-        only(lab3, "n2", "n1")
+        list_only(lab3, "n1", "n2", "n3")
+        assert_refused(lab3, "n3:", "is not in the member list", "add-node")
+        list_only(lab3, "n1")
+        assert_refused(lab3, "n2:", "is not in the inventory", "remove-node")
+        list_only(lab3, "n2", "n1")
         assert "nothing to do" in drive.run(lab3, "plan").out, "their order is no change"
         drive.edit(lab3, nodes=f"\n  m1: {lab3.node('n1').address}\n  n2: {lab3.node('n2').address}")
-        refused(lab3, "m1:", "is member n1, not m1", "put the old name back")
-        only(lab3, "n1", "n2")
+        assert_refused(lab3, "m1:", "is member n1, not m1", "put the old name back")
+        list_only(lab3, "n1", "n2")
         drive.edit(lab3, version='"3.6.13"', release="{}")
-        refused(lab3, "n1:", "runs etcd 3.6.18, but the inventory asks for 3.6.13", "`downgrade --to 3.6.13`")
+        assert_refused(
+            lab3, "n1:", "runs etcd 3.6.18, but the inventory asks for 3.6.13", "`downgrade --to 3.6.13`"
+        )

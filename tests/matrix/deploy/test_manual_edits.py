@@ -29,20 +29,20 @@ mv /var/lib/etcd /var/lib/etcd.before
 chown -R etcd:etcd /var/lib/etcd
 """
 
-UNGUARDED = r"""mkdir -p /etc/systemd/system/etcd.service.d
+CLEAR_START_POST = r"""mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Service]\nExecStartPost=\\\n\n' >'/etc/systemd/system/etcd.service.d/my own.conf'"""
-EDIT = """sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service
+EDIT_FLAG = """sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service
 systemctl daemon-reload; systemctl restart etcd"""
-RUNNING = 'tr "\\0" "\\n" </proc/$(systemctl show -P MainPID etcd)/cmdline'
+RUNNING_FLAGS = 'tr "\\0" "\\n" </proc/$(systemctl show -P MainPID etcd)/cmdline'
 
 
-def _flags_edited(lab: Lab) -> None:
+def _check_edited_flags(lab: Lab) -> None:
     """A deploy detects edited flags in the running process, and reverts them."""
     (node,) = lab.nodes
-    execute(node, EDIT)
-    assert "--pre-vote=false" in execute(node, RUNNING).splitlines()
+    execute(node, EDIT_FLAG)
+    assert "--pre-vote=false" in execute(node, RUNNING_FLAGS).splitlines()
     drive.deploy(lab)
-    assert "--pre-vote=true" in execute(node, RUNNING).splitlines()
+    assert "--pre-vote=true" in execute(node, RUNNING_FLAGS).splitlines()
     drive.assert_converged(lab)
 
 
@@ -54,27 +54,27 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
     drive.deploy(lab)
     drive.put(node, "kept", "yes")
 
-    _flags_edited(lab)
+    _check_edited_flags(lab)
 
     execute(node, 'rm "$1"', BIN)
     write(node, BIN, (programs(NEWER) / "etcd").read_bytes(), 0o755)
     execute(node, "systemctl restart etcd")
-    running = drive.pids(lab)
+    pids = drive.pids(lab)
     for task in ("deploy", "plan"):
         done = drive.fails(lab, 4, "nothing was changed", task=task)
         drive.assert_line(
             done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.18", f"set version {NEWER} in the inventory"
         )
-    assert (is_link(node), drive.pids(lab)) == (False, running)
+    assert (is_etcd_a_symlink(node), drive.pids(lab)) == (False, pids)
     drive.edit(lab, version=f'"{NEWER}"')
     drive.deploy(lab)
     assert execute(node, 'readlink "$1"', BIN).strip() == f"/opt/etcd/v{NEWER}/etcd"
     drive.assert_converged(lab)
 
-    _restored(lab)
+    _check_manual_restore(lab)
 
-    _programs_and_keys_gone(lab)
-    execute(node, UNGUARDED)
+    _check_missing_programs_and_keys(lab)
+    execute(node, CLEAR_START_POST)
     for task in ("deploy", "plan"):
         done = drive.fails(lab, 4, "nothing was changed", task=task)
         drive.assert_line(done, "n1:", "my own.conf:ExecStartPost=")
@@ -98,35 +98,34 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
     assert drive.get(node, "kept") == "yes"
 
 
-def _programs_and_keys_gone(lab: Lab) -> None:
-    """The member still serves, but could not start again. The advice is no restart, and `deploy` repairs it."""
+def _check_missing_programs_and_keys(lab: Lab) -> None:
+    """The member still serves, but could not start again. The advice warns against a restart, and `deploy` repairs it."""
     (node,) = lab.nodes
-    running = drive.pids(lab)
+    pids = drive.pids(lab)
     for aside in (f"/opt/etcd/v{NEWER}", "/etc/etcd/pki"):
         execute(node, 'mv "$1" "$1.aside"', aside)
         (advice,) = [line for line in drive.document(lab, "status")["advice"] if line.startswith("n1 ")]
         assert "Do not restart it" in advice
         assert "run `deploy` to put back" in advice
         drive.deploy(lab)
-        assert drive.pids(lab) == running
+        assert drive.pids(lab) == pids
         drive.must(lab, "health")
     execute(node, "rm -r /opt/etcd/*.aside /etc/etcd/pki.aside")
 
 
-def _restored(lab: Lab) -> None:
+def _check_manual_restore(lab: Lab) -> None:
     """After a manual restore of a snapshot, the command that the refusal names resolves it."""
     (node,) = lab.nodes
     execute(node, RESTORE, NEWER)
     drive.must(lab, "start", "-y")
     done = drive.fails(lab, 4, "nothing was changed")
-    named = re.search(r"`(sudo sed -i s/\w+/\w+/\s+/etc/etcd/identity)`", done.err)
-    assert named, done
-    execute(node, named[1].removeprefix("sudo "))
+    advised = re.search(r"`(sudo sed -i s/\w+/\w+/\s+/etc/etcd/identity)`", done.err)
+    assert advised, done
+    execute(node, advised[1].removeprefix("sudo "))
     drive.deploy(lab)
     assert drive.get(node, "kept") == "yes"
     drive.assert_converged(lab)
 
 
-def is_link(node: LabNode) -> bool:
-    """Whether the program is our link."""
+def is_etcd_a_symlink(node: LabNode) -> bool:
     return execute(node, 'test -L "$1" && echo yes || true', BIN) != ""

@@ -25,29 +25,29 @@ from tests.lab import faults
 pytestmark = pytest.mark.cluster
 
 NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
-EVERYTHING = """find /etc /home /root /opt /usr/local /var/lib /var/tmp /tmp /srv /mnt -xdev ! -path '*systemd*' \
+LIST_FILES = """find /etc /home /root /opt /usr/local /var/lib /var/tmp /tmp /srv /mnt -xdev ! -path '*systemd*' \
     ! -path '/home/ops/.cache*' -type f -printf '%p %s %T@\\n' | sort"""
 
 
-def check(lab: labs.Lab) -> tuple[Finding, ...]:
+def run_checks(lab: labs.Lab) -> tuple[Finding, ...]:
     """Run the checks that can block a deploy."""
     with connected(lab) as (cluster, generation, fleet):
         return checks.run(cluster, generation, fleet)
 
 
-def bad(lab: labs.Lab) -> list[Finding]:
+def problems(lab: labs.Lab) -> list[Finding]:
     """Return the warnings and failures."""
-    return [finding for finding in check(lab) if finding.result is not Grade.PASS]
+    return [finding for finding in run_checks(lab) if finding.result is not Grade.PASS]
 
 
 def test_a_fresh_lab_passes_and_stays_as_it_was(lab3: labs.Lab) -> None:
-    before = [execute(node, EVERYTHING) for node in lab3.nodes]
-    found = check(lab3)
-    assert [finding for finding in found if finding.result is not Grade.PASS] == []
-    reached = {finding.node: finding.message for finding in found if finding.check == "network"}
+    before = [execute(node, LIST_FILES) for node in lab3.nodes]
+    findings = run_checks(lab3)
+    assert [finding for finding in findings if finding.result is not Grade.PASS] == []
+    reached = {finding.node: finding.message for finding in findings if finding.check == "network"}
     for node in lab3.nodes:
         assert f"over TLS, seen as {node.address}" in reached[node.name]
-    assert [execute(node, EVERYTHING) for node in lab3.nodes] == before
+    assert [execute(node, LIST_FILES) for node in lab3.nodes] == before
     for node in lab3.nodes:
         assert (
             execute(node, "ss -Hltn '( sport = :2379 or sport = :2380 )'; pgrep systemd-socket || true") == ""
@@ -55,84 +55,86 @@ def test_a_fresh_lab_passes_and_stays_as_it_was(lab3: labs.Lab) -> None:
 
 
 def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
-    before = execute(lab3.nodes[0], EVERYTHING)
+    before = execute(lab3.nodes[0], LIST_FILES)
     with connected(lab3, read_only=False) as (cluster, generation, fleet):
         scope = checks.Scope(network=False, disk=True, units=tuple(fleet.hosts))
-        found = checks.run(cluster, generation, fleet, scope)
-    fsync = [finding for finding in found if finding.check == "fsync"]
+        findings = checks.run(cluster, generation, fleet, scope)
+    fsync = [finding for finding in findings if finding.check == "fsync"]
     assert [finding.node for finding in fsync] == ["n1", "n2", "n3"]
     assert all("fdatasync writes at /var/lib/etcd took at most" in finding.message for finding in fsync)
-    assert [finding.result for finding in found if finding.check == "unit"] == [Grade.PASS] * 3
-    assert execute(lab3.nodes[0], EVERYTHING) == before
+    assert [finding.result for finding in findings if finding.check == "unit"] == [Grade.PASS] * 3
+    assert execute(lab3.nodes[0], LIST_FILES) == before
 
 
 @pytest.mark.parametrize(
-    ("rule", "says"),
+    ("rule", "reason"),
     [("DROP", "no response in 2 s"), ("REJECT --reject-with icmp-host-prohibited", "no route to host")],
 )
-def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, says: str) -> None:
+def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, reason: str) -> None:
     execute(lab3.nodes[1], f"iptables -I INPUT -p tcp --dport 2380 -j {rule}")
-    (finding,) = bad(lab3)
+    (finding,) = problems(lab3)
     assert (finding.node, finding.check, finding.result) == ("n2", "network", Grade.FAIL)
     assert f"port 2380 of n2 ({lab3.nodes[1].address})" in finding.message
     assert f"n1 ({lab3.nodes[0].address}), n3 ({lab3.nodes[2].address})" in finding.message
-    assert says in finding.message
+    assert reason in finding.message
 
 
 SOURCES = {
     "route": "ip addr add {new}/24 dev eth0; ip route add {n2}/32 dev eth0 src {new}",
     "nat": "ip addr add {new}/24 dev eth0; iptables -t nat -A POSTROUTING -p tcp -d {n2} -j SNAT --to-source {new}",
 }
-MEND = "iptables -t nat -F; ip route del {n2}/32 2>/dev/null; ip addr del {new}/24 dev eth0"
+RESTORE_ROUTES = "iptables -t nat -F; ip route del {n2}/32 2>/dev/null; ip addr del {new}/24 dev eth0"
 
 
 @pytest.fixture
-def dialled_from(lab3: labs.Lab) -> Iterator[Callable[[str], str]]:
-    """Yield a function that makes n1 connect to n2 from another address, and returns that. The routes are restored after."""
-    new = lab3.nodes[0].address.rpartition(".")[0] + ".77"
-    values = {"new": new, "n2": lab3.nodes[1].address}
+def change_source_address(lab3: labs.Lab) -> Iterator[Callable[[str], str]]:
+    """Yield a function that makes n1 connect to n2 from a new address, and returns the address. Then restore the routes."""
+    new_address = lab3.nodes[0].address.rpartition(".")[0] + ".77"
+    values = {"new": new_address, "n2": lab3.nodes[1].address}
 
     def change(how: str) -> str:
         execute(lab3.nodes[0], SOURCES[how].format(**values))
-        return new
+        return new_address
 
     yield change
-    execute(lab3.nodes[0], MEND.format(**values))
+    execute(lab3.nodes[0], RESTORE_ROUTES.format(**values))
 
 
 @pytest.mark.parametrize("how", ["route", "nat"])
-def test_a_source_address_no_certificate_names_is_found(
-    lab3: labs.Lab, dialled_from: Callable[[str], str], how: str
+def test_source_address_missing_from_the_certificate_is_reported(
+    lab3: labs.Lab, change_source_address: Callable[[str], str], how: str
 ) -> None:
     """n2 sees another source address for n1, so etcd would reject it. Adding the address to `names` fixes that."""
-    new = dialled_from(how)
-    (finding,) = bad(lab3)
+    new_address = change_source_address(how)
+    (finding,) = problems(lab3)
     assert (finding.node, finding.result) == ("n1", Grade.FAIL)
-    assert f"n2 sees n1 as {new}" in finding.message
+    assert f"n2 sees n1 as {new_address}" in finding.message
     with connected(lab3) as (cluster, _, fleet):
-        one, *others = cluster.nodes
-        repaired = replace(cluster, nodes=(replace(one, names=(new,)), *others))
+        n1, *others = cluster.nodes
+        repaired = replace(cluster, nodes=(replace(n1, names=(new_address,)), *others))
         generation = Store.beside(repaired).prepare(repaired, datetime.now(UTC))
-        found = checks.run(repaired, generation, fleet)
-    assert {finding.result for finding in found} == {Grade.PASS}
+        findings = checks.run(repaired, generation, fleet)
+    assert {finding.result for finding in findings} == {Grade.PASS}
 
 
-LISTENS = "until ss -Hltn 'sport = :2379' | grep -q .; do sleep 0.02; done"
-WAITS = 'until [ "$(systemctl show -P SubState etcd)" = start ]; do sleep 0.1; done\n' + LISTENS
+AWAIT_LISTENER = "until ss -Hltn 'sport = :2379' | grep -q .; do sleep 0.02; done"
+AWAIT_STARTING_ETCD = (
+    'until [ "$(systemctl show -P SubState etcd)" = start ]; do sleep 0.1; done\n' + AWAIT_LISTENER
+)
 
 
 def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
     execute(
         lab3.nodes[1],
-        "systemd-run -q --unit=squatter systemd-socket-activate -l 0.0.0.0:2379 sleep 600\n" + LISTENS,
+        "systemd-run -q --unit=squatter systemd-socket-activate -l 0.0.0.0:2379 sleep 600\n" + AWAIT_LISTENER,
     )
     try:
-        found = {finding.check: finding for finding in bad(lab3)}
+        by_check = {finding.check: finding for finding in problems(lab3)}
     finally:
         execute(lab3.nodes[1], "systemctl stop squatter")
-    assert found["ports"].result is Grade.FAIL
-    assert "port 2379 (client) is in use by systemd-socket" in found["ports"].message
-    assert found["network"].result is Grade.WARN
+    assert by_check["ports"].result is Grade.FAIL
+    assert "port 2379 (client) is in use by systemd-socket" in by_check["ports"].message
+    assert by_check["network"].result is Grade.WARN
 
 
 def test_misrouted_address_is_detected_in_a_large_cluster(
@@ -141,19 +143,19 @@ def test_misrouted_address_is_detected_in_a_large_cluster(
     """In a large cluster most pairs are tested without TLS. That must still detect that the wrong machine answers."""
     monkeypatch.setattr(connections, "MAX_HOSTS_FOR_ALL_PAIRS", 2)
     monkeypatch.setattr(connections, "WITNESSES", 1)
-    one, two, three = lab3.nodes
-    assert [f.message for f in check(lab3) if (f.node, f.check) == ("n1", "network")] == [
-        f"reaches both ports of n2 n3, n2 over TLS, seen as {one.address}"
+    n1, n2, n3 = lab3.nodes
+    assert [f.message for f in run_checks(lab3) if (f.node, f.check) == ("n1", "network")] == [
+        f"reaches both ports of n2 n3, n2 over TLS, seen as {n1.address}"
     ]
-    leads = "iptables -t nat -I OUTPUT -p tcp -d $1 --dport 2379:2380 -j DNAT --to-destination $2"
-    execute(one, leads, three.address, two.address)
+    redirect = "iptables -t nat -I OUTPUT -p tcp -d $1 --dport 2379:2380 -j DNAT --to-destination $2"
+    execute(n1, redirect, n3.address, n2.address)
     try:
-        found = bad(lab3)
+        findings = problems(lab3)
     finally:
-        execute(one, "iptables -t nat -F OUTPUT")
-    assert [(finding.node, finding.result) for finding in found] == [("n1", Grade.FAIL)] * 2, found
-    for finding, port in zip(found, (2379, 2380), strict=True):
-        assert f"n1 → n3 ({three.address} port {port}): TLS failed" in finding.message
+        execute(n1, "iptables -t nat -F OUTPUT")
+    assert [(finding.node, finding.result) for finding in findings] == [("n1", Grade.FAIL)] * 2, findings
+    for finding, port in zip(findings, (2379, 2380), strict=True):
+        assert f"n1 → n3 ({n3.address} port {port}): TLS failed" in finding.message
 
 
 @pytest.fixture
@@ -166,11 +168,11 @@ def no_forwarding(lab3: labs.Lab) -> labs.Lab:
 
 def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding: labs.Lab) -> None:
     """TLS cannot be tested without forwarding. Reachability and the source address are tested with the node's own bash."""
-    found = bad(no_forwarding)
-    assert {(finding.check, finding.result) for finding in found} == {("network", Grade.WARN)}
-    assert all("sshd forbids forwarding" in finding.message for finding in found)
+    findings = problems(no_forwarding)
+    assert {(finding.check, finding.result) for finding in findings} == {("network", Grade.WARN)}
+    assert all("sshd forbids forwarding" in finding.message for finding in findings)
     execute(no_forwarding.nodes[2], "iptables -I INPUT -p tcp --dport 2379 -j REJECT")
-    fails = [finding for finding in bad(no_forwarding) if finding.result is Grade.FAIL]
+    fails = [finding for finding in problems(no_forwarding) if finding.result is Grade.FAIL]
     assert [finding.node for finding in fails] == ["n3"]
     assert "connection refused" in fails[0].message
 
@@ -187,12 +189,12 @@ def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) 
 
 
 def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None:
-    before = [execute(node, EVERYTHING) for node in lab3.nodes]
+    before = [execute(node, LIST_FILES) for node in lab3.nodes]
     execute(lab3.nodes[1], "iptables -I INPUT -p tcp --dport 2380 -j DROP")
     done = run(lab3, "deploy", "--yes")
     assert done.code == 4
     assert "port 2380 of n2" in done.err
-    assert [execute(node, EVERYTHING) for node in lab3.nodes] == before
+    assert [execute(node, LIST_FILES) for node in lab3.nodes] == before
 
 
 @pytest.mark.preinstalled
@@ -206,11 +208,11 @@ def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
     assert {row["result"] for row in rows if row["check"] == "network"} == {"pass"}
     for node in lab3.nodes[:2]:
         execute(node, "systemctl stop etcd")
-    execute(lab3.nodes[2], f"systemctl restart --no-block etcd\n{WAITS}")
-    assert {finding.result for finding in bad(lab3)} == {Grade.WARN}
+    execute(lab3.nodes[2], f"systemctl restart --no-block etcd\n{AWAIT_STARTING_ETCD}")
+    assert {finding.result for finding in problems(lab3)} == {Grade.WARN}
 
 
-BROKEN = {
+START_FAULTS = {
     "flag": (
         "d=/etc/systemd/system/etcd.service.d; mkdir -p $d; "
         "echo ETCDCTL_REMOTE_FIRST_START=--no-such=1 >/etc/odd.env; "
@@ -229,17 +231,17 @@ BROKEN = {
 }
 
 
-@pytest.mark.parametrize("what", BROKEN)
-def test_a_failed_start_is_explained(lab3: labs.Lab, what: str) -> None:
-    breaks, means, fix = BROKEN[what]
-    execute(lab3.nodes[1], breaks)
+@pytest.mark.parametrize("fault", START_FAULTS)
+def test_a_failed_start_is_explained(lab3: labs.Lab, fault: str) -> None:
+    script, cause, fix = START_FAULTS[fault]
+    execute(lab3.nodes[1], script)
     try:
         done = run(lab3, "deploy", "--yes")
     finally:
         execute(lab3.nodes[1], "systemctl stop etcd-squat.path etcd-squat.socket etcd 2>/dev/null; true")
     assert done.code == 1, done.err
     assert "n2: " in done.err
-    assert means in done.err
+    assert cause in done.err
     assert fix in done.err
 
 
@@ -252,15 +254,16 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
     faults.isolate(lab3, lab3.nodes[0])
     faults.kill(lab3.nodes[0])
     deadline = time.monotonic() + 90
-    why = ""
+    symptom = ""
     with connected(lab3) as (_, _, fleet):
         while (
-            not all(f"{node.address}:2380" in why for node in lab3.nodes[1:]) and time.monotonic() < deadline
+            not all(f"{node.address}:2380" in symptom for node in lab3.nodes[1:])
+            and time.monotonic() < deadline
         ):
             time.sleep(1)
-            if found := read_failure(HostState("n1"), fleet.hosts["n1"]):
-                why = found.symptom
-                fix = found.fix
-    assert "are lost or rejected" in why
-    assert all(f"{node.address}:2380" in why for node in lab3.nodes[1:])
+            if failure := read_failure(HostState("n1"), fleet.hosts["n1"]):
+                symptom = failure.symptom
+                fix = failure.fix
+    assert "are lost or rejected" in symptom
+    assert all(f"{node.address}:2380" in symptom for node in lab3.nodes[1:])
     assert "`check`" in fix

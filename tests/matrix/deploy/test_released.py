@@ -1,4 +1,4 @@
-"""What the journey of the released versions leaves out, for each of them."""
+"""This version takes over from each released version. `tests/journeys/test_released.py` has the basic case."""
 
 from __future__ import annotations
 
@@ -203,7 +203,7 @@ def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_
 
 
 @SINCE_0_6
-def test_fall_that_a_released_version_saw_is_reported_until_it_is_accepted(lab_factory, former, tmp_path):
+def test_revision_drop_seen_by_a_released_version_is_reported_until_accepted(lab_factory, former, tmp_path):
     """New writes have raised the revision again, so only the journal shows the fall."""
     lab = lab_factory(1)
     (node,) = lab.nodes
@@ -225,7 +225,7 @@ def test_fall_that_a_released_version_saw_is_reported_until_it_is_accepted(lab_f
 
 @pytest.mark.preinstalled
 @SINCE_0_6
-def test_ending_that_a_released_version_owes_turns_auth_on_again(lab_factory, former):
+def test_start_ends_a_released_versions_killed_restore_and_turns_auth_on_again(lab_factory, former):
     lab = lab_factory(1)
     (node,) = lab.nodes
     program = compatibility.program(former)
@@ -245,7 +245,7 @@ def test_ending_that_a_released_version_owes_turns_auth_on_again(lab_factory, fo
 
 
 @SINCE_0_6
-def test_ending_that_a_released_version_owes_an_attached_cluster_is_done(lab_factory, former, tmp_path):
+def test_start_ends_a_released_versions_killed_restore_when_attached(lab_factory, former, tmp_path):
     lab = lab_factory(1)
     with attached.changed_after_backup(lab, "kubespray", tmp_path, compatibility.program(former)) as etcdctl:
         kill_before_ending(lab, former, "Record that the data is in place: write *.unfinished")

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.parametrize("former", released.si
 RESTORE = "restore --from latest"
 UNDO = "restore --undo"
 REPLACE = "replace-node --name n3"
-OFF_THE_LIST = "remove n3 *"
+MEMBER_REMOVED = "remove n3 *"
 PUT_BACK = "put * back in its place"
 OWNER = INSTALLERS["how-to"]
 
@@ -106,7 +106,7 @@ def test_killed_recovery_is_finished(deployed, former):
 @pytest.mark.preinstalled
 def test_replacement_killed_without_the_old_member_is_finished(deployed, former):
     before = compatibility.member_ids(deployed)
-    kill(deployed, former, OFF_THE_LIST, REPLACE)
+    kill(deployed, former, MEMBER_REMOVED, REPLACE)
     assert "member-change-unfinished" in advice_codes(deployed)
     finish(deployed, REPLACE)
     assert drive.changed(before, compatibility.member_ids(deployed)) == {"n3"}
@@ -128,7 +128,7 @@ def test_replacement_killed_after_the_promotion_keeps_the_new_member_once(deploy
 @pytest.mark.preinstalled
 def test_killed_removal_and_killed_addition_are_finished(deployed, former):
     removal = "remove-node --name n3"
-    kill(deployed, former, OFF_THE_LIST, removal)
+    kill(deployed, former, MEMBER_REMOVED, removal)
     assert "member-change-unfinished" in advice_codes(deployed)
     finish(deployed, removal)
     assert list(yaml.safe_load(deployed.inventory.read_text())["nodes"]) == ["n1", "n2"]
@@ -151,8 +151,8 @@ def test_killed_removal_and_killed_addition_are_finished(deployed, former):
 
 
 @contextmanager
-def attached_by(lab, former, folder):
-    """As `deployed`, for another tool's cluster. Afterwards the owner's files are as they were."""
+def attached_by_released_version(lab, former, folder):
+    """Like the fixture `deployed`, for another tool's cluster. Afterwards, assert that this tool's files are unchanged."""
     program = compatibility.program(former)
     with installed(lab, OWNER, folder):
         adopting.attach(lab, program=program)
@@ -170,7 +170,7 @@ def attached_values(lab):
 
 @pytest.mark.parametrize(("command", "precious"), [(RESTORE, "kept"), (UNDO, "later")])
 def test_killed_restore_of_an_attached_cluster_is_ended(lab3, former, tmp_path, command, precious):
-    with attached_by(lab3, former, tmp_path):
+    with attached_by_released_version(lab3, former, tmp_path):
         kill(lab3, former, MOVED_ASIDE, RESTORE)
         assert "restore-unfinished" in advice_codes(lab3)
         folders.refused(lab3, "restore-unfinished", "defrag", "-y")
@@ -179,7 +179,7 @@ def test_killed_restore_of_an_attached_cluster_is_ended(lab3, former, tmp_path, 
 
 
 def test_killed_replacement_in_an_attached_cluster_is_finished(lab3, former, tmp_path):
-    with attached_by(lab3, former, tmp_path):
+    with attached_by_released_version(lab3, former, tmp_path):
         before = compatibility.member_ids(lab3)
         kill(lab3, former, MOVED_ASIDE, REPLACE)
         assert "member-change-unfinished" in advice_codes(lab3)

@@ -14,11 +14,11 @@ from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
 
-COUNTED = (sys.executable, "-m", "tests.cluster.count_round_trips")
+COUNTING_PROGRAM = (sys.executable, "-m", "tests.cluster.count_round_trips")
 COMMANDS = 15
-"""Lock 1, record 2, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2."""
+"""By purpose: lock 1, record 2, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2."""
 OBSERVATIONS = 4
-"""For the plan, for the gate of the start, until all serve, and to verify."""
+"""One each for the plan, for the gate before the start, for the wait until all serve, and for the verification."""
 DAILY = {
     "health": (1, 0),
     "status": (3, 1),  # record, log, certificates
@@ -29,24 +29,24 @@ DAILY = {
 
 
 def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
-    result = tmp_path / "counted.json"
+    counts_file = tmp_path / "counted.json"
     first = lab3.nodes[0]
     since = execute(first, "date +@%s.%6N").strip()
-    drive.must(lab3, str(result), first.name, "deploy", "-y", program=COUNTED)
-    found = json.loads(result.read_text("utf-8"))
-    assert len(found["commands"]) == COMMANDS, found["commands"]
-    assert found["commands"].count("write /etc/systemd/system/etcd.service") == 1
-    assert found["observations"] == OBSERVATIONS
-    said = execute(first, 'journalctl -q -o cat --no-pager _PID=1 --since "$1"', since).splitlines()
-    assert said.count("Reloading.") == 1, said
+    drive.must(lab3, str(counts_file), first.name, "deploy", "-y", program=COUNTING_PROGRAM)
+    counts = json.loads(counts_file.read_text("utf-8"))
+    assert len(counts["commands"]) == COMMANDS, counts["commands"]
+    assert counts["commands"].count("write /etc/systemd/system/etcd.service") == 1
+    assert counts["observations"] == OBSERVATIONS
+    systemd_log = execute(first, 'journalctl -q -o cat --no-pager _PID=1 --since "$1"', since).splitlines()
+    assert systemd_log.count("Reloading.") == 1, systemd_log
     drive.assert_converged(lab3)
 
 
 @pytest.mark.preinstalled
 def test_the_daily_tasks_ask_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
-    result = tmp_path / "counted.json"
+    counts_file = tmp_path / "counted.json"
     for task, expected in DAILY.items():
-        drive.must(lab3, str(result), "n1", *task.split(), program=COUNTED)
-        found = json.loads(result.read_text("utf-8"))
-        assert (len(found["commands"]), found["observations"]) == expected, (task, found)
+        drive.must(lab3, str(counts_file), "n1", *task.split(), program=COUNTING_PROGRAM)
+        counts = json.loads(counts_file.read_text("utf-8"))
+        assert (len(counts["commands"]), counts["observations"]) == expected, (task, counts)

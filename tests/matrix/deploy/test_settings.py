@@ -11,12 +11,12 @@ from tests.cluster import drive
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 RSA = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
-LEFT = r"""
+LIST_LEFTOVERS = r"""
 ls -d /run/etcdctl-remote.trial /run/systemd/system/etcdctl-remote* 2>/dev/null
 systemctl list-units --all --plain --no-legend 'etcdctl-remote*'
 pgrep -a etcd || :
 """
-KILLED = """
+PLANT_KILLED_TRIAL = """
 mkdir -p /run/etcdctl-remote.trial/work/serves
 mount -t tmpfs tmpfs /run/etcdctl-remote.trial/work
 install -d -o etcd /run/etcdctl-remote.trial/work/serves/data
@@ -32,33 +32,39 @@ systemctl daemon-reload
 
 def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab) -> None:
     each(lab3.nodes, lambda node: execute(node, "useradd -r -g nogroup -s /usr/sbin/nologin etcd"))
-    each(lab3.nodes, lambda node: execute(node, KILLED))
+    each(lab3.nodes, lambda node: execute(node, PLANT_KILLED_TRIAL))
     drive.edit(lab3, pki="{key: ecdsa-p256}")  # the default would fit the suites
     drive.edit(lab3, settings="{cipher-suites: [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]}")
-    refused(lab3, "would not start", "missing an HTTP/2-required AES_128_GCM_SHA256", "nothing was started")
+    assert_refused(
+        lab3, "would not start", "missing an HTTP/2-required AES_128_GCM_SHA256", "nothing was started"
+    )
     drive.edit(lab3, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")
-    refused(lab3, "no member could connect", "no cipher suite supported by both", "nothing was started")
+    assert_refused(
+        lab3, "no member could connect", "no cipher suite supported by both", "nothing was started"
+    )
     drive.edit(lab3, settings="{peer-cert-allowed-cn: [a, b]}")
-    refused(lab3, "no member could connect", "certificate authentication failed", "nothing was started")
+    assert_refused(
+        lab3, "no member could connect", "certificate authentication failed", "nothing was started"
+    )
     drive.edit(lab3, settings="{}", service="{InaccessiblePaths: /etc/etcd/pki}")
-    refused(lab3, "would not start", "permission denied", "nothing was started")
+    assert_refused(lab3, "would not start", "permission denied", "nothing was started")
     drive.edit(lab3, service="{}")
     drive.deploy(lab3)
     for node in lab3.nodes:
         assert execute(node, "id -gn etcd; stat -c %G /var/lib/etcd").split() == ["nogroup", "etcd"]
-    beside_members(lab3)
+    check_trials_beside_members(lab3)
 
 
-def refused(lab: Lab, *said: str) -> None:
+def assert_refused(lab: Lab, *fragments: str) -> None:
     """Assert that the deploy is refused for every node, no etcd runs, and nothing of the trial is left."""
-    done = drive.fails(lab, 4, *said)
+    done = drive.fails(lab, 4, *fragments)
     for node in lab.nodes:
         assert f"{node.name}: etcd" in done.err, done
-        assert execute(node, LEFT) == ""
+        assert execute(node, LIST_LEFTOVERS) == ""
         assert execute(node, "ls -A /var/lib/etcd") == ""
 
 
-def beside_members(lab: Lab) -> None:
+def check_trials_beside_members(lab: Lab) -> None:
     """A trial beside running members stops none and changes no file. It skips the operator's commands around a start."""
     first = lab.nodes[0]
     with drive.untouched(lab, "/var/lib/etcd"):

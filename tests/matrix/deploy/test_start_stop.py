@@ -15,16 +15,15 @@ from tests.cluster import drive, saved_cluster
 pytestmark = pytest.mark.cluster
 
 
-GIVES_UP = 7.0
+HASH_TIMEOUT = 7.0
 """Seconds that etcd waits for another member's hash."""
 
 
-def active(lab: Lab) -> list[str]:
-    """Return what systemd says of etcd on each node."""
+def unit_states(lab: Lab) -> list[str]:
     return each(lab.nodes, lambda node: execute(node, "systemctl is-active etcd || true").strip())
 
 
-def checking(node: LabNode) -> float:
+def corruption_check_seconds(node: LabNode) -> float:
     """Return how many seconds a member's initial corruption check took."""
     script = "journalctl -q -u etcd.service -o cat | grep 'initial corruption check' | tail -n 2"
     began, ended = (
@@ -42,10 +41,10 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     assert "every client" in refused.err
     assert f"--confirm {lab3.name}" in refused.err
     assert drive.run(lab3, "stop", "--yes").code == 2, "--yes is not enough"
-    assert active(lab3) == ["active"] * 3
+    assert unit_states(lab3) == ["active"] * 3
 
     assert drive.must(lab3, "stop", "--confirm", lab3.name, "-o", "json").json()["changes"] == 3
-    assert active(lab3) == ["inactive"] * 3
+    assert unit_states(lab3) == ["inactive"] * 3
     assert "nothing to do" in drive.must(lab3, "stop", "-y").out
     unhealthy = drive.run(lab3, "health", "-o", "json")
     assert unhealthy.code == 1
@@ -57,11 +56,13 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     done = drive.fails(lab3, 4, "has lost its quorum; nothing was changed", "→ run `start`")
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:", "inactive")
-    assert active(lab3) == ["inactive"] * 3
+    assert unit_states(lab3) == ["inactive"] * 3
 
     drive.must(lab3, "start", "-y")
-    assert active(lab3) == ["active"] * 3
-    assert max(each(lab3.nodes, checking)) < GIVES_UP, "they waited for each other's hashes"
+    assert unit_states(lab3) == ["active"] * 3
+    assert max(each(lab3.nodes, corruption_check_seconds)) < HASH_TIMEOUT, (
+        "they waited for each other's hashes"
+    )
     assert drive.get(lab3.nodes[2], "kept") == "yes"
     assert "nothing to do" in drive.must(lab3, "start", "-y").out
     drive.assert_converged(lab3)
@@ -104,7 +105,7 @@ def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
             assert expected in done.err
 
 
-def test_destroy_takes_away_what_deploy_brought_and_keeps_the_data(lab3: Lab) -> None:
+def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> None:
     fresh = drive.all_files(lab3)
     drive.deploy(lab3)
     drop_in = "/etc/systemd/system/etcd.service.d/10-op.conf"
@@ -114,22 +115,22 @@ def test_destroy_takes_away_what_deploy_brought_and_keeps_the_data(lab3: Lab) ->
 
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     after = drive.all_files(lab3)
-    came = {path.partition(":")[2] for path in drive.changed(fresh, after) if path in after}
-    aside = {path for path in came if re.match(r"/var/lib/etcd\.\d{8}T\d{6}(/|$)", path)}
+    added = {path.partition(":")[2] for path in drive.changed(fresh, after) if path in after}
+    aside = {path for path in added if re.match(r"/var/lib/etcd\.\d{8}T\d{6}(/|$)", path)}
     assert len({path.split("/")[3] for path in aside}) == 1
     accounts = {f"/etc/{name}{end}" for name in ("passwd", "group", "shadow", "gshadow") for end in ("", "-")}
     folders = {"/etc", "/opt", "/opt/etcd", "/etc/etcd", "/usr/local/bin", "/etc/systemd/system", "/var/lib"}
     folders |= {"/etc/systemd/system/multi-user.target.wants", "/etc/.pwd.lock"}
     folders |= {"/etc/subuid", "/etc/subgid", "/etc/subuid-", "/etc/subgid-"}
     record = {"/var/lib/etcdctl-remote", "/var/lib/etcdctl-remote/last-change"}
-    assert came - aside - accounts - folders == {drop_in, drop_in.rpartition("/")[0], *record}
+    assert added - aside - accounts - folders == {drop_in, drop_in.rpartition("/")[0], *record}
     assert not {path for path in after if "/opt/etcd/" in path or "/etc/etcd/" in path}
     assert not drive.changed(fresh, after) - after.keys(), "something was removed that deploy did not bring"
     for node in lab3.nodes:
         assert execute(node, "systemctl show -P LoadState etcd.service").strip() == "not-found"
         assert execute(node, "pgrep -x etcd || true") == ""
-        found = execute(node, "grep -l buried-in-the-old-cluster -r /var/lib/etcd.*/member")
-        assert found, f"{node.name}: the key is not in the data that was kept"
+        matches = execute(node, "grep -l buried-in-the-old-cluster -r /var/lib/etcd.*/member")
+        assert matches, f"{node.name}: the key is not in the data that was kept"
     assert "nothing to do" in drive.must(lab3, "destroy", "--confirm", lab3.name).out
 
     drive.deploy(lab3)
@@ -137,8 +138,8 @@ def test_destroy_takes_away_what_deploy_brought_and_keeps_the_data(lab3: Lab) ->
     assert second != first
     assert drive.get(lab3.nodes[1], "treasure") == ""
     drive.put(lab3.nodes[1], "a", "b")
-    kept = each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd.*"))
-    assert all(len(folders.split()) == 1 for folders in kept)
+    kept_folders = each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd.*"))
+    assert all(len(folders.split()) == 1 for folders in kept_folders)
 
     drive.must(lab3, "destroy", "-y", "--confirm", lab3.name, "--delete-data", "-o", "json")
-    assert each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd*")) == kept
+    assert each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd*")) == kept_folders

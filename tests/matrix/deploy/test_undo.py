@@ -17,16 +17,16 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 UNDO = ("destroy", "--undo", "-y")
 
 
-def destroyed(lab):
+def destroy_cluster(lab):
     drive.put(lab.nodes[0], "kept", "yes")
-    id = drive.document(lab, "status")["cluster_id"]
+    cluster_id = drive.document(lab, "status")["cluster_id"]
     assert "`destroy --undo`" in drive.must(lab, "destroy", "--confirm", lab.name).out
-    return id
+    return cluster_id
 
 
-def assert_back(lab, id):
+def assert_cluster_is_back(lab, cluster_id):
     assert [drive.get(node, "kept") for node in lab.nodes] == ["yes"] * len(lab.nodes)
-    assert drive.document(lab, "status")["cluster_id"] == id
+    assert drive.document(lab, "status")["cluster_id"] == cluster_id
     invariants.assert_consistent(lab.nodes)
     drive.assert_converged(lab)
 
@@ -34,34 +34,34 @@ def assert_back(lab, id):
 def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
     saved_cluster.restore(lab3)
     drive.must(lab3, "backup")
-    id = destroyed(lab3)
-    advice = drive.document(lab3, "status")
-    assert advice["advice_codes"] == ["destroyed"]
-    assert "restore" not in " ".join(advice["advice"])
+    cluster_id = destroy_cluster(lab3)
+    status = drive.document(lab3, "status")
+    assert status["advice_codes"] == ["destroyed"]
+    assert "restore" not in " ".join(status["advice"])
     with drive.untouched(lab3):
         drive.must(lab3, "destroy", "--undo", "-n")
     for host, step in (("n1", "0"), ("n2", "1"), ("any", "0")):
         assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
     assert "the hosts changed" not in (done := drive.must(lab3, *UNDO)).err, str(done)
-    assert_back(lab3, id)
+    assert_cluster_is_back(lab3, cluster_id)
     assert drive.run(lab3, *UNDO).code == 4
 
 
 def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
     """The hosts then look like those of a cluster that was stopped on purpose, so the undo starts nothing."""
     saved_cluster.restore(lab3)
-    id = destroyed(lab3)
+    cluster_id = destroy_cluster(lab3)
     assert drive.run(lab3, "all", f"write {Layout.UNIT}", "after", *UNDO, program=CUT).code == KILLED
     refused = drive.run(lab3, *UNDO)
     assert refused.code == 4, refused
     drive.assert_line(refused, "run `start`")
     drive.must(lab3, "start", "-y")
-    assert_back(lab3, id)
+    assert_cluster_is_back(lab3, cluster_id)
 
 
 def test_a_member_without_data_is_left_out_and_replaced(lab3):
     saved_cluster.restore(lab3)
-    id = destroyed(lab3)
+    cluster_id = destroy_cluster(lab3)
     execute(lab3.node("n3"), "mv /var/lib/etcd.2* /var/lib/etcd.20200101T000000")
     assert drive.run(lab3, "any", "3", "after", *UNDO, program=CUT).code == KILLED
     done = drive.run(lab3, *UNDO)
@@ -69,23 +69,23 @@ def test_a_member_without_data_is_left_out_and_replaced(lab3):
     drive.assert_line(done, "`replace-node --name n3`")
     assert drive.document(lab3, "status")["tolerates"] == 0
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
-    assert_back(lab3, id)
+    assert_cluster_is_back(lab3, cluster_id)
 
 
 def test_members_that_had_lost_their_identity_files_come_back_too(lab3):
     saved_cluster.restore(lab3)
     execute(lab3.node("n2"), "rm /etc/etcd/identity")
     execute(lab3.node("n3"), "rm /etc/etcd/identity /etc/etcd/member")
-    id = destroyed(lab3)
+    cluster_id = destroy_cluster(lab3)
     drive.must(lab3, *UNDO)
-    assert_back(lab3, id)
+    assert_cluster_is_back(lab3, cluster_id)
 
 
 def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
-    """With auth, whose key for tokens belongs to the old state of the store."""
+    """Auth is on, because its key for tokens must come from the store's old state."""
     drive.edit(lab3, auth="true")
     drive.deploy(lab3)
-    id = destroyed(lab3)
+    cluster_id = destroy_cluster(lab3)
     drive.assert_line(drive.deploy(lab3), "`destroy --undo`")
     drive.must(lab3, "stop", "--confirm", lab3.name)
     refused = drive.run(lab3, *UNDO)
@@ -93,34 +93,34 @@ def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
     (date,) = re.findall(r"--date (\w+)", refused.err)
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     drive.must(lab3, *UNDO, "--date", date)
-    assert_back(lab3, id)
+    assert_cluster_is_back(lab3, cluster_id)
 
 
 def test_data_on_mount_points_comes_back_after_a_restore(lab_factory):
-    """There, the data from before the restore lies beside that of the destroy."""
+    """On a mount point, the data that the restore moved aside lies beside the data that `destroy` moved aside."""
     lab = lab_factory(disks={"/mnt/data": 400, "/mnt/wal": 400})
     drive.edit(lab, paths="{data: /mnt/data, wal: /mnt/wal}")
     drive.deploy(lab)
     drive.must(lab, "backup")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     drive.assert_line(drive.run(lab, "reboot", "-y"), "tmpfs")
-    id = destroyed(lab)
+    cluster_id = destroy_cluster(lab)
     drive.must(lab, *UNDO)
-    assert_back(lab, id)
+    assert_cluster_is_back(lab, cluster_id)
 
 
 def test_a_destroy_that_was_killed_between_data_and_log_is_undone(lab3):
     drive.edit(lab3, paths="{wal: /var/lib/etcd-wal}")
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
-    id = drive.document(lab3, "status")["cluster_id"]
+    cluster_id = drive.document(lab3, "status")["cluster_id"]
     words = ("destroy", "--confirm", lab3.name)
     assert drive.run(lab3, "all", "move /var/lib/etcd aside *", "held", *words, program=CUT).code == KILLED
     for node in lab3.nodes:
         execute(node, "test -d /var/lib/etcd-wal/wal && test ! -e /var/lib/etcd")
     drive.must(lab3, *words)
     drive.must(lab3, *UNDO)
-    assert_back(lab3, id)
+    assert_cluster_is_back(lab3, cluster_id)
 
 
 def test_deleted_data_is_refused(lab3):
@@ -135,7 +135,7 @@ def test_deleted_data_is_refused(lab3):
 def test_a_destroy_by_a_released_version_is_undone(lab3, former):
     drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
     drive.put(lab3.nodes[0], "kept", "yes")
-    id = drive.document(lab3, "status")["cluster_id"]
+    cluster_id = drive.document(lab3, "status")["cluster_id"]
     drive.must(lab3, "destroy", "--confirm", lab3.name, "-y", program=compatibility.program(former))
     drive.must(lab3, *UNDO)
-    assert_back(lab3, id)
+    assert_cluster_is_back(lab3, cluster_id)

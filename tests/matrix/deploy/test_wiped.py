@@ -24,7 +24,7 @@ systemctl daemon-reload; userdel etcd"""
 
 
 def test_a_newer_systemd_starts_no_member_without_its_data(lab_factory: LabFactory) -> None:
-    """It checks no assertion when it restarts a service by itself, and an empty member would have forgotten its votes."""
+    """A newer systemd skips the unit's assertions on an automatic restart. An empty member has forgotten its votes."""
     lab = lab_factory(os="debian13")
     drive.deploy(lab)
     drive.assert_converged(lab)
@@ -48,11 +48,11 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
         drive.assert_line(done, "n2: is running, but", DATA)
         drive.assert_line(drive.fails(lab3, 4), "n2: is running, but", "Do not restart it", "replace it now")
     _wipe(second)
-    _refused_by_hand(second)
+    _assert_manual_start_fails(second)
     execute(second, "rm /etc/etcd/identity")
-    _refused_by_hand(second)
+    _assert_manual_start_fails(second)
     faults.reboot(second)
-    assert _state(second) in ("inactive", "failed")
+    assert _unit_state(second) in ("inactive", "failed")
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
         drive.assert_line(done, "n2:", DATA, "empty", "replace-node")
@@ -70,7 +70,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
         for name in ("n2", "n3"):
             drive.assert_line(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
     for node in (second, third):
-        _refused_by_hand(node)
+        _assert_manual_start_fails(node)
 
     each([second, third], lambda node: execute(node, REINSTALL))
     with drive.untouched(lab3, f"n1:{DATA}/"):
@@ -93,14 +93,14 @@ def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -
 
 
 @pytest.mark.preinstalled
-def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -> None:
+def test_wiped_member_does_not_start_even_if_the_first_deploy_was_killed(lab3: Lab) -> None:
     """The program has recorded nothing yet, but systemd wrote the marker as soon as etcd was ready."""
     second = lab3.node("n2")
-    _deploy_killed_after_start(lab3)
+    _kill_deploy_after_start(lab3)
     for node in lab3.nodes:
         assert "$ETCDCTL_REMOTE_FIRST_START" in execute(node, "cat /etc/systemd/system/etcd.service")
     _wipe(second)
-    _refused_by_hand(second)
+    _assert_manual_start_fails(second)
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
         drive.assert_line(done, "n2:", "was member", "replace-node")
@@ -114,10 +114,10 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     assert drive.finish(process).code == -9
     faults.reset(lab3)
     drive.deploy(lab3)
-    memory = lab3.state / "certs" / lab3.name / "formed"
-    shutil.rmtree(memory)  # as if killed after the cluster served, and before that was recorded
+    formed_record = lab3.state / "certs" / lab3.name / "formed"
+    shutil.rmtree(formed_record)  # as if killed after the cluster served, and before that was recorded
     drive.assert_converged(lab3)
-    assert not memory.exists(), "a plan changes nothing, on the laptop neither"
+    assert not formed_record.exists(), "a plan changes nothing, on the laptop neither"
     assert "nothing to do" in drive.deploy(lab3).out
     first = drive.document(lab3, "status")["cluster_id"]
 
@@ -127,13 +127,13 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     assert f"cluster {first}, seen running on" in advice[0]
     assert "All hosts lost their data" in advice[0]
     for task in ("deploy", "plan"):
-        laptop = drive.folder(lab3.state / "certs")
+        store_files = drive.folder(lab3.state / "certs")
         with drive.untouched(lab3):
             done = drive.fails(lab3, 4, f"cluster {first}, seen running on", "nothing was changed", task=task)
         for word in ("n1:", "n2:", "n3:"):
             drive.assert_line(done, word, f"{DATA} does not exist")
         drive.assert_line(done, "mount", "restore", "`destroy`")
-        assert drive.folder(lab3.state / "certs") == laptop
+        assert drive.folder(lab3.state / "certs") == store_files
     assert f"its record (cluster {first}" in drive.must(lab3, "destroy", "--confirm", lab3.name).err
     drive.deploy(lab3)
     assert drive.document(lab3, "status")["cluster_id"] != first
@@ -141,15 +141,15 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
 
 @pytest.mark.preinstalled
 def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> None:
-    """In one folder, both would share CAs and token. The second one's hosts get nothing, and do not count as ours."""
+    """Two inventories in one folder would share CAs and token. The second one's hosts get nothing, and are not ours."""
     first, second, third = lab3.nodes
     text = lab3.inventory.read_text()
     other = lab3.inventory.with_name("other.yaml")
-    one, *two = (f"  {node.name}: {node.address}\n" for node in lab3.nodes)
-    other.write_text(text.replace(one, ""))
-    lab3.inventory.write_text(text.replace("".join(two), ""))
+    first_line, *other_lines = (f"  {node.name}: {node.address}\n" for node in lab3.nodes)
+    other.write_text(text.replace(first_line, ""))
+    lab3.inventory.write_text(text.replace("".join(other_lines), ""))
     drive.deploy(lab3)
-    laptop = drive.folder(lab3.state / "certs")
+    store_files = drive.folder(lab3.state / "certs")
     with drive.untouched(lab3, f"n1:{DATA}/"):
         for words in (
             ["deploy", "-y"],
@@ -164,11 +164,11 @@ def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> No
                 done, f"certs/{lab3.name}", first.address, str(other), second.address, third.address
             )
             drive.assert_line(done, "another `cluster:` name")
-    assert not drive.changed(laptop, drive.folder(lab3.state / "certs"))
+    assert not drive.changed(store_files, drive.folder(lab3.state / "certs"))
     drive.assert_converged(lab3)
 
 
-def _deploy_killed_after_start(lab: Lab) -> None:
+def _kill_deploy_after_start(lab: Lab) -> None:
     """Kill a deploy once it has started all members. They become ready without it."""
     killed_once_all_did(lab, "start etcd")
     events = [entry["event"] for entry in last_run(lab)]
@@ -182,12 +182,12 @@ def _wipe(node: LabNode) -> None:
     execute(node, 'systemctl stop etcd && find "$1" -mindepth 1 -delete', DATA)
 
 
-def _refused_by_hand(node: LabNode) -> None:
+def _assert_manual_start_fails(node: LabNode) -> None:
     with pytest.raises(Failed, match="Assertion failed"):
         execute(node, "systemctl start etcd")
-    assert _state(node) in ("inactive", "failed")
+    assert _unit_state(node) in ("inactive", "failed")
     assert execute(node, 'find "$1" -mindepth 1', DATA) == ""
 
 
-def _state(node: LabNode) -> str:
+def _unit_state(node: LabNode) -> str:
     return execute(node, "systemctl show -P ActiveState etcd").strip()
