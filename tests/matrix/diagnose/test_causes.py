@@ -15,7 +15,7 @@ from tests.reporting import SUMMARY_LINE
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
 
 ROLES = pytest.mark.parametrize("role", ["leader", "follower"])
-LASTING = (
+LASTING_CAUSES = (
     (slowness.slow_disk, "slow-disk"),
     (slowness.busy_neighbour, "busy-neighbour"),
     (slowness.cpu_limit, "cpu-limit"),
@@ -26,7 +26,7 @@ LASTING = (
     (slowness.large_lists, "large-lists"),
     (slowness.far_away, "short-timeouts"),
 )
-LOGGED = (
+LOGGED_CAUSES = (
     (slowness.stalling_disk, "slow-disk"),
     (slowness.cut_link, "bad-link"),
     (slowness.large_lists, "large-lists"),
@@ -35,19 +35,19 @@ LOGGED = (
 
 
 @pytest.fixture(scope="module")
-def filled(lab_for_module, tmp_path_factory):
+def filled_cluster(lab_for_module, tmp_path_factory):
     lab = lab_for_module(Shape(3), NEWEST)
     drive.deploy(lab)
     context = database_load.trusted(lab.nodes[0], tmp_path_factory.mktemp("client"))
-    slowness.fill(ask := database_load.GatewayClient(lab.nodes[0], context))
-    ask.close()
+    slowness.fill(client := database_load.GatewayClient(lab.nodes[0], context))
+    client.close()
     return lab, context
 
 
 @pytest.fixture
-def lab(filled):
+def lab(filled_cluster):
     """The cluster under ordinary load, with new processes and empty logs."""
-    lab, context = filled
+    lab, context = filled_cluster
     for node in lab.nodes:
         execute(node, slowness.RESTART)
     each(lab.nodes, lambda node: execute(node, "journalctl -q --rotate --vacuum-time=1us 2>/dev/null"))
@@ -55,32 +55,32 @@ def lab(filled):
         yield lab
 
 
-def having(lab, role):
+def node_with_role(lab, role):
     leader = drive.document(lab, "status")["leader"]
     assert leader
     return next(node for node in reversed(lab.nodes) if (node.name == leader) == (role == "leader"))
 
 
-def findings(lab):
+def run_diagnose(lab):
     done = drive.run(lab, "diagnose", "-o", "json")
-    found = done.json()["findings"]
-    assert done.code == int(bool(found)), done
-    return found, done
+    findings = done.json()["findings"]
+    assert done.code == int(bool(findings)), done
+    return findings, done
 
 
-def assert_first(lab, node, code):
-    found, done = findings(lab)
-    assert [(first["code"], first["node"]) for first in found[:1]] == [(code, node.name)], str(done)
+def assert_first_finding(lab, node, code):
+    findings, done = run_diagnose(lab)
+    assert [(first["code"], first["node"]) for first in findings[:1]] == [(code, node.name)], str(done)
     if code == "large-lists":
-        assert slowness.lister(lab, node).address in found[0]["evidence"], str(done)
-        assert f"listed {slowness.PREFIX} " in found[0]["evidence"], str(done)
-    return f"{done.seconds:.1f} s: {found[0]['evidence']}"
+        assert slowness.lister(lab, node).address in findings[0]["evidence"], str(done)
+        assert f"listed {slowness.PREFIX} " in findings[0]["evidence"], str(done)
+    return f"{done.seconds:.1f} s: {findings[0]['evidence']}"
 
 
 def test_a_healthy_cluster_under_load_has_no_finding(lab):
     drive.must(lab, "restart", "-y")
-    found, done = findings(lab)
-    assert found == [], str(done)
+    findings, done = run_diagnose(lab)
+    assert findings == [], str(done)
     assert done.json()["not_seen"] == []
     events = [moment["event"] for moment in done.json()["timeline"]]
     assert events.count("etcd starts") == 3
@@ -89,16 +89,18 @@ def test_a_healthy_cluster_under_load_has_no_finding(lab):
 
 
 @ROLES
-@pytest.mark.parametrize(("plant", "code"), LASTING, ids=[plant.__name__ for plant, _ in LASTING])
+@pytest.mark.parametrize(
+    ("plant", "code"), LASTING_CAUSES, ids=[plant.__name__ for plant, _ in LASTING_CAUSES]
+)
 def test_a_cause_that_lasts_is_the_first_finding(lab, role, plant, code, record_property):
-    node = having(lab, role)
+    node = node_with_role(lab, role)
     with plant(lab, node):
         time.sleep(4)
-        record_property(SUMMARY_LINE, assert_first(lab, node, code))
+        record_property(SUMMARY_LINE, assert_first_finding(lab, node, code))
 
 
 def test_status_names_diagnose_for_a_throttled_leader(lab):
-    with slowness.cpu_limit(lab, having(lab, "leader")):
+    with slowness.cpu_limit(lab, node_with_role(lab, "leader")):
         time.sleep(10)
         done = drive.must(lab, "status")
     assert "`diagnose`" in done.out + done.err, str(done)
@@ -107,14 +109,14 @@ def test_status_names_diagnose_for_a_throttled_leader(lab):
 @ROLES
 def test_a_cause_that_has_ended_is_found_in_the_logs(lab, role):
     planted = set()
-    for plant, code in LOGGED:
-        node = having(lab, role)
+    for plant, code in LOGGED_CAUSES:
+        node = node_with_role(lab, role)
         with plant(lab, node):
             time.sleep(10)
         time.sleep(11)
-        assert_first(lab, node, code)
+        assert_first_finding(lab, node, code)
         planted.add((code, node.name))
     time.sleep(120)
-    found, done = findings(lab)
-    assert {(each["code"], each["node"]) for each in found} == planted, str(done)
-    assert all(each["until"] for each in found)
+    findings, done = run_diagnose(lab)
+    assert {(finding["code"], finding["node"]) for finding in findings} == planted, str(done)
+    assert all(finding["until"] for finding in findings)

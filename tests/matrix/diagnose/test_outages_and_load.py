@@ -22,24 +22,24 @@ def lab(lab3):
     return lab3
 
 
-def lasting(lab):
+def current_findings(lab):
     """Return the findings that have not ended, in order, by code and node."""
     done = drive.run(lab, "diagnose", "-o", "json")
-    found = done.json()["findings"]
-    assert done.code == int(bool(found)), done
-    return {(each["code"], each["node"]): each for each in found if each["until"] is None}
+    findings = done.json()["findings"]
+    assert done.code == int(bool(findings)), done
+    return {(finding["code"], finding["node"]): finding for finding in findings if finding["until"] is None}
 
 
 def test_stopped_members_come_first_and_then_the_lost_quorum(lab):
     execute(lab.node("n3"), "systemctl stop etcd")
-    found = lasting(lab)
-    assert list(found)[:1] == [("stopped", "n3")]
-    assert "`start`" in found["stopped", "n3"]["help"]
+    findings = current_findings(lab)
+    assert list(findings)[:1] == [("stopped", "n3")]
+    assert "`start`" in findings["stopped", "n3"]["help"]
     execute(lab.node("n2"), "systemctl stop etcd")
-    found = list(lasting(lab))
-    assert (found[:2], found[-1]) == ([("stopped", "n2"), ("stopped", "n3")], ("no-quorum", "n1"))
+    findings = list(current_findings(lab))
+    assert (findings[:2], findings[-1]) == ([("stopped", "n2"), ("stopped", "n3")], ("no-quorum", "n1"))
     drive.must(lab, "start", "-y")
-    assert not {code for code, _ in lasting(lab)} & {"stopped", "crashing", "no-quorum"}
+    assert not {code for code, _ in current_findings(lab)} & {"stopped", "crashing", "no-quorum"}
 
 
 def test_crashing_member_comes_first_and_the_advice_shows_its_cause(lab):
@@ -48,53 +48,53 @@ def test_crashing_member_comes_first_and_the_advice_shows_its_cause(lab):
         node, "systemctl stop etcd; chmod 0 /var/lib/etcd/member/snap/db; systemctl start --no-block etcd"
     )
     until(lambda: int(execute(node, "systemctl show -P NRestarts etcd")) > 1, pause=0.5)
-    found = lasting(lab)
-    assert list(found)[:1] == [("crashing", "n2")]
-    assert "`status`" in found["crashing", "n2"]["help"]
+    findings = current_findings(lab)
+    assert list(findings)[:1] == [("crashing", "n2")]
+    assert "`status`" in findings["crashing", "n2"]["help"]
     assert "no access to /var/lib/etcd/member/snap/db" in drive.must(lab, "status").out
 
 
 def test_unreachable_host_comes_first(lab):
     drive.shorten_connect_timeout(lab)
     with faults.frozen(lab.node("n1")):
-        assert list(lasting(lab))[:1] == [("unreachable", "n1")]
+        assert list(current_findings(lab))[:1] == [("unreachable", "n1")]
 
 
 def test_client_that_logs_in_for_every_request_is_found(lab):
     declared_clients.enable_by_hand(lab, *lab.nodes)
     with slowness.many_logins(lab, lab.node("n2"), "root:secret"):
-        found = lasting(lab)
-    assert [node for code, node in found if code == "many-logins"] == ["n2"], found
+        findings = current_findings(lab)
+    assert [node for code, node in findings if code == "many-logins"] == ["n2"], findings
 
 
 def test_ten_thousand_watches_are_found(lab):
     with slowness.many_watches(lab, lab.node("n2")):
         until(lambda: "10,000 watches" in drive.run(lab, "diagnose").out)
-        assert [node for code, node in lasting(lab) if code == "many-watches"] == ["n2"]
+        assert [node for code, node in current_findings(lab) if code == "many-watches"] == ["n2"]
 
 
 def test_large_log_is_found_and_shrinks_as_advised(lab, tmp_path):
     n1 = lab.node("n1")
 
     def write(count, size):
-        with closing(GatewayClient(n1, trusted(n1, tmp_path))) as ask:
+        with closing(GatewayClient(n1, trusted(n1, tmp_path))) as client:
             for _ in range(count):
-                done = ask("/v3/kv/put", {"key": text(b"key"), "value": text(os.urandom(size))})
-        return done["header"]["revision"]
+                reply = client("/v3/kv/put", {"key": text(b"key"), "value": text(os.urandom(size))})
+        return reply["header"]["revision"]
 
-    def on_disk():
+    def wal_bytes():
         return sum(map(int, execute(n1, "stat -c %s /var/lib/etcd/member/wal/*").split()))
 
     write(270, 1_000_000)
     execute(
         n1, 'etcdctl.sh --command-timeout=60s compact --physical "$1" && etcdctl.sh defrag', str(write(1, 1))
     )
-    found = lasting(lab)["large-log", "n1"]
-    assert drive.document(lab, "usage", "--node", "n1")["wal"] == on_disk()
+    finding = current_findings(lab)["large-log", "n1"]
+    assert drive.document(lab, "usage", "--node", "n1")["wal"] == wal_bytes()
     assert "log takes another 366" in drive.must(lab, "usage", "--node", "n1").out
 
-    drive.edit(lab, settings=found["help"].partition("`settings: ")[2].partition("`")[0])
+    drive.edit(lab, settings=finding["help"].partition("`settings: ")[2].partition("`")[0])
     drive.deploy(lab)
     write(1000, 1)
-    until(lambda: on_disk() < 200 << 20, pause=1)
-    assert ("large-log", "n1") not in lasting(lab)
+    until(lambda: wal_bytes() < 200 << 20, pause=1)
+    assert ("large-log", "n1") not in current_findings(lab)
