@@ -17,7 +17,7 @@ from tests.lab.fixture_types import Release
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-class Shared:
+class SharedCluster:
     """One cluster for all cells. Each cell leaves it healthy and converged, and after a failed cell it is deployed again."""
 
     def __init__(self, make: Callable[[Shape, str], Lab]) -> None:
@@ -34,15 +34,15 @@ class Shared:
             self.lab = lab
         return self.lab
 
-    def spoilt(self, lab: Lab) -> None:
+    def discard(self, lab: Lab) -> None:
         """Discard the cluster, so that the next cell gets a fresh one."""
         matrix.forget(lab)
         self.lab = None
 
 
 @pytest.fixture(scope="module")
-def shared(lab_for_module: Callable[[Shape, str], Lab]) -> Shared:
-    return Shared(lab_for_module)
+def shared_cluster(lab_for_module: Callable[[Shape, str], Lab]) -> SharedCluster:
+    return SharedCluster(lab_for_module)
 
 
 FAILED = "**neither**: see the run"
@@ -50,7 +50,7 @@ FAILED = "**neither**: see the run"
 
 @pytest.mark.timeout(4 * 3600)
 def test_task_under_a_fault_completes_or_stops_safely(
-    shared: Shared,
+    shared_cluster: SharedCluster,
     cell: tuple[Task, Fault],
     release: Release,
     record_property: Callable[[str, object], None],
@@ -58,14 +58,14 @@ def test_task_under_a_fault_completes_or_stops_safely(
 ) -> None:
     release(VERSION)
     task, fault = cell
-    text = FAILED
-    deployed = shared.ready()
+    outcome = FAILED
+    lab = shared_cluster.ready()
     try:
         if fault.each:
-            text = matrix.everywhere(deployed, task, fault, tmp_path).text
+            outcome = matrix.everywhere(lab, task, fault, tmp_path).text
         else:
-            text = matrix.cell(deployed, task, fault, tmp_path).text
+            outcome = matrix.cell(lab, task, fault, tmp_path).text
     finally:
-        if text == FAILED:
-            shared.spoilt(deployed)
-        record_property(matrix.CELL, json.dumps([task.name, fault.name, text]))
+        if outcome == FAILED:
+            shared_cluster.discard(lab)
+        record_property(matrix.CELL, json.dumps([task.name, fault.name, outcome]))
