@@ -40,17 +40,17 @@ NOT_RUN = {
 }
 
 
-def commands(text):
-    return [each.split() for each in text.split(";")]
+def parse_commands(text):
+    return [command.split() for command in text.split(";")]
 
 
-def agreed(lab, words):
-    flags = {each.name for each in namespace[words[0]].get_arguments()}
+def with_consent(lab, words):
+    flags = {argument.name for argument in namespace[words[0]].get_arguments()}
     return [*words, *(["--confirm", lab.name] if "confirm" in flags else ["-y"] if "yes" in flags else [])]
 
 
 def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
-    listed = {words[0] for text in (REFUSED, UPKEEP, WORKING) for words in commands(text)}
+    listed = {words[0] for text in (REFUSED, UPKEEP, WORKING) for words in parse_commands(text)}
     assert listed | NOT_RUN == {name for name in namespace.task_names if not name.startswith("lab.")}
 
     app = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
@@ -73,11 +73,12 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
 
 def run_all(lab, old, *, refused, working):
     before = folders.installed(lab), declared_clients.auth_state(lab.nodes[0])
-    for words in commands(working):
-        drive.must(old, *agreed(old, words))
-    for words in commands(refused):
+    for words in parse_commands(working):
+        drive.must(old, *with_consent(old, words))
+    for words in parse_commands(refused):
         assert (
-            "with rotate-certs on 20" in folders.refused(old, "store-outdated", *agreed(old, words))["error"]
+            "with rotate-certs on 20"
+            in folders.refused(old, "store-outdated", *with_consent(old, words))["error"]
         )
     assert (folders.installed(lab), declared_clients.auth_state(lab.nodes[0])) == before
     drive.assert_converged(lab)

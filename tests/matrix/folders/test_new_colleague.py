@@ -17,7 +17,7 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
     saved_cluster.restore(lab3)
     first = folders.copy(lab3, tmp_path / "a")
     second = folders.copy(lab3, tmp_path / "b", "certs", "*.jsonl")
-    recipients = [folders.new_identity(each.state) for each in (first, second)]
+    recipients = [folders.new_identity(folder.state) for folder in (first, second)]
     shared = {"at": "../shared", "recipients": recipients, "identity": "identity"}
     drive.edit(first, pki=json.dumps({"shared": shared}))
     drive.must(first, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))

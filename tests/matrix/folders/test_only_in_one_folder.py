@@ -1,4 +1,7 @@
-"""What only one folder has or knows is shared, or the task says so. Each test compares all its results at the end."""
+"""State that only one operator's folder has is shared, or the task says that it is not.
+
+Each test collects its results, and compares them all at the end.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ def lab(lab_factory):
 
 
 @pytest.fixture
-def writes(lab, programs):
+def can_write(lab, programs):
     def with_certificate(folder, name):
         files = f"--cacert={lab.state}/certs/{lab.name}/current/ca.crt --cert={folder}/{name}.crt --key={folder}/{name}.key"
         return members_accept(lab, programs(NEWEST), f"etcdctl --endpoints= {files} put /a 1") == {True}
@@ -30,18 +33,18 @@ def writes(lab, programs):
     return with_certificate
 
 
-def attempt(lab, line):
+def run_confirmed(lab, line):
     return drive.run(lab, *line.split(), "--confirm", lab.name)
 
 
-def share(lab, place, recipients, **pki):
+def share_store(lab, place, recipients, **pki):
     shared = {"at": f"{place}/disk/shared", "identity": f"{place}/identity", "recipients": recipients}
     (place / "disk").mkdir(exist_ok=True)
     drive.edit(lab, pki=json.dumps({"shared": shared, **pki}), backup=json.dumps({"encrypt": recipients}))
 
 
 def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp_path):
-    share(lab, tmp_path, [folders.new_identity(tmp_path)])
+    share_store(lab, tmp_path, [folders.new_identity(tmp_path)])
     drive.deploy(lab)
     other = folders.copy(lab, tmp_path / "other")
     confirmed(other, "destroy")
@@ -50,11 +53,11 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
 
     (tmp_path / "disk").rename(tmp_path / "unmounted")
     before = folders.installed(lab)
-    results["new CA"] = attempt(lab, "rotate-certs --ca").code
-    results["deploy without a change"] = attempt(lab, "deploy").code
+    results["new CA"] = run_confirmed(lab, "rotate-certs --ca").code
+    results["deploy without a change"] = run_confirmed(lab, "deploy").code
     results["hosts unchanged"] = folders.installed(lab) == before
     results["issue"] = drive.run(lab, "certs.issue", "--name", "app").code
-    repair = attempt(lab, "rotate-certs --ca --unshared")
+    repair = run_confirmed(lab, "rotate-certs --ca --unshared")
     results["repair"] = (repair.code, "done; left out: the shared store" in repair.out)
     (tmp_path / "unmounted").rename(tmp_path / "disk")
     drive.deploy(lab)
@@ -69,10 +72,10 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
     }
 
 
-def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, writes):
+def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     leaving = pyrage.x25519.Identity.generate()
-    own = folders.new_identity(tmp_path)
-    share(lab, tmp_path, [own, str(leaving.to_public())])
+    own_recipient = folders.new_identity(tmp_path)
+    share_store(lab, tmp_path, [own_recipient, str(leaving.to_public())])
     declared_clients.declare(lab, True)
     drive.deploy(lab)
     colleague = folders.copy(lab, tmp_path / "colleague")
@@ -80,23 +83,23 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, writes):
     confirmed(colleague, "rotate-certs", "--ca", "--pause-before-drop")
     drive.must(colleague, "certs.issue", "--name", "root", "--out", str(tmp_path / "root"))
 
-    share(lab, tmp_path, [own])
+    share_store(lab, tmp_path, [own_recipient])
     confirmed(lab, "deploy")
     (lab.state / "certs" / lab.name / "backups.key").unlink()
-    assert writes(tmp_path / "root", "root")
-    finished = attempt(lab, "rotate-certs --ca")
+    assert can_write(tmp_path / "root", "root")
+    finished = run_confirmed(lab, "rotate-certs --ca")
     if finished.code:
         drive.assert_line(finished, "STILL HAS ACCESS", "`rotate-certs --ca`")
         confirmed(lab, "rotate-certs", "--ca")
     confirmed(lab, "rotate-certs", "--passwords")
-    results = {"finish": finished.code, "root writes": writes(tmp_path / "root", "root")}
+    results = {"finish": finished.code, "root writes": can_write(tmp_path / "root", "root")}
     results["backup"] = drive.run(cron, "backup", "--no-drill", "-o", "json").json()["problem_codes"]
     (snapshot,) = cron.state.glob("backups/**/*.age")
     results["readers"] = snapshot.read_bytes().count(b"-> X25519 ")
 
     secrets.opened_by(pyrage.x25519.Identity.from_str((tmp_path / "identity").read_text()))
-    protection = {"protect": "age", "recipients": [own], "identity": f"{tmp_path}/identity"}
-    share(lab, tmp_path, [own], ca_key=protection)
+    protection = {"protect": "age", "recipients": [own_recipient], "identity": f"{tmp_path}/identity"}
+    share_store(lab, tmp_path, [own_recipient], ca_key=protection)
     drive.must(lab, "certs.init")
     results["plain keys"] = len(list(lab.state.glob("certs/*/ca/*/*.key")))
     assert results == {
@@ -108,7 +111,7 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, writes):
     }
 
 
-def test_catching_up_without_a_shared_store(lab, tmp_path, writes):
+def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
     declared_clients.declare(lab, app={"hosts": ["n1"], "reload": "true"})
     drive.deploy(lab)
     drive.must(lab, "certs.issue", "--name", "billing")
@@ -120,14 +123,14 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, writes):
     drive.must(other, "certs.backup", "--out", copy, "--recipient", folders.new_identity(tmp_path))
     restored = drive.must(lab, "certs.restore", "--from", copy, "--identity", str(tmp_path / "identity"))
     results["advised"] = "`certs.revoke --serial" in restored.out
-    assert writes(tmp_path / "second", "billing")
+    assert can_write(tmp_path / "second", "billing")
     confirmed(lab, "certs.revoke", "--name", "billing")
-    results["second writes"] = writes(tmp_path / "second", "billing")
+    results["second writes"] = can_write(tmp_path / "second", "billing")
 
     shutil.rmtree(other.state / "certs")
     drive.must(other, "certs.restore", "--from-hosts")
-    attempt(other, "deploy")
-    replaced = attempt(other, "rotate-certs --ca")
+    run_confirmed(other, "deploy")
+    replaced = run_confirmed(other, "rotate-certs --ca")
     results["new CA"] = (replaced.code, "left out" in replaced.err)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/a", "1") == "OK"
     assert results == {"limit is said": True, "advised": True, "second writes": False, "new CA": (0, False)}
@@ -137,8 +140,12 @@ def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path)
     saved_cluster.restore(lab3)
     old = folders.copy(lab3, tmp_path / "old")
     drive.name_only(old, "n1", "n2")
-    runs = [attempt(old, "destroy --dry-run"), attempt(old, "stop")]
+    runs = [run_confirmed(old, "destroy --dry-run"), run_confirmed(old, "stop")]
     confirmed(lab3, "stop")
-    runs += [attempt(old, "stop"), attempt(old, "destroy"), attempt(old, "destroy --outdated")]
+    runs += [
+        run_confirmed(old, "stop"),
+        run_confirmed(old, "destroy"),
+        run_confirmed(old, "destroy --outdated"),
+    ]
     assert [(done.code, "n3" in done.err) for done in runs] == [(code, True) for code in (4, 4, 1, 4, 1)]
     assert "left out: n3" in runs[-1].out

@@ -1,4 +1,4 @@
-"""An inventory from before another folder's change."""
+"""Tasks run with an inventory that lacks a change which was made from another folder."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
 
 
 @pytest.mark.preinstalled
-def test_a_client_that_this_folder_never_saw_loses_its_access_only_with_the_name(lab_factory, tmp_path):
+def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_factory, tmp_path):
     lab = lab_factory(1)
     declared_clients.declare(lab, True)
     drive.deploy(lab)

@@ -1,4 +1,4 @@
-"""How to continue from an outdated certificate store. One member is enough, because the votes have unit tests."""
+"""How to continue from an outdated certificate store. One member is enough: unit tests cover the hosts' votes."""
 
 from __future__ import annotations
 
@@ -20,24 +20,24 @@ RESTORE = ("restore", "--from", "latest")
 
 @pytest.fixture
 def lab(lab_factory, tmp_path):
-    made = lab_factory(1)
-    drive.edit(made, backup=json.dumps({"to": str(tmp_path / "backups")}))
-    return made
+    lab = lab_factory(1)
+    drive.edit(lab, backup=json.dumps({"to": str(tmp_path / "backups")}))
+    return lab
 
 
 @pytest.fixture
-def accepted(lab, programs, tmp_path):
-    """Tells whether the member accepts the certificate of `with_revocation`."""
+def client_accepted(lab, programs, tmp_path):
+    """Return a function that tells whether the member accepts the certificate that `copy_then_revoke` issued."""
     files = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/client.crt --key={tmp_path}/client.key"
     return lambda: members_accept(lab, programs(NEWEST), f"etcdctl --endpoints= {files} endpoint health")
 
 
-def restore_is_refused(lab):
+def assert_restore_refused(lab):
     return refused(lab, "store-outdated", *RESTORE, "--confirm", lab.name)
 
 
-def with_revocation(lab, tmp_path):
-    """Return a copy from before the revocation of a certificate, whose files are in `tmp_path`."""
+def copy_then_revoke(lab, tmp_path):
+    """Issue a certificate into `tmp_path`, and revoke it. Return a copy of the folder from before the revocation."""
     drive.deploy(lab)
     drive.must(lab, "certs.issue", "--name", "client", "--out", str(tmp_path))
     drive.must(lab, "backup")
@@ -46,46 +46,48 @@ def with_revocation(lab, tmp_path):
     return old
 
 
-def test_a_revoked_certificate_comes_back_only_with_the_flag_and_the_name(lab, tmp_path, accepted):
-    old = with_revocation(lab, tmp_path)
-    error = restore_is_refused(old)
+def test_a_revoked_certificate_comes_back_only_with_outdated_and_confirm(lab, tmp_path, client_accepted):
+    old = copy_then_revoke(lab, tmp_path)
+    error = assert_restore_refused(old)
     assert ("revocations were changed by" in error["error"], "--outdated" in error["hint"]) == (True, True)
-    assert accepted() == {False}
+    assert client_accepted() == {False}
     assert drive.run(old, *RESTORE, "--outdated", "-y").code == 2
     drive.assert_line(confirmed(old, *RESTORE, "--outdated"), "the revoked certificate of client works again")
-    assert accepted() == {True}
+    assert client_accepted() == {True}
     drive.assert_converged(old)
     refused(lab, "store-outdated", "plan")
 
 
-def test_destroyed_hosts_keep_the_record_and_the_manifest_speaks_for_blank_ones(lab, tmp_path, accepted):
-    old = with_revocation(lab, tmp_path)
+def test_outdated_store_is_detected_on_destroyed_hosts_and_on_blank_ones(lab, tmp_path, client_accepted):
+    old = copy_then_revoke(lab, tmp_path)
     drive.must(old, "backup")
     confirmed(lab, "destroy")
     refused(old, "store-outdated", "destroy", "--undo", "--confirm", lab.name)
     drive.must(lab, "destroy", "--undo", "-y")
     faults.reset(lab)
-    assert "--from-hosts" not in restore_is_refused(old)["hint"]
+    assert "--from-hosts" not in assert_restore_refused(old)["hint"]
     confirmed(lab, *RESTORE)
-    assert accepted() == {False}
-    restore_is_refused(old)
+    assert client_accepted() == {False}
+    assert_restore_refused(old)
 
 
-def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(lab, tmp_path, accepted):
+def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(
+    lab, tmp_path, client_accepted
+):
     (node,) = lab.nodes
     declared_clients.declare(
         lab, True, pg={"kind": "gateway", "hosts": ["n1"], "prefix": "/", "reload": "true"}
     )
-    old = with_revocation(lab, tmp_path)
+    old = copy_then_revoke(lab, tmp_path)
     leaked = {declared_clients.read(lab, node, "pg", name) for name in ("client.key", "password")}
     drive.must(lab, "rotate-certs", "--force", "-y")
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     serials = drive.certificates(lab)
 
-    assert "`certs.restore --from-hosts`" in restore_is_refused(old)["hint"]
+    assert "`certs.restore --from-hosts`" in assert_restore_refused(old)["hint"]
     drive.must(old, "certs.restore", "--from-hosts")
     drive.must(old, "deploy", "-y")
-    assert (drive.certificates(lab), accepted()) == (serials, {False})
+    assert (drive.certificates(lab), client_accepted()) == (serials, {False})
     assert not leaked & {declared_clients.read(lab, node, "pg", name) for name in ("client.key", "password")}
     assert declared_clients.ask(lab, node, "pg", "put", "/a", "1") == "OK"
 
@@ -105,10 +107,12 @@ def test_hosts_that_a_released_version_changed_are_judged_by_their_certificates(
     confirmed(old, "rotate-certs", "--ca")
 
 
-def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(lab, tmp_path, accepted):
+def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
+    lab, tmp_path, client_accepted
+):
     shared = {"at": str(tmp_path / "shared"), "identity": str(tmp_path / "identity")}
     drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [folders.new_identity(tmp_path)]}}))
-    old = with_revocation(lab, tmp_path)
+    old = copy_then_revoke(lab, tmp_path)
     drive.must(lab, "backup")
     faults.reset(lab)
 
@@ -117,12 +121,12 @@ def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
     drive.must(new, *advised.split())
     drive.must(new, *RESTORE, "--dry-run")
     drive.assert_line(confirmed(old, *RESTORE), "took the newer certificate store")
-    assert accepted() == {False}
+    assert client_accepted() == {False}
 
 
 def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab, tmp_path):
-    both = {"hosts": ["n1"], "prefix": "/", "reload": "true"}
-    declared_clients.declare(lab, True, app=both, pg={**both, "kind": "gateway"})
+    client = {"hosts": ["n1"], "prefix": "/", "reload": "true"}
+    declared_clients.declare(lab, True, app=client, pg={**client, "kind": "gateway"})
     drive.deploy(lab)
     new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
     drive.must(new, "certs.restore", "--from-hosts")

@@ -28,10 +28,10 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
 
     with moto() as port:
         bucket = f"s3://backups/etcd?endpoint=http://127.0.0.1:{port}"
-        for at in (f"sftp://ops@{lab.nodes[0].address}/~/shared", bucket):
-            drive.edit(lab, pki=json.dumps({"shared": {**shared, "at": at}}))
+        for location in (f"sftp://ops@{lab.nodes[0].address}/~/shared", bucket):
+            drive.edit(lab, pki=json.dumps({"shared": {**shared, "at": location}}))
             drive.deploy(lab)
-            drive.assert_converged(folders.copy(lab, tmp_path / at[:2], "certs", "*.jsonl"))
+            drive.assert_converged(folders.copy(lab, tmp_path / location[:2], "certs", "*.jsonl"))
 
     before = drive.certificates(lab)
     renewed = drive.run(lab, "rotate-certs", "--force", "-y")
