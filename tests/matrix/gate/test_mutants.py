@@ -1,7 +1,7 @@
-"""The gate in clusters of six and seven; and with one word of it changed, hundreds of times: its trials notice.
+"""The gate matches its model in clusters of six and seven, and its checks detect each of hundreds of one-word mutations.
 
-`make check` runs this only where `noticed.sha256` does not know the gate, or its trials, as they are now. A run that
-passes writes that file anew: it is committed with what was changed.
+`make check` runs this only if the gate or its checks differ from their checksums in `noticed.sha256`. A run that passes
+rewrites that file: commit it with the change.
 """
 
 import hashlib
@@ -11,8 +11,8 @@ from tests.unit.plan import gate_checks, gate_model
 from tests.unit.plan.mutants import CODES, PACKAGE, SOURCES, UNCHANGED, module, mutants
 
 ROOT = Path(__file__).parents[3]
-KNOWN = Path(__file__).with_name("noticed.sha256")
-"""As sha256sum writes and checks it."""
+SUMS_FILE = Path(__file__).with_name("noticed.sha256")
+"""In the format of sha256sum."""
 FILES = (
     *(
         f"etcdctl_remote/observed/{name}.py"
@@ -31,18 +31,18 @@ def test_gate_matches_the_specification_and_every_mutant_is_detected():
     for size in (6, 7):
         assert gate_model.agrees(UNCHANGED, gate_model.cases(size))
     tried = dict.fromkeys(SOURCES, 0)
-    alive = []
+    survivors = []
     for name, source in SOURCES.items():
         for change, code in mutants(source, REPORTS):
             tried[name] += 1
-            if not noticed(module(CODES | {name: code}, PACKAGE)):
-                alive.append(f"{name}: {change}")
+            if not is_detected(module(CODES | {name: code}, PACKAGE)):
+                survivors.append(f"{name}: {change}")
     assert min(tried["plan.quorum_gate"], tried["plan.quorum_view"] + tried["observed.health"]) > 130
-    assert alive == [], f"{len(alive)} of {tried} changes go unnoticed"
-    KNOWN.write_text(SUMS, encoding="ascii")
+    assert survivors == [], f"{len(survivors)} of {tried} changes go unnoticed"
+    SUMS_FILE.write_text(SUMS, encoding="ascii")
 
 
-def noticed(mutant):
+def is_detected(mutant):
     try:
         for check in (*gate_checks.CHECKS, gate_checks.all_small):
             check(mutant)
