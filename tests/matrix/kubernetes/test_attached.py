@@ -20,10 +20,10 @@ RESTORE = "restore --from latest --namespace"
 
 @pytest.fixture
 def lab(lab_factory, tmp_path):
-    made = lab_factory(1)
-    with installed(made, replace(INSTALLERS["kubespray"], nodes=1), tmp_path):
-        adopting.attach(made)
-        yield made
+    lab = lab_factory(1)
+    with installed(lab, replace(INSTALLERS["kubespray"], nodes=1), tmp_path):
+        adopting.attach(lab)
+        yield lab
 
 
 def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path, record_property):

@@ -23,9 +23,9 @@ BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
 
 @pytest.fixture(scope="module")
 def lab(lab_for_module):
-    made = lab_for_module(labs.Shape(1), NEWEST)
-    drive.deploy(made)
-    return made
+    lab = lab_for_module(labs.Shape(1), NEWEST)
+    drive.deploy(lab)
+    return lab
 
 
 @pytest.fixture(scope="module")
@@ -36,22 +36,22 @@ def plane(lab, tmp_path_factory):
     flags = [f"--etcd-{flag}={folder}/etcd/{name}" for flag, name in files.items()]
     with ControlPlane(
         folder, [f"--etcd-servers=https://{lab.nodes[0].address}:2379", *flags]
-    ).running() as made:
-        define(made, "Widget")
-        await_collector(made, "widgets")
-        yield made
+    ).running() as plane:
+        define(plane, "Widget")
+        await_collector(plane, "widgets")
+        yield plane
 
 
 def run(lab, command, code=0):
-    """Return all that a task has printed."""
+    """Run a task, assert its exit code, and return all its output."""
     done = drive.run(lab, *shlex.split(command))
     print(f"$ {command}\n{done}")  # shown if the test then fails
     assert done.code == code, done
     return done.out + done.err
 
 
-def advised(said):
-    return re.findall("`(restore [^`]+)`", said)[-1]
+def advised_restore(output):
+    return re.findall("`(restore [^`]+)`", output)[-1]
 
 
 def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
@@ -61,8 +61,8 @@ def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
     run(lab, "backup")
     plane.ask("DELETE", shop.path())
     until(lambda: "example.com/hold" in str(shop.get()["status"]), "the deletion waits")
-    said = run(lab, "restore --from latest --namespace stuck -y", 4)
-    assert "waits for the finalizer example.com/hold of Widget/held" in said
+    output = run(lab, "restore --from latest --namespace stuck -y", 4)
+    assert "waits for the finalizer example.com/hold of Widget/held" in output
     assert "warning: the namespace stuck is terminating" in run(
         lab, "restore --from latest --prefix /registry/ -n"
     )
@@ -70,7 +70,7 @@ def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
     revision = shop.get()["metadata"]["resourceVersion"]
     plane.ask("PATCH", shop.path("widgets", "held"), {"metadata": {"finalizers": None}})
     shop.await_gone()
-    command = advised(run(lab, f"restore --revision {revision} --namespace stuck", 2))
+    command = advised_restore(run(lab, f"restore --revision {revision} --namespace stuck", 2))
     assert "2 ConfigMaps, 1 Namespace, 1 ServiceAccount, 1 Widget" in run(lab, f"{command} -n")
 
 
@@ -87,7 +87,7 @@ def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, pla
     shop.delete()
     run(lab, "backup")
     assert "similar names: cafe" in run(lab, "restore --from latest --namespace caffe", 2)
-    command = advised(run(lab, "restore --from latest --namespace cafe", 2))
+    command = advised_restore(run(lab, "restore --from latest --namespace cafe", 2))
 
     default = Shop(plane, "default")
     default.add_service("a", node_port=30080)
@@ -97,11 +97,11 @@ def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, pla
         until(lambda path=path: not plane.exists(path), path)
     shop.create().add("configmaps", "settings", data={"from": "hand"})
     by_hand = shop.identities()
-    said = run(lab, f"{command} -y", 1)
-    assert "the Service default/a has the port 30080 now" in said
-    assert f"the Service default/b has the address {address} now" in said
-    assert "the PersistentVolumeClaim data will be Lost: its volume cafe-data is gone" in said
-    assert "left out: Service/address Service/port Gadget/mill\n" in said
+    output = run(lab, f"{command} -y", 1)
+    assert "the Service default/a has the port 30080 now" in output
+    assert f"the Service default/b has the address {address} now" in output
+    assert "the PersistentVolumeClaim data will be Lost: its volume cafe-data is gone" in output
+    assert "left out: Service/address Service/port Gadget/mill\n" in output
     assert {name: shop.identities()[name] for name in by_hand} == by_hand
     assert (shop.get("services")["items"], plane.exists(shop.path("deployments", "web"))) == ([], True)
 
@@ -128,8 +128,8 @@ def test_the_whole_registry_comes_back_with_warnings(lab, plane):
     plane.ask("DELETE", f"{VOLUMES}/old-data")
     until(lambda: not plane.exists(f"{VOLUMES}/old-data"), "the volume is gone")
 
-    said = run(lab, "restore --from latest --prefix /registry/persistentvolumes/ -n")
-    assert "warning: the PersistentVolume old-data will have no claim" in said
+    output = run(lab, "restore --from latest --prefix /registry/persistentvolumes/ -n")
+    assert "warning: the PersistentVolume old-data will have no claim" in output
     assert "even if they were revoked: ClusterRoleBinding/revoked" in run(
         lab, "restore --from latest --prefix /registry/ -y"
     )
@@ -137,8 +137,8 @@ def test_the_whole_registry_comes_back_with_warnings(lab, plane):
     assert plane.ask("GET", f"{VOLUMES}/old-data")["status"]["phase"] == "Bound"
 
 
-def test_600_objects_with_owners_stay_five_times_of_five_and_after_a_killed_run(lab, plane, record_property):
-    """Two namespaces take turns, so that one is restored while the other is given its 90 s."""
+def test_600_objects_with_owners_survive_five_restores_and_a_killed_one(lab, plane, record_property):
+    """Two namespaces take turns, so that one is restored during the 90 s in which the other must stay unchanged."""
     shops = [Shop(plane, name).create().fill() for name in ("shop", "mall")]
     run(lab, "backup")
     original = {shop.name: shop.identities() for shop in shops}
@@ -149,10 +149,10 @@ def test_600_objects_with_owners_stay_five_times_of_five_and_after_a_killed_run(
         if number == 6:
             assert drive.run(lab, "any", "0", "halfway", *command.split(), program=CUT).code == KILLED
             assert 100 < len(shop.identities()) < len(original[shop.name]) - 100
-        said = run(lab, command)
-        assert "warning: the Job migrate was unfinished" in said
-        assert ("Job seed" in said, "Lost" in said) == (False, False)
-        restored = Restored(shop, original[shop.name], said)
+        output = run(lab, command)
+        assert "warning: the Job migrate was unfinished" in output
+        assert ("Job seed" in output, "Lost" in output) == (False, False)
+        restored = Restored(shop, original[shop.name], output)
         if last:
             record_property(SUMMARY_LINE, f"run {number - 1}: {last.assert_stays()}")
         last = restored
