@@ -24,18 +24,26 @@ LabOf = Callable[..., nodes.Lab]
 
 
 def ssh(
-    lab: nodes.Lab, node: nodes.LabNode, command: str, user: str = "ops", stdin: str = "", *more: str
+    lab: nodes.Lab, node: nodes.LabNode, command: str, user: str = "ops", stdin: str = "", *extra_options: str
 ) -> subprocess.CompletedProcess[str]:
-    options = [*more, "-i", str(lab.key), "-F", "none", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes"]
+    options = [
+        *extra_options,
+        "-i",
+        str(lab.key),
+        "-F",
+        "none",
+        "-oBatchMode=yes",
+        "-oStrictHostKeyChecking=yes",
+    ]
     options += [f"-oUserKnownHostsFile={lab.known_hosts}", "-oConnectTimeout=20"]
     argv = ["ssh", *options, f"{user}@{node.address}", command]
     return subprocess.run(argv, input=stdin, capture_output=True, text=True, timeout=60, check=False)
 
 
-def reaches(one: nodes.LabNode, other: str, within: int = 20) -> bool:
+def reaches(source: nodes.LabNode, address: str, within: int = 20) -> bool:
     """Whether a TCP connection from one node to another's sshd opens, by bash's own /dev/tcp."""
     script = 'timeout "$2" bash -c "exec 3<>/dev/tcp/$1/22" && echo yes || echo no'
-    return execute(one, script, other, str(within)).strip() == "yes"
+    return execute(source, script, address, str(within)).strip() == "yes"
 
 
 @pytest.mark.parametrize("os_name", list(image.SUITES))
@@ -59,9 +67,9 @@ def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
     password = access.give_password(lab3)
     assert ssh(lab3, node, "sudo -n id -u", "admin").returncode != 0
     assert ssh(lab3, node, "sudo -S -p '' id -u", "admin", f"{former}\n").returncode != 0
-    for each in lab3.nodes:
-        assert ssh(lab3, each, "sudo -S -p '' id -u", "admin", f"{password}\n").stdout.strip() == "0"
-        assert execute(each, "ls -A /root") == ".bashrc\n.profile\n.ssh\n"
+    for host in lab3.nodes:
+        assert ssh(lab3, host, "sudo -S -p '' id -u", "admin", f"{password}\n").stdout.strip() == "0"
+        assert execute(host, "ls -A /root") == ".bashrc\n.profile\n.ssh\n"
 
 
 def test_root_logs_in_by_key(lab3: nodes.Lab) -> None:
@@ -73,7 +81,7 @@ def test_root_logs_in_by_key(lab3: nodes.Lab) -> None:
 def neighbour() -> Iterator[Callable[[str], bool]]:
     """Simulate another machine that routes through this one. Yield a function that tells whether it reaches an sshd.
 
-    It is a network namespace. This machine forwards its packets, as one that shares its connection does.
+    It is a network namespace. This machine forwards its packets, as it would if it shared its connection.
     """
     name = f"lab-{os.getpid()}"
     link = f"lab{os.getpid()}"
@@ -110,9 +118,11 @@ def test_no_other_machine_reaches_a_node(lab_factory: LabOf) -> None:
     (node,) = lab.nodes
     with neighbour() as reaches:
         for address in filter(None, (node.address, node.address6)):
-            own = address.rpartition(".")[0] + ".1" if "." in address else address.rpartition("::")[0] + "::1"
+            gateway = (
+                address.rpartition(".")[0] + ".1" if "." in address else address.rpartition("::")[0] + "::1"
+            )
             assert not reaches(address)
-            execute(node, 'ip route add default via "$1"', own)
+            execute(node, 'ip route add default via "$1"', gateway)
             assert reaches(address), "its way is no way, and this test would prove nothing"
         faults.reboot(node)
         assert not any(reaches(address) for address in filter(None, (node.address, node.address6)))
@@ -125,26 +135,26 @@ def test_each_node_has_its_own_host_keys_and_machine_id(lab3: nodes.Lab) -> None
     assert (len(keys), len(ids)) == (3, 3)
 
 
-def test_a_node_lacks_what_the_product_must_not_need(lab3: nodes.Lab) -> None:
-    absent = "for p in python3 curl wget rsync etcd; do command -v $p; done; true"
-    assert execute(lab3.nodes[0], absent) == ""
+def test_a_node_has_no_python_curl_wget_rsync_or_etcd(lab3: nodes.Lab) -> None:
+    find_tools = "for p in python3 curl wget rsync etcd; do command -v $p; done; true"
+    assert execute(lab3.nodes[0], find_tools) == ""
 
 
 def test_cut_separates_only_the_two_named_nodes(lab3: nodes.Lab) -> None:
-    one, two, three = lab3.nodes
-    faults.cut(one, two)
-    assert not reaches(one, two.address, within=3)
-    assert not reaches(two, one.address, within=3)
-    if two.address6:
-        assert not reaches(one, two.address6, within=3)
-    assert reaches(one, three.address)
-    assert reaches(three, two.address)
-    assert ssh(lab3, one, "true").returncode == 0
-    faults.heal(one, two)
-    assert reaches(one, two.address)
-    assert reaches(two, one.address)
-    if two.address6:
-        assert reaches(one, two.address6)
+    n1, n2, n3 = lab3.nodes
+    faults.cut(n1, n2)
+    assert not reaches(n1, n2.address, within=3)
+    assert not reaches(n2, n1.address, within=3)
+    if n2.address6:
+        assert not reaches(n1, n2.address6, within=3)
+    assert reaches(n1, n3.address)
+    assert reaches(n3, n2.address)
+    assert ssh(lab3, n1, "true").returncode == 0
+    faults.heal(n1, n2)
+    assert reaches(n1, n2.address)
+    assert reaches(n2, n1.address)
+    if n2.address6:
+        assert reaches(n1, n2.address6)
 
 
 def power_cycle(node: nodes.LabNode) -> None:
@@ -152,22 +162,24 @@ def power_cycle(node: nodes.LabNode) -> None:
     faults.power_on(node)
 
 
-@pytest.mark.parametrize("how", [faults.reboot, power_cycle])
+@pytest.mark.parametrize("restart", [faults.reboot, power_cycle])
 def test_node_keeps_its_addresses_keys_and_files_across_a_reboot(
-    lab3: nodes.Lab, how: Callable[[nodes.LabNode], None]
+    lab3: nodes.Lab, restart: Callable[[nodes.LabNode], None]
 ) -> None:
     node = lab3.nodes[1]
     write(node, "/var/lib/kept", b"kept")
-    itself = "ip -o addr show dev eth0 scope global | awk '{print $4}'; cat /etc/machine-id /var/lib/kept"
-    before = ssh(lab3, node, itself).stdout
-    born = execute(node, "stat -c %y /proc/1")
-    how(node)
+    show_identity = (
+        "ip -o addr show dev eth0 scope global | awk '{print $4}'; cat /etc/machine-id /var/lib/kept"
+    )
+    before = ssh(lab3, node, show_identity).stdout
+    boot_time = execute(node, "stat -c %y /proc/1")
+    restart(node)
     assert node.address in before
-    assert ssh(lab3, node, itself).stdout == before
-    assert execute(node, "stat -c %y /proc/1") != born
+    assert ssh(lab3, node, show_identity).stdout == before
+    assert execute(node, "stat -c %y /proc/1") != boot_time
 
 
-WAITING = b"""[Service]
+HANGING_UNIT = b"""[Service]
 Type=notify
 ExecStart=/bin/sleep infinity
 TimeoutStartSec=infinity
@@ -177,9 +189,9 @@ WantedBy=multi-user.target
 
 
 def test_reset_works_on_a_powered_off_node(lab3: nodes.Lab) -> None:
-    """Its etcd waits for members that no longer exist, and its boot waits for its etcd."""
+    """The node's boot waits for etcd, which waits for members that no longer exist."""
     node = lab3.nodes[1]
-    write(node, "/etc/systemd/system/etcd.service", WAITING)
+    write(node, "/etc/systemd/system/etcd.service", HANGING_UNIT)
     execute(node, "systemctl enable etcd.service")
     faults.power_off(node)
     faults.reset(lab3)
@@ -189,12 +201,12 @@ def test_reset_works_on_a_powered_off_node(lab3: nodes.Lab) -> None:
 
 def test_a_small_disk_fills_up_and_is_freed(lab_factory: LabOf) -> None:
     node = lab_factory(1, disks={"/var/lib/etcd": 32}).nodes[0]
-    spend = "dd if=/dev/zero of=/var/lib/etcd/more bs=1k count=512"
+    write_file = "dd if=/dev/zero of=/var/lib/etcd/more bs=1k count=512"
     faults.fill(node, "/var/lib/etcd", leave_kb=100)
     with pytest.raises(Failed, match="No space left"):
-        execute(node, spend)
+        execute(node, write_file)
     faults.free(node, "/var/lib/etcd")
-    execute(node, spend)
+    execute(node, write_file)
 
 
 def test_fill_refuses_the_test_machines_own_disk(lab3: nodes.Lab) -> None:
@@ -204,11 +216,11 @@ def test_fill_refuses_the_test_machines_own_disk(lab3: nodes.Lab) -> None:
 
 def test_a_frozen_sshd_accepts_and_says_nothing(lab3: nodes.Lab) -> None:
     """SIGSTOP leaves a port that opens and stays silent, the worst kind of peer."""
-    one, two, _ = lab3.nodes
-    with faults.frozen(one):
-        assert reaches(two, one.address)
-        assert "timed out" in ssh(lab3, one, "true", "ops", "", "-oConnectTimeout=1").stderr
-    assert ssh(lab3, one, "true").returncode == 0
+    n1, n2, _ = lab3.nodes
+    with faults.frozen(n1):
+        assert reaches(n2, n1.address)
+        assert "timed out" in ssh(lab3, n1, "true", "ops", "", "-oConnectTimeout=1").stderr
+    assert ssh(lab3, n1, "true").returncode == 0
 
 
 def test_a_jump_host_reaches_the_nodes(lab_factory: LabOf) -> None:
@@ -273,17 +285,17 @@ def test_up_is_idempotent_and_refuses_another_shape(
         files = {path.name: path.stat().st_mode & 0o777 for path in (first.state, first.key, first.password)}
         assert files == {name: 0o700, "id_ed25519": 0o600, "password": 0o600}
         faults.power_off(first.nodes[0])
-        said: list[str] = []
-        assert nodes.up(name, shape, tmp_path, say=said.append) == first
-        assert "already exists" in said[-1]
-        assert str(first.password) in said[-1]
+        messages: list[str] = []
+        assert nodes.up(name, shape, tmp_path, say=messages.append) == first
+        assert "already exists" in messages[-1]
+        assert str(first.password) in messages[-1]
         assert ssh(first, first.nodes[0], "true").returncode == 0
         with pytest.raises(Refused, match="already exists, with 1 debian12 nodes"):
             nodes.up(name, nodes.Shape(nodes=2, owner=owners.me()), tmp_path)
         assert name in {lab.name for lab in nodes.list_labs()}
         first.password.unlink()  # as in a lab of an earlier release
-        nodes.up(name, shape, tmp_path, say=said.append)
-        assert f"`lab.down --name {name}`, then `lab.up --name {name}`" in said[-1]
+        nodes.up(name, shape, tmp_path, say=messages.append)
+        assert f"`lab.down --name {name}`, then `lab.up --name {name}`" in messages[-1]
     finally:
         assert nodes.down(name, state=tmp_path)
     assert nodes.find(name, tmp_path) is None

@@ -17,22 +17,22 @@ from etcdctl_remote.lab.releases import need_go
 
 MODULE = "go.etcd.io/etcd/server/v3"
 SCRIPT = Path(__file__).parents[3] / "scripts/versions.py"
-NAME = 'fs.StringVar(&cfg.Name, "name", cfg.Name, "Name of this member.")\n'
-OLD = 'fs.BoolVar(&cfg.Old, "old", false, "Goes away.")\n'
-NEW = (
+NAME_FLAG = 'fs.StringVar(&cfg.Name, "name", cfg.Name, "Name of this member.")\n'
+OLD_FLAG = 'fs.BoolVar(&cfg.Old, "old", false, "Goes away.")\n'
+NEW_FLAG_AND_GATE = (
     'fs.Var(\n\tflags.NewURLs("", ""),\n\t"new-urls",\n\t"Arrives.",\n)\nFast featuregate.Feature = "Fast"\n'
 )
 
 
-def report(folder: Path, sources: dict[str, str]) -> str:
+def run_versions_script(folder: Path, sources: dict[str, str]) -> str:
     """Publish releases with these definitions of flags, and run the script."""
-    place = folder / "proxy" / MODULE / "@v"
-    place.mkdir(parents=True)
-    (place / "list").write_text("".join(f"v{version}\n" for version in sources))
+    module_folder = folder / "proxy" / MODULE / "@v"
+    module_folder.mkdir(parents=True)
+    (module_folder / "list").write_text("".join(f"v{version}\n" for version in sources))
     for version, source in sources.items():
-        (place / f"v{version}.info").write_text(json.dumps({"Version": f"v{version}"}))
-        (place / f"v{version}.mod").write_text(f"module {MODULE}\n")
-        with zipfile.ZipFile(place / f"v{version}.zip", "w") as archive:
+        (module_folder / f"v{version}.info").write_text(json.dumps({"Version": f"v{version}"}))
+        (module_folder / f"v{version}.mod").write_text(f"module {MODULE}\n")
+        with zipfile.ZipFile(module_folder / f"v{version}.zip", "w") as archive:
             archive.writestr(f"{MODULE}@v{version}/embed/config.go", source)
     go = {"GOPROXY": (folder / "proxy").as_uri(), "GOSUMDB": "off", "GOMODCACHE": str(folder / "cache")}
     env = os.environ | go | {"GOFLAGS": "-modcacherw"}
@@ -46,10 +46,19 @@ def test_new_releases_are_listed_with_the_flags_that_changed(tmp_path: Path) -> 
         need_go()
     except Failed as error:
         pytest.skip(error.message)
-    known = versions.newest()
-    patch = f"{known.line}.{known.patch + 1}"
-    minor = f"3.{known.minor + 1}.0-rc.0"
-    assert "no release has appeared" in report(tmp_path / "quiet", {str(known): NAME})
-    said = report(tmp_path / "news", {str(known): NAME + OLD, patch: NAME + OLD, minor: NAME + NEW})
-    assert f"{patch}\n  added since {known}: no flag\n  removed since {known}: no flag\n" in said
-    assert f"{minor}\n  added since {known}: --new-urls, gate Fast\n  removed since {known}: --old\n" in said
+    newest = versions.newest()
+    patch = f"{newest.line}.{newest.patch + 1}"
+    minor = f"3.{newest.minor + 1}.0-rc.0"
+    assert "no release has appeared" in run_versions_script(tmp_path / "quiet", {str(newest): NAME_FLAG})
+    output = run_versions_script(
+        tmp_path / "news",
+        {
+            str(newest): NAME_FLAG + OLD_FLAG,
+            patch: NAME_FLAG + OLD_FLAG,
+            minor: NAME_FLAG + NEW_FLAG_AND_GATE,
+        },
+    )
+    assert f"{patch}\n  added since {newest}: no flag\n  removed since {newest}: no flag\n" in output
+    assert (
+        f"{minor}\n  added since {newest}: --new-urls, gate Fast\n  removed since {newest}: --old\n" in output
+    )

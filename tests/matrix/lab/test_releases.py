@@ -28,7 +28,7 @@ def test_a_release_has_the_official_layout(version: str, release: Callable[[str]
     assert f"{digest}  {archive.name}" in (archive.parent / "SHA256SUMS").read_text(encoding="ascii")
 
 
-def test_the_same_programs_make_the_same_bytes(tmp_path: Path) -> None:
+def test_packing_the_same_programs_gives_an_identical_archive(tmp_path: Path) -> None:
     sums = []
     for number in ("1", "2"):
         tree = tmp_path / number / "tree"
