@@ -1,4 +1,4 @@
-"""The shortest life that shows each fault which longer ones have found."""
+"""For each fault that a long life has found, the shortest life that reproduces it. See `tests/lives/`."""
 
 from __future__ import annotations
 
