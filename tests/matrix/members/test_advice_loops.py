@@ -19,22 +19,22 @@ from tests.lab.fixture_types import NEWEST, Release
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-CLOSE = 'iptables -w -I INPUT -s "$1" -p tcp --dport 2380 -j DROP'
+BLOCK_PEER = 'iptables -w -I INPUT -s "$1" -p tcp --dport 2380 -j DROP'
 
 
 @pytest.fixture(scope="module")
 def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """Return a cluster of three members, and a spare host."""
-    found = lab_for_module(Shape(4), NEWEST)
-    drive.name_only(found, "n1", "n2", "n3")
-    drive.edit(found, settings=f'{{quota-backend-bytes: "{full_database.QUOTA}000000"}}')
-    drive.shorten_connect_timeout(found)
-    drive.deploy(found)
-    drive.put(found.node("n1"), "precious", "kept")
-    return found
+    lab = lab_for_module(Shape(4), NEWEST)
+    drive.name_only(lab, "n1", "n2", "n3")
+    drive.edit(lab, settings=f'{{quota-backend-bytes: "{full_database.QUOTA}000000"}}')
+    drive.shorten_connect_timeout(lab)
+    drive.deploy(lab)
+    drive.put(lab.node("n1"), "precious", "kept")
+    return lab
 
 
-def kept(*nodes: LabNode) -> None:
+def assert_data_kept(*nodes: LabNode) -> None:
     """Assert that these nodes have the written key, and the same data."""
     assert {drive.get(node, "precious") for node in nodes} == {"kept"}
     invariants.assert_consistent(list(nodes))
@@ -43,15 +43,15 @@ def kept(*nodes: LabNode) -> None:
 def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Release) -> None:
     release(NEWEST)
     leader = drive.document(lab, "status")["leader"]
-    one, other = (node for node in lab.nodes[:3] if node.name != leader)
-    execute(one, CLOSE, other.address)
-    execute(other, CLOSE, one.address)
+    first, second = (node for node in lab.nodes[:3] if node.name != leader)
+    execute(first, BLOCK_PEER, second.address)
+    execute(second, BLOCK_PEER, first.address)
     assert drive.document(lab, "status")["tolerates"] == 0
-    asked = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
-    assert asked.code == 4
-    assert "has no link to" in asked.json()["refusals"][0]
-    done = follow_advice.follow(lab)
-    assert [command.partition(" -s")[0] for command in done] == ["sudo iptables -I INPUT"] * 2
+    may_restart = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
+    assert may_restart.code == 4
+    assert "has no link to" in may_restart.json()["refusals"][0]
+    commands = follow_advice.follow(lab)
+    assert [command.partition(" -s")[0] for command in commands] == ["sudo iptables -I INPUT"] * 2
     assert drive.document(lab, "status")["tolerates"] == 1
 
 
@@ -69,37 +69,37 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
     ]
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     drive.assert_converged(lab)
-    kept(*lab.nodes[:3])
+    assert_data_kept(*lab.nodes[:3])
 
 
 def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Release) -> None:
     release(NEWEST)
     faults.power_off(lab.node("n3"))
-    way = "`replace-node --name n3 --with n4`"
+    advice = "`replace-node --name n3 --with n4`"
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     for task in ("plan", "deploy", "add-node"):
         done = drive.run(lab, task, *(() if task == "plan" else ("-y",)))
-        drive.assert_line(done, "→ ", way)
+        drive.assert_line(done, "→ ", advice)
     drive.name_only(lab, "n1", "n2", "n4")
-    assert way in drive.document(lab, "status")["advice"][0]
-    assert follow_advice.follow(lab) == [way.strip("`")]
-    kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))
+    assert advice in drive.document(lab, "status")["advice"][0]
+    assert follow_advice.follow(lab) == [advice.strip("`")]
+    assert_data_kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))
 
 
 def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Release, tmp_path: Path) -> None:
     release(NEWEST)
-    one, other, gone = (
+    first, second, gone = (
         lab.node(row["node"]) for row in drive.document(lab, "members")["members"] if row["node"]
     )
-    ask = database_load.GatewayClient(one, database_load.trusted(one, tmp_path))
+    client = database_load.GatewayClient(first, database_load.trusted(first, tmp_path))
     faults.power_off(gone)
-    full_database.overfill(ask, "again", 1)
+    full_database.overfill(client, "again", 1)
     refused = drive.run(lab, "alarms.resolve", "-y")
     assert refused.code == 4
     drive.assert_line(refused, "→ ", f"`remove-node --name {gone.name}`); then run `alarms.resolve`")
-    agreed = ("-y", "--confirm", lab.name)
-    drive.must(lab, "remove-node", "--name", gone.name, *agreed)
-    drive.must(lab, "alarms.resolve", *agreed)
-    drive.put(other, "after", "all")
-    kept(one, other)
+    consent = ("-y", "--confirm", lab.name)
+    drive.must(lab, "remove-node", "--name", gone.name, *consent)
+    drive.must(lab, "alarms.resolve", *consent)
+    drive.put(second, "after", "all")
+    assert_data_kept(first, second)
     assert drive.document(lab, "alarms")["alarms"] == []

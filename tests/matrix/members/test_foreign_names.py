@@ -12,13 +12,13 @@ from tests.lab.fixture_types import LabFactory
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-NAME = "x\nExecStartPre=+/usr/bin/true\nSyslogIdentifier"
+HOSTILE_NAME = "x\nExecStartPre=+/usr/bin/true\nSyslogIdentifier"
 """etcd accepts any text as a name. In a member list an address follows it, so systemd would accept all these lines."""
 PORT = 2390
 
 # $1 is the node's address, $2 the other members as `NAME=URL`, and $3 the final name. etcd demands a plain name at the
 # first start, but a member with data may take any name.
-STRANGER = rf"""
+START_STRANGER = rf"""
 cd /etc/etcd/pki/current
 again() {{ n=0; until "$@" >/tmp/said 2>&1; do n=$((n+1)); [ $n -lt 60 ] || {{ cat /tmp/said; exit 1; }}; sleep 0.5; done; }}
 start() {{
@@ -38,22 +38,24 @@ systemctl stop stranger
 start "$3"
 """
 
-NOWHERE = """n=0; until etcdctl.sh member add y --peer-urls='https://a"$(id)b;c:2380' >/dev/null
+ADD_HOSTILE_URL = """n=0; until etcdctl.sh member add y --peer-urls='https://a"$(id)b;c:2380' >/dev/null
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 """etcd also accepts such a text as an address."""
 
 
-def joins(lab: Lab, node: LabNode) -> str:
+def start_stranger(lab: Lab, node: LabNode) -> str:
     """Run a member that is not in the inventory on a node, with that node's certificates. Return its ID in hex."""
-    others = ",".join(f"{each.name}=https://{each.address}:2380" for each in lab.nodes)
-    execute(node, STRANGER, node.address, others, NAME)
+    others = ",".join(f"{peer.name}=https://{peer.address}:2380" for peer in lab.nodes)
+    execute(node, START_STRANGER, node.address, others, HOSTILE_NAME)
     (member,) = (
-        each for each in invariants.ask_member(node, "member", "list")["members"] if each["name"] == NAME
+        peer
+        for peer in invariants.ask_member(node, "member", "list")["members"]
+        if peer["name"] == HOSTILE_NAME
     )
     return f"{member['ID']:x}"
 
 
-def lines(node: LabNode) -> list[str]:
+def unit_lines(node: LabNode) -> list[str]:
     """Read a node's unit, without the line that has the member list."""
     text = execute(node, 'cat "$1"', Layout.UNIT).splitlines()
     return [line for line in text if "--initial-cluster=" not in line]
@@ -62,26 +64,28 @@ def lines(node: LabNode) -> list[str]:
 def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: LabFactory) -> None:
     lab = lab_factory(4)
     drive.deploy(lab)
-    stay = lab.nodes[:3]
+    staying = lab.nodes[:3]
     inventory = lab.inventory.read_bytes()
-    before = [lines(node) for node in stay]
-    id = joins(lab, lab.node("n1"))
+    before = [unit_lines(node) for node in staying]
+    stranger_id = start_stranger(lab, lab.node("n1"))
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
-    assert (ghost["id"], ghost["name"]) == (id, id)
-    assert f"`remove-node --name {id}`" in ghost["fix"]
+    assert (ghost["id"], ghost["name"]) == (stranger_id, stranger_id)
+    assert f"`remove-node --name {stranger_id}`" in ghost["fix"]
     for words in (("remove-node", "--name", "n4"), ("add-node",), ("replace-node", "--name", "n4")):
         drive.must(lab, *words, "-y", "--confirm", lab.name)
         lab.inventory.write_bytes(inventory)
-        assert [lines(node) for node in stay] == before
-        assert f"{id}=https://{stay[0].address}:{PORT}" in execute(stay[1], 'cat "$1"', Layout.UNIT)
-    drive.must(lab, "remove-node", "-y", "--name", id)
-    assert invariants.member_list(stay[1]) == {
+        assert [unit_lines(node) for node in staying] == before
+        assert f"{stranger_id}=https://{staying[0].address}:{PORT}" in execute(
+            staying[1], 'cat "$1"', Layout.UNIT
+        )
+    drive.must(lab, "remove-node", "-y", "--name", stranger_id)
+    assert invariants.member_list(staying[1]) == {
         node.name: f"https://{node.address}:2380" for node in lab.nodes
     }
-    assert [lines(node) for node in stay] == before
-    execute(stay[0], "systemctl stop stranger; rm -r /var/lib/etcd/stranger")
+    assert [unit_lines(node) for node in staying] == before
+    execute(staying[0], "systemctl stop stranger; rm -r /var/lib/etcd/stranger")
     drive.assert_converged(lab)
-    execute(stay[0], NOWHERE)
+    execute(staying[0], ADD_HOSTILE_URL)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     done = drive.run(lab, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)
     assert done.code == 4, done

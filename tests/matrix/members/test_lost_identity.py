@@ -1,4 +1,4 @@
-"""A member runs without its identity file: for example, a new host rebooted between `member add` and its writing."""
+"""A member runs without its identity file, as after a reboot between `member add` and the writing of that file."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 IDENTITY = "/etc/etcd/identity"
 
 
-def _added_without_identity(lab, *words) -> str:
+def _add_without_identity(lab, *words) -> str:
     """Kill the task after `member add`, and delete the identity file, as a reboot would. Return its content."""
     fourth = lab.node("n4")
     named(lab, "n4")
-    added = f"add n4 (https://{fourth.address}:2380) to the member list as a learner"
-    assert drive.run(lab, "all", added, "after", *words, program=CUT).code == KILLED
+    step = f"add n4 (https://{fourth.address}:2380) to the member list as a learner"
+    assert drive.run(lab, "all", step, "after", *words, program=CUT).code == KILLED
     return execute(fourth, f"cat {IDENTITY}; rm {IDENTITY}")
 
 
@@ -36,7 +36,7 @@ def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_f
     words = (*task.split(), "-y")
     only_base(lab)
     drive.deploy(lab)
-    recorded = _added_without_identity(lab, *words)
+    recorded = _add_without_identity(lab, *words)
     execute(fourth, "systemctl start etcd")
 
     drive.must(lab, *words)
@@ -49,7 +49,7 @@ def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_fa
     fourth = lab.node("n4")
     only_base(lab)
     deploy_with_short_log(lab)
-    recorded = _added_without_identity(lab, "add-node", "-y")
+    recorded = _add_without_identity(lab, "add-node", "-y")
     with without_snapshot(fourth):
         execute(fourth, "systemctl start --no-block etcd")
         until(lambda: execute(fourth, LOG_MADE))
@@ -66,9 +66,9 @@ def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_fa
 
 def test_deploy_writes_the_lost_identity_of_a_voter_without_a_restart(lab3):
     third = lab3.node("n3")
-    pid = "systemctl show -P MainPID etcd"
+    show_pid = "systemctl show -P MainPID etcd"
     drive.deploy(lab3)
-    before = execute(third, f"{pid}; cat {IDENTITY}; rm {IDENTITY}")
+    before = execute(third, f"{show_pid}; cat {IDENTITY}; rm {IDENTITY}")
     drive.deploy(lab3)
-    assert execute(third, f"{pid}; cat {IDENTITY}") == before
+    assert execute(third, f"{show_pid}; cat {IDENTITY}") == before
     drive.assert_converged(lab3)

@@ -30,69 +30,71 @@ from tests.reporting import SUMMARY_LINE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-NEAR = {"n1": "2", "n2": "21", "n3": "22"}
+LAST_OCTETS = {"n1": "2", "n2": "21", "n3": "22"}
 """The last octet of the second address that these nodes get."""
-ADD = 'ip addr show to "$1" | grep -q . || ip addr add "$1/24" dev eth0'
+ADD_ADDRESS = 'ip addr show to "$1" | grep -q . || ip addr add "$1/24" dev eth0'
 WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 
 
-def near(node: LabNode) -> str:
+def member_address(node: LabNode) -> str:
     """Return the address that a node has in the member list."""
-    last = NEAR.get(node.name)
+    last = LAST_OCTETS.get(node.name)
     return f"{node.address.rpartition('.')[0]}.{last}" if last else node.address
 
 
 @pytest.fixture(scope="module")
 def lab(lab_for_module: Callable[[labs.Shape, str], Lab]) -> Iterator[Lab]:
     """Yield five nodes, some of which have one address for etcd and another for SSH."""
-    found = lab_for_module(labs.Shape(5), NEWEST)
-    for node in found.nodes:
-        if node.name in NEAR:
-            execute(node, ADD, near(node))
-    hosts = {node.name: node.address for node in found.nodes}
-    text = found.inventory.read_text("utf-8")
-    for node in found.nodes:
-        line = f"{{host: {hosts[node.name]}, address: {near(node)}, names: [{hosts[node.name]}]}}  # {node.name}'s"
+    lab = lab_for_module(labs.Shape(5), NEWEST)
+    for node in lab.nodes:
+        if node.name in LAST_OCTETS:
+            execute(node, ADD_ADDRESS, member_address(node))
+    hosts = {node.name: node.address for node in lab.nodes}
+    text = lab.inventory.read_text("utf-8")
+    for node in lab.nodes:
+        line = f"{{host: {hosts[node.name]}, address: {member_address(node)}, names: [{hosts[node.name]}]}}  # {node.name}'s"
         text = re.sub(rf"^  {node.name}: .*$", f"  {node.name}: {line}", text, flags=re.M)
-    (found.state / "all.yaml").write_text(text, "utf-8")
-    yield replace(found, nodes=tuple(replace(node, address=near(node)) for node in found.nodes))
-    for node in found.nodes:
-        if node.name in NEAR:
-            execute(node, 'ip addr del "$1/24" dev eth0', near(node))
+    (lab.state / "all.yaml").write_text(text, "utf-8")
+    yield replace(lab, nodes=tuple(replace(node, address=member_address(node)) for node in lab.nodes))
+    for node in lab.nodes:
+        if node.name in LAST_OCTETS:
+            execute(node, 'ip addr del "$1/24" dev eth0', member_address(node))
 
 
-def inventory(lab: Lab, *names: str) -> None:
+def write_inventory(lab: Lab, *names: str) -> None:
     """Write an inventory with only these nodes, copied from the full one."""
     lines = (lab.state / "all.yaml").read_text("utf-8").splitlines()
-    kept = [line for line in lines if not (found := re.match(r"  (n\d): ", line)) or found[1] in names]
+    kept = [line for line in lines if not (match := re.match(r"  (n\d): ", line)) or match[1] in names]
     lab.inventory.write_text("\n".join(kept) + "\n", "utf-8")
 
 
-def ensure(lab: Lab, *names: str) -> None:
+def ensure_members(lab: Lab, *names: str) -> None:
     """Bring the cluster to these members, each with its data."""
-    present = [node for node in lab.nodes if _serves(node)]
-    if not present:
-        inventory(lab, *names)
+    serving = [node for node in lab.nodes if _serves(node)]
+    if not serving:
+        write_inventory(lab, *names)
         drive.deploy(lab)
         return
-    here = set(invariants.member_list(present[0]))
-    inventory(lab, *sorted(here | set(names)))
-    if set(names) - here:
+    members = set(invariants.member_list(serving[0]))
+    write_inventory(lab, *sorted(members | set(names)))
+    if set(names) - members:
         drive.must(lab, "add-node", "-y")
-    for name in sorted(here - set(names)):
+    for name in sorted(members - set(names)):
         drive.must(lab, "remove-node", "-y", "--name", name, "--confirm", lab.name)
 
 
 def _serves(node: LabNode) -> bool:
-    found = execute(node, "etcdctl.sh --command-timeout=2s endpoint health >/dev/null 2>&1 && echo yes; true")
-    return found.strip() == "yes"
+    output = execute(
+        node, "etcdctl.sh --command-timeout=2s endpoint health >/dev/null 2>&1 && echo yes; true"
+    )
+    return output.strip() == "yes"
 
 
-def are(lab: Lab, *names: str) -> None:
+def assert_members(lab: Lab, *names: str) -> None:
     """Assert that every member lists exactly these voters, that all have the same data, and that nothing is left to do."""
     nodes = [lab.node(name) for name in names]
     for node in nodes:
-        assert invariants.member_list(node) == {each.name: f"https://{each.address}:2380" for each in nodes}
+        assert invariants.member_list(node) == {peer.name: f"https://{peer.address}:2380" for peer in nodes}
     invariants.assert_consistent(nodes)
     drive.assert_converged(lab)
     assert f"{names[0]}'s" in lab.inventory.read_text("utf-8")
@@ -104,18 +106,18 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     lab: Lab, release: Release, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
     release(NEWEST)
-    inventory(lab, "n1")
+    write_inventory(lab, "n1")
     drive.deploy(lab)
     done = drive.run(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     assert done.code == 2, done
     drive.assert_line(done, "n1 is the only node")
     clients.equip(lab, tmp_path)
     first = drive.pids(lab)["n1"]
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as seen:
-        inventory(lab, "n1", "n2", "n3")
+    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+        write_inventory(lab, "n1", "n2", "n3")
         drive.assert_line(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
         drive.must(lab, "add-node", "-y")
-        inventory(lab, "n1", "n2", "n3", "n4", "n5")
+        write_inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
         before = drive.pids(lab)
         assert before["n1"] == first
@@ -126,24 +128,24 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
         drive.must(lab, "remove-node", "-y", "--name", "n4")
     after = drive.pids(lab)
     assert after == {**before, "n1": 0, "n4": 0}
-    are(lab, "n2", "n3", "n5")
-    record_property(SUMMARY_LINE, f"1 → 3 → 5 → 3 members: {clients.summary(seen)}")
-    assert invariants.assert_writes_kept(lab.node("n3"), seen) > 100
-    assert all(client.failed == [] for client in seen.values())
-    gone = execute(
+    assert_members(lab, "n2", "n3", "n5")
+    record_property(SUMMARY_LINE, f"1 → 3 → 5 → 3 members: {clients.summary(writes)}")
+    assert invariants.assert_writes_kept(lab.node("n3"), writes) > 100
+    assert all(client.failed == [] for client in writes.values())
+    remains = execute(
         lab.node("n1"), "ls -d /var/lib/etcd.*; systemctl is-enabled etcd 2>&1; ls /etc/etcd 2>&1; true"
     )
-    assert re.match(r"/var/lib/etcd\.\d{8}T\d{6}\n", gone)
+    assert re.match(r"/var/lib/etcd\.\d{8}T\d{6}\n", remains)
     assert "/etc/systemd/system/etcd.service" not in execute(
         lab.node("n1"), "ls /etc/systemd/system/etcd.service 2>/dev/null; true"
     )
 
 
 def test_bad_input_changes_nothing(lab: Lab) -> None:
-    ensure(lab, "n2", "n3", "n5")
+    ensure_members(lab, "n2", "n3", "n5")
     with drive.untouched(lab, "/var/lib/etcd"):
         text = lab.inventory.read_bytes()
-        for words, code, said in (
+        for words, code, message in (
             (("remove-node", "-y", "--name", "n9"), 2, "no node or member is named n9"),
             (("remove-node", "-y"), 2, "--name is missing"),
             (("remove-node", "-y", "--name", "n2"), 2, "--confirm"),
@@ -154,30 +156,34 @@ def test_bad_input_changes_nothing(lab: Lab) -> None:
             (("replace-node", "-y", "--name", "n9", "--with", "n3"), 2, "no node or member is named n9"),
             (("move-leader", "-y", "--to", "n1"), 2, "not in inventory.yaml"),
             (("promote", "-y", "--name", "n1"), 2, "not in inventory.yaml"),
-            (("readdress", "-y", "--name", "n2", "--address", near_of(lab, "n3")), 2, "is the address of n3"),
+            (
+                ("readdress", "-y", "--name", "n2", "--address", address_of(lab, "n3")),
+                2,
+                "is the address of n3",
+            ),
             (("readdress", "-y", "--name", "n2", "--address", "192.0.2.7"), 4, "does not have the address"),
         ):
             done = drive.run(lab, *words)
-            assert (done.code, said in done.err) == (code, True), f"{words}\n{done}"
+            assert (done.code, message in done.err) == (code, True), f"{words}\n{done}"
         assert lab.inventory.read_bytes() == text
-        inventory(lab, "n2", "n3", "n4")
-        taken = lab.inventory.read_text("utf-8").replace(
-            f"address: {near_of(lab, 'n4')},", f"address: {near_of(lab, 'n5')},"
+        write_inventory(lab, "n2", "n3", "n4")
+        duplicate_address = lab.inventory.read_text("utf-8").replace(
+            f"address: {address_of(lab, 'n4')},", f"address: {address_of(lab, 'n5')},"
         )
-        lab.inventory.write_text(taken, "utf-8")
+        lab.inventory.write_text(duplicate_address, "utf-8")
         done = drive.run(lab, "add-node", "-y", "--name", "n4")
         assert (done.code, "(n5), not of n4; nothing was changed" in done.err) == (4, True), done
         lab.inventory.write_bytes(text)
 
 
-def near_of(lab: Lab, name: str) -> str:
-    """Return the address that a node of the module's lab has in the member list."""
+def address_of(lab: Lab, name: str) -> str:
+    """Return the address that a node of the `lab` fixture has in the member list."""
     return lab.node(name).address
 
 
 def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
-    ensure(lab, "n2", "n3", "n5")
-    inventory(lab, "n2", "n3", "n4", "n5")
+    ensure_members(lab, "n2", "n3", "n5")
+    write_inventory(lab, "n2", "n3", "n4", "n5")
     url = f"https://{lab.node('n4').address}:2380"
     step = f"add n4 ({url}) to the member list as a learner"
     done = drive.run(lab, "all", step, "after", "add-node", "-y", program=CUT)
@@ -192,85 +198,85 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
     drive.must(lab, "add-node", "-y")
-    are(lab, "n2", "n3", "n4", "n5")
+    assert_members(lab, "n2", "n3", "n4", "n5")
     assert drive.leftovers(lab) == []
 
 
 def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path) -> None:
-    ensure(lab, "n2", "n3", "n4", "n5")
+    ensure_members(lab, "n2", "n3", "n4", "n5")
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (tmp_path / name).write_text(execute(lab.node("n4"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
     serial = x509.load_pem_x509_certificate((tmp_path / "etcdctl.crt").read_bytes()).serial_number
     done = drive.must(lab, "remove-node", "-y", "--name", "n4")
     drive.assert_line(done, f"{serial:x}", "certs.revoke")
-    stay = replace(lab, nodes=tuple(lab.node(name) for name in ("n2", "n3", "n5")))
+    remaining = replace(lab, nodes=tuple(lab.node(name) for name in ("n2", "n3", "n5")))
     words = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/etcdctl.crt --key={tmp_path}/etcdctl.key"
     line = f"etcdctl --endpoints= {words} get probe"
-    assert members_accept(stay, programs(NEWEST), line) == {True}
+    assert members_accept(remaining, programs(NEWEST), line) == {True}
     drive.must(lab, "certs.revoke", "-y", "--serial", f"{serial:x}")
-    assert members_accept(stay, programs(NEWEST), line) == {False}
-    are(lab, "n2", "n3", "n5")
+    assert members_accept(remaining, programs(NEWEST), line) == {False}
+    assert_members(lab, "n2", "n3", "n5")
 
 
-GHOST = """n=0; until etcdctl.sh member add ghost --peer-urls=https://192.0.2.9:2380 >/dev/null
+ADD_GHOST = """n=0; until etcdctl.sh member add ghost --peer-urls=https://192.0.2.9:2380 >/dev/null
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 """Retries, because etcd adds no member until all have been connected for five seconds."""
 
 
 def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
-    ensure(lab, "n1", "n2", "n3", "n5")
-    execute(lab.node("n2"), GHOST)
+    ensure_members(lab, "n1", "n2", "n3", "n5")
+    execute(lab.node("n2"), ADD_GHOST)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     name = f"{int(ghost['id'], 16):x}"
     assert f"`remove-node --name {name}`" in ghost["fix"]
     drive.must(lab, "remove-node", "-y", "--name", name)
-    are(lab, "n1", "n2", "n3", "n5")
+    assert_members(lab, "n1", "n2", "n3", "n5")
     faults.power_off(lab.node("n5"))
     done = drive.must(lab, "remove-node", "-y", "--name", "n5", "--confirm", lab.name)
     drive.assert_line(done, "n5 is unreachable, so its etcd and its data stay")
-    are(lab, "n1", "n2", "n3")
+    assert_members(lab, "n1", "n2", "n3")
     faults.power_on(lab.node("n5"))
-    inventory(lab, "n1", "n2", "n3", "n5")
+    write_inventory(lab, "n1", "n2", "n3", "n5")
     drive.assert_line(drive.fails(lab, 4), "n5:", "`replace-node --name n5`")
     drive.must(lab, "replace-node", "-y", "--name", "n5")
-    are(lab, "n1", "n2", "n3", "n5")
+    assert_members(lab, "n1", "n2", "n3", "n5")
 
 
 def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp_path: Path) -> None:
-    ensure(lab, "n2", "n3", "n5")
+    ensure_members(lab, "n2", "n3", "n5")
     drive.must(lab, "move-leader", "-y", "--to", "n3")
-    corrupt(lab, tmp_path, "0")
+    raise_corrupt_alarm(lab, tmp_path, "0")
     drive.assert_line(
         drive.run(lab, "restart", "-y", "--node", "n2"), "does not name the faulty one: see `alarms`"
     )
     assert "`alarms.resolve`" in drive.must(lab, "status").out
     drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "n2, n3, n5 hold the same")
     ids = {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
-    corrupt(lab, tmp_path, str(int(ids["n3"], 16)))
+    raise_corrupt_alarm(lab, tmp_path, str(int(ids["n3"], 16)))
     drive.assert_line(drive.run(lab, "restart", "-y", "--node", "n2"), "n3 raised the alarm CORRUPT")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     assert "the member was removed, but its alarm is still active" in drive.must(lab, "status").out
     drive.must(lab, "alarms.resolve", "-y")
-    are(lab, "n2", "n3", "n5")
+    assert_members(lab, "n2", "n3", "n5")
 
 
-def corrupt(lab: Lab, folder: Path, member: str) -> None:
+def raise_corrupt_alarm(lab: Lab, folder: Path, member: str) -> None:
     """Raise a CORRUPT alarm for a member, or for an unknown one with 0. This uses the API, because etcdctl cannot do it."""
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (folder / name).write_text(execute(lab.node("n2"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
     context.load_cert_chain(folder / "etcdctl.crt", folder / "etcdctl.key")
-    asked = json.dumps({"action": "ACTIVATE", "memberID": member, "alarm": "CORRUPT"}).encode()
-    url = f"https://{near_of(lab, 'n2')}:2379/v3/maintenance/alarm"
-    with urllib.request.urlopen(url, asked, timeout=10, context=context) as answer:
+    request = json.dumps({"action": "ACTIVATE", "memberID": member, "alarm": "CORRUPT"}).encode()
+    url = f"https://{address_of(lab, 'n2')}:2379/v3/maintenance/alarm"
+    with urllib.request.urlopen(url, request, timeout=10, context=context) as answer:
         assert b"CORRUPT" in answer.read()
 
 
 def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path: Path) -> None:
-    ensure(lab, "n2", "n3", "n5")
+    ensure_members(lab, "n2", "n3", "n5")
     replace_node = ("replace-node", "-y", "--confirm", lab.name, "--name")
     clients.equip(lab, tmp_path, "n5")
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as seen:
+    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
         execute(lab.node("n3"), WIPE)
         drive.assert_line(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
         former = invariants.member_list(lab.node("n2"))
@@ -280,48 +286,48 @@ def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path
             lab.node("n2"),
             "systemctl stop etcd; systemctl stop ssh ssh.socket 2>/dev/null; systemctl stop ssh",
         )
-        inventory(lab, "n1", "n2", "n3", "n5")
+        write_inventory(lab, "n1", "n2", "n3", "n5")
         done = drive.must(lab, *replace_node, "n2", "--with", "n1")
         drive.assert_line(done, "n2 is unreachable, so its etcd and its data stay")
         execute(lab.node("n3"), WIPE)
-        inventory(lab, "n1", "n3", "n4", "n5")
+        write_inventory(lab, "n1", "n3", "n4", "n5")
         drive.must(lab, *replace_node, "n3", "--with", "n4")
     execute(lab.node("n2"), "systemctl start ssh; systemctl disable -q etcd")
-    are(lab, "n1", "n4", "n5")
-    assert invariants.assert_writes_kept(lab.node("n1"), seen) > 100
+    assert_members(lab, "n1", "n4", "n5")
+    assert invariants.assert_writes_kept(lab.node("n1"), writes) > 100
 
 
 def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
-    ensure(lab, "n1", "n3", "n5")
+    ensure_members(lab, "n1", "n3", "n5")
     node = lab.node("n3")
     new = node.address.rpartition(".")[0] + ".220"
-    execute(node, ADD, new)
+    execute(node, ADD_ADDRESS, new)
     before = lab.inventory.read_text("utf-8")
     clients.equip(lab, tmp_path, "n5")
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as seen:
+    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
         drive.must(lab, "readdress", "-y", "--name", "n3", "--address", new)
     assert lab.inventory.read_text("utf-8") == before.replace(f"address: {node.address},", f"address: {new},")
     drive.assert_converged(lab)
     assert invariants.member_list(lab.node("n1"))["n3"] == f"https://{new}:2380"
-    assert invariants.assert_writes_kept(lab.node("n1"), seen) > 50
+    assert invariants.assert_writes_kept(lab.node("n1"), writes) > 50
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", node.address)
     execute(node, 'ip addr del "$1/24" dev eth0', new)
-    are(lab, "n1", "n3", "n5")
+    assert_members(lab, "n1", "n3", "n5")
 
 
-BIG = """for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30; do
+WRITE_BIG_KEYS = """for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30; do
 head -c 1000000 /dev/urandom | base64 -w0 | head -c 1300000 | etcdctl.sh put "big/$n" >/dev/null || exit; done"""
 
 
 def test_add_node_reports_the_database_transfer_progress(lab: Lab) -> None:
     """The learner does not answer until it has caught up, so size, speed and remaining time are read from its disk."""
-    ensure(lab, "n1", "n3", "n5")
-    execute(lab.node("n1"), BIG)
-    inventory(lab, "n1", "n3", "n4", "n5")
+    ensure_members(lab, "n1", "n3", "n5")
+    execute(lab.node("n1"), WRITE_BIG_KEYS)
+    write_inventory(lab, "n1", "n3", "n4", "n5")
     with faults.slowed([lab.node(name) for name in ("n1", "n3", "n5")], megabytes=5):
         done = drive.must(lab, "add-node", "-y")
-    said = (
+    progress = (
         r"n4 has received [\d.]+ MiB of the database's [\d.]+ MiB, [\d.]+ [KM]iB per second, about \d+ s left"
     )
-    assert re.search(said, done.err), done
-    are(lab, "n1", "n3", "n4", "n5")
+    assert re.search(progress, done.err), done
+    assert_members(lab, "n1", "n3", "n4", "n5")
