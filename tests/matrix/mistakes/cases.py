@@ -1,4 +1,4 @@
-"""All mistakes that follow from the working cluster, and the cases that a seed draws from them."""
+"""All mistakes that can be derived from the working cluster's setup, and the cases that a seed draws from them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from . import wrong_files, wrong_hosts, wrong_owners, wrong_settings, wrong_syntax, wrong_units
 from .certificates import Certificate
 from .mistake import MILD, Mistake
-from .setups import CA_NAME, Host, working
+from .setups import CA_NAME, Host, working_setups
 from .styles import STYLES
 
 COUNT = 40
@@ -29,7 +29,7 @@ class Case:
     other: str
     """The member whose value is copied, or whose entry in a list is wrong."""
     later: bool
-    """Whether the cluster has worked before."""
+    """Whether the mistake is made after the cluster has worked, and not before its first start."""
 
     def applied(self, setups):
         """Return the setups of the members that the mistake changes."""
@@ -44,9 +44,9 @@ class Case:
 
 
 def example():
-    """Return a working cluster that exists only here. A mistake fits any other of the same form."""
+    """Return the setups of an imaginary working cluster. Its mistakes apply to any cluster of the same form."""
     hosts = [Host(name, f"192.0.2.{number}") for number, name in enumerate(MEMBERS, 11)]
-    return working(hosts, Host("n4", "192.0.2.14"), Certificate(CA_NAME))
+    return working_setups(hosts, Host("n4", "192.0.2.14"), Certificate(CA_NAME))
 
 
 def derived(setups):
@@ -57,22 +57,27 @@ def derived(setups):
 
 def drawn(seed):
     """Return the cases of a seed. No mistake comes twice, and each version comes in each style."""
-    chance = random.Random(seed)  # noqa: S311 (test data)
+    rng = random.Random(seed)  # noqa: S311 (test data)
     mistakes = derived(example())
-    ways = Counter(mistake.thing for mistake in mistakes)
-    grounds = list(itertools.product(sorted(FOR_TESTS), STYLES))
-    chance.shuffle(grounds)
+    way_count = Counter(mistake.thing for mistake in mistakes)
+    versions_and_styles = list(itertools.product(sorted(FOR_TESTS), STYLES))
+    rng.shuffle(versions_and_styles)
     cases = []
-    for number, (version, style) in zip(range(1, COUNT + 1), itertools.cycle(grounds)):
-        choices = [(each, later) for each in mistakes if style in each.styles for later in (False, True)]
-        weights = [_weight(each, later, ways[each.thing]) for each, later in choices]
-        ((mistake, later),) = chance.choices(choices, weights)
+    for number, (version, style) in zip(range(1, COUNT + 1), itertools.cycle(versions_and_styles)):
+        choices = [
+            (candidate, later)
+            for candidate in mistakes
+            if style in candidate.styles
+            for later in (False, True)
+        ]
+        weights = [_weight(candidate, later, way_count[candidate.thing]) for candidate, later in choices]
+        ((mistake, later),) = rng.choices(choices, weights)
         mistakes.remove(mistake)
-        member, other = chance.sample(MEMBERS, 2)
-        cases.append(Case(number, version, style, mistake, chance.choice([(member,), MEMBERS]), other, later))
+        member, other = rng.sample(MEMBERS, 2)
+        cases.append(Case(number, version, style, mistake, rng.choice([(member,), MEMBERS]), other, later))
     return cases
 
 
-def _weight(mistake, later, ways):
+def _weight(mistake, later, way_count):
     """A thing that can be wrong in many ways comes more often, but does not crowd out the others."""
-    return mistake.weight * (MILD if later and mistake.stored else 1.0) / ways**0.5
+    return mistake.weight * (MILD if later and mistake.stored else 1.0) / way_count**0.5

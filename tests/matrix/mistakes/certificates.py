@@ -23,7 +23,7 @@ def new_key():
 
 @dataclass(frozen=True)
 class Certificate:
-    """What a certificate says. `replace` gives another one for the same key."""
+    """The content of a certificate. `dataclasses.replace` gives another certificate for the same key."""
 
     name: str
     """Its common name; with none, its subject is only an organisation."""
@@ -36,7 +36,7 @@ class Certificate:
     key: object = field(default_factory=new_key)
     names: tuple = ()
     extensions: tuple = ()
-    """They are added, or replace the usual ones of their kind."""
+    """Further extensions. Each replaces the usual one of its kind, if there is one."""
 
     def pem(self):
         signer = self.issuer or self

@@ -16,10 +16,10 @@ from tests.waiting import until
 
 from . import oracle
 from .certificates import CLIENT, Certificate, key_pem
-from .setups import CA, CA_NAME, DATA, USER, File, Host, key_of, working
+from .setups import CA, CA_NAME, DATA, USER, File, Host, key_of, working_setups
 from .styles import PROGRAM, UNIT, all_files
 
-# Names are looked up only in /etc/hosts, so that no question for an unknown name leaves the lab.
+# Names are looked up only in /etc/hosts, so that no DNS query for an unknown name leaves the lab.
 PREPARE = """set -e; useradd -r -U "$1"; ip address replace "$2/24" dev eth0
 sed -i '/^hosts:/d' /etc/nsswitch.conf; echo 'hosts: files' >>/etc/nsswitch.conf"""
 LINK_PROGRAMS = """set -e; rm -f /usr/local/bin/etcd*
@@ -40,7 +40,7 @@ PLANT = 'systemd-run -q --collect -u planted -p RuntimeMaxSec=300 -p LimitNOFILE
 
 
 class HandMade:
-    """One lab, on which one cluster after the other is made."""
+    """A lab on which clusters are installed by hand, one after the other."""
 
     def __init__(self, lab, release):
         self.whole_lab = lab
@@ -48,8 +48,10 @@ class HandMade:
         self.client = lab.nodes[-1]
         self.ca = Certificate(CA_NAME)
         self.application = Certificate("application", self.ca, usages=(CLIENT,))
-        """What the oracle shows to the members."""
-        self.working = working([host_of(node) for node in self.lab.nodes], host_of(self.client), self.ca)
+        """The client certificate that the oracle presents to the members."""
+        self.working = working_setups(
+            [host_of(node) for node in self.lab.nodes], host_of(self.client), self.ca
+        )
         self.setups = {}
         self.style = ""
         self.has_key = False
@@ -60,7 +62,7 @@ class HandMade:
     def create(self, version, style, changed=None):
         """Start a new cluster, and do not wait for it. `changed` has the setups that differ from the working ones."""
         self.wipe()
-        self._bring(version)
+        self._install_release(version)
         self.setups = {}
         self.style = style
         self.has_key = False
@@ -78,7 +80,7 @@ class HandMade:
         until(lambda: not oracle.ask(self).broken, lambda: oracle.ask(self), pause=0.2)
 
     def edit(self, changed):
-        """Write the files that differ, and tell nobody."""
+        """Write the files that differ, without a reload or a restart."""
 
         def write(name):
             before = all_files(self.setups[name], self.style) if name in self.setups else {}
@@ -90,7 +92,7 @@ class HandMade:
         self.setups |= changed
 
     def restart(self, changed):
-        """Edit, reload and restart. They stop in turn: a leader waits long for a successor that stops too."""
+        """Edit, reload and restart. Members stop in turn, because a leader waits long for a successor that stops too."""
         nodes = [self.lab.node(name) for name in changed]
         for node in nodes:
             execute(node, "systemctl stop etcd")
@@ -109,7 +111,7 @@ class HandMade:
         each(self.whole_lab.nodes, lambda node: execute(node, WIPE))
         attached.forget(self.lab)
 
-    def _bring(self, version):
+    def _install_release(self, version):
         if version != self._version:
             preinstalled.preinstall(self.whole_lab, version, self._release(version))
             each(self.whole_lab.nodes, lambda node: execute(node, LINK_PROGRAMS))
@@ -123,7 +125,7 @@ class HandMade:
         for port, target in setup.closed.items():
             execute(node, CLOSE, port, target)
         for port in setup.taken:
-            _take(node, port)
+            _occupy_port(node, port)
         execute(node, START)
 
 
@@ -152,7 +154,7 @@ def plant(node, *words):
     execute(node, PLANT, *(word.replace("$", "$$") for word in words))
 
 
-def _take(node, port):
+def _occupy_port(node, port):
     plant(node, "perl", "-MIO::Socket::INET", "-e", LISTEN, port)
     until(lambda: execute(node, 'ss -Hltn "sport = :$1"', port), f"a listener on {port}", pause=0.05)
 

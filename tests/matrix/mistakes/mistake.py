@@ -1,4 +1,4 @@
-"""One thing that is wrong in one way, and the words by which advice may name it."""
+"""A mistake: which thing is wrong, in which way, and the words by which advice may name that thing."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ class Mistake:
     make: Callable
     """Takes a member's setup and that of another member, and returns the wrong setup."""
     names: tuple
-    """Patterns. A line that has one of them names the thing."""
+    """Regular expressions. A line of advice names the thing if it matches one of them."""
     weight: float = 1.0
     """Below 1 if etcd will probably work all the same, or if many things share this way."""
     stored: bool = False
-    """Whether etcd takes the thing into its data at the first start, and hardly looks at it later."""
+    """Whether etcd stores the setting in its data at the first start, and mostly ignores it later."""
     styles: tuple = STYLES
 
 
@@ -29,7 +29,7 @@ MILD = 0.15
 
 
 def word(text):
-    """Return the pattern of a name that is no part of a longer name, path or address."""
+    """Return a pattern that matches the text, but not inside a longer name, path or address."""
     return rf"(?<![\w.])(?<!\w-){re.escape(text)}(?![\w/]|[-.]\w)"
 
 

@@ -16,7 +16,7 @@ CERTIFICATE = f"{PKI}/application.pem"
 KEY = "precious"
 DEFAULT_URL = "http://localhost:2379"
 """What etcd advertises without the setting."""
-SETTLING = 7.0
+SETTLE_SECONDS = 7.0
 """Seconds after which a member that runs and is not ready counts as broken."""
 UNIT_STATE = "systemctl show -p SubState -p NRestarts etcd"
 
@@ -26,7 +26,7 @@ class Truth:
     """What the oracle has found."""
 
     unusable: dict
-    """Why, by the name of the host."""
+    """For each host whose member is unusable, the reason."""
     clients_only: bool = False
     """Whether the members are ready and form the cluster that they should, so that only clients fail."""
     units: dict = field(default_factory=dict)
@@ -46,21 +46,21 @@ class Truth:
         return "\n  ".join([self.kind, *(f"{name}: {why}" for name, why in self.unusable.items())])
 
 
-def settled(cluster):
+def await_settled(cluster):
     """Ask until the cluster works, until more waiting would change nothing, or until time is up."""
-    end = time.monotonic() + SETTLING
-    before = Truth({})
-    while (now := ask(cluster)).broken and not _is_final(now, before) and time.monotonic() < end:
-        before = now
-    return now
+    deadline = time.monotonic() + SETTLE_SECONDS
+    previous = Truth({})
+    while (truth := ask(cluster)).broken and not _is_final(truth, previous) and time.monotonic() < deadline:
+        previous = truth
+    return truth
 
 
-def _is_final(now, before):
-    """A member that is ready may have become so after it was asked, so it has to fail twice."""
-    failed_before = {name for name in before.unusable if before.units[name] == "ready"}
+def _is_final(truth, previous):
+    """Whether waiting is useless. A ready member must fail twice, because it may have become ready after the read."""
+    failed_before = {name for name in previous.unusable if previous.units[name] == "ready"}
     return all(
-        now.units[name] == "ended" or (now.units[name] == "ready" and name in failed_before)
-        for name in now.unusable
+        truth.units[name] == "ended" or (truth.units[name] == "ready" and name in failed_before)
+        for name in truth.unusable
     )
 
 
@@ -68,11 +68,11 @@ def ask(cluster, seconds=1.5):
     names = list(cluster.setups)
     answers = dict(zip(names, each(names, lambda name: _read(cluster, name, seconds)), strict=True))
     units = dict(zip(names, each(cluster.lab.nodes, _unit_state), strict=True))
-    read = {name: answer for name, answer in answers.items() if isinstance(answer, dict)}
-    failed = {name: f"{units[name]}; {answer}" for name, answer in answers.items() if name not in read}
-    apart = _apart(read, cluster.has_key)
+    replies = {name: answer for name, answer in answers.items() if isinstance(answer, dict)}
+    failed = {name: f"{units[name]}; {answer}" for name, answer in answers.items() if name not in replies}
+    strays = _stray_members(replies, cluster.has_key)
     ready = all(state == "ready" for state in units.values())
-    return Truth(failed | _same_member(read) | apart, ready and not apart, units)
+    return Truth(failed | _duplicate_members(replies) | strays, ready and not strays, units)
 
 
 def etcdctl_words(url, seconds, certificate=CERTIFICATE):
@@ -105,23 +105,23 @@ def _unit_state(node):
 def _read(cluster, name, seconds):
     """Return the answer to a linearizable read, or the error as a text."""
     url = advertised(cluster, name)
-    said = execute(cluster.client, '"$@" 2>&1; :', *etcdctl_words(url, seconds), "get", KEY, "-w", "json")
-    last = said.strip().rpartition("\n")[2]
+    output = execute(cluster.client, '"$@" 2>&1; :', *etcdctl_words(url, seconds), "get", KEY, "-w", "json")
+    last = output.strip().rpartition("\n")[2]
     if last.startswith('{"header"'):
         return json.loads(last)
-    details = re.findall(r'"error":"(.*)"', said)
+    details = re.findall(r'"error":"(.*)"', output)
     return f"{url}: {(details[-1] if details else last)[-200:]}"
 
 
-def _same_member(read):
-    ids = [answer["header"]["member_id"] for answer in read.values()]
-    twice = [name for name, answer in read.items() if ids.count(answer["header"]["member_id"]) > 1]
-    return dict.fromkeys(twice, f"one member answers at the URLs of {' and '.join(twice)}")
+def _duplicate_members(replies):
+    ids = [answer["header"]["member_id"] for answer in replies.values()]
+    duplicates = [name for name, answer in replies.items() if ids.count(answer["header"]["member_id"]) > 1]
+    return dict.fromkeys(duplicates, f"one member answers at the URLs of {' and '.join(duplicates)}")
 
 
-def _apart(read, has_key):
-    """Name the members that answer, but not as the cluster that was meant."""
-    clusters = {name: answer["header"]["cluster_id"] for name, answer in read.items()}
+def _stray_members(replies, has_key):
+    """Return the members that answer, but form different clusters or have lost the key, each with the reason."""
+    clusters = {name: answer["header"]["cluster_id"] for name, answer in replies.items()}
     if len(set(clusters.values())) > 1:
         return {name: f"is in the cluster {cluster:x}" for name, cluster in clusters.items()}
-    return {name: "has lost the key" for name, answer in read.items() if has_key and not answer.get("kvs")}
+    return {name: "has lost the key" for name, answer in replies.items() if has_key and not answer.get("kvs")}

@@ -7,7 +7,7 @@ from .verdicts import Kind
 
 
 def passes(verdicts):
-    """Nine of ten cases are hits, and no miss is a silent "healthy" or a wrong cause."""
+    """Whether at least nine of ten cases are hits, and no miss is a silent "healthy" or a wrong cause."""
     misses = [verdict.kind for verdict in verdicts if not verdict.hit]
     return 10 * len(misses) <= len(verdicts) and not {Kind.SILENT_HEALTHY, Kind.WRONG_CAUSE} & set(misses)
 
@@ -35,5 +35,12 @@ def line(outcome):
 def details(outcome):
     reasons = [f"why: {reason}" for reason in dict.fromkeys(outcome.verdict.reasons)]
     return "\n".join(
-        [line(outcome), *reasons, f"oracle: {outcome.truth}", f"product: {outcome.said}", outcome.screen, ""]
+        [
+            line(outcome),
+            *reasons,
+            f"oracle: {outcome.truth}",
+            f"product: {outcome.answer}",
+            outcome.screen,
+            "",
+        ]
     )

@@ -48,32 +48,32 @@ class Setup:
     client: Host
     """The host of the applications. No member runs there, and no proxy."""
     settings: dict
-    """By the name of the flag."""
+    """etcd's settings, by the name of the flag."""
     files: dict
     certificates: dict
-    """What each certificate among the files says, by its path."""
+    """The content of each certificate in `files`, by its path."""
     limits: dict = field(default_factory=dict)
     options: tuple = ()
     """More lines of the unit's section `Service`. They come last, so they override the usual ones."""
     variables: dict = field(default_factory=dict)
-    """Those that the unit itself sets."""
+    """The environment variables that the unit itself sets."""
     closed: dict = field(default_factory=dict)
-    """The target of iptables, by port."""
+    """The closed ports, each with its iptables target."""
     taken: tuple = ()
     """The ports on which another process listens."""
     data_owner: str = USER
     commands: tuple = ()
     """What root runs on the host before etcd starts."""
     slips: dict = field(default_factory=dict)
-    """By the path of the unit or the settings: a pattern in its text, and what replaces it."""
+    """Typing errors, by the path of the unit or the settings file: a pattern in its text, and the replacement."""
 
     def with_settings(self, changes):
         """Return the setup with other settings; None removes one."""
-        return replace(self, settings=_merged(self.settings, changes))
+        return replace(self, settings=_merge(self.settings, changes))
 
     def with_files(self, changes):
         """Return the setup with other files; None removes one."""
-        return replace(self, files=_merged(self.files, changes))
+        return replace(self, files=_merge(self.files, changes))
 
     def with_options(self, *lines):
         return replace(self, options=(*self.options, *lines))
@@ -82,7 +82,7 @@ class Setup:
         return replace(self, commands=(*self.commands, *commands))
 
 
-def working(hosts, client, ca):
+def working_setups(hosts, client, ca):
     """Return the setup of each member, by the name of its host."""
     return {host.name: _member(host, hosts, client, ca) for host in hosts}
 
@@ -103,26 +103,26 @@ def _member(host, hosts, client, ca):
 
 
 def _settings(host, hosts):
-    found = {
+    settings = {
         "name": host.name,
         "data-dir": DATA,
         "listen-peer-urls": f"https://{host.address}:2380",
         "listen-client-urls": f"https://{host.address}:2379,https://{LOOPBACK}:2379",
         "initial-advertise-peer-urls": f"https://{host.address}:2380",
         "advertise-client-urls": f"https://{host.address}:2379",
-        "initial-cluster": ",".join(f"{each.name}=https://{each.address}:2380" for each in hosts),
+        "initial-cluster": ",".join(f"{member.name}=https://{member.address}:2380" for member in hosts),
         "initial-cluster-token": "etcd-cluster-0",
         "initial-cluster-state": "new",
         "heartbeat-interval": 100,
         "election-timeout": 1000,
     }
     for prefix, path in (("", f"{PKI}/server.pem"), ("peer-", f"{PKI}/peer.pem")):
-        found[f"{prefix}cert-file"] = path
-        found[f"{prefix}key-file"] = key_of(path)
-        found[f"{prefix}trusted-ca-file"] = CA
-        found[f"{prefix}client-cert-auth"] = True
-    return found
+        settings[f"{prefix}cert-file"] = path
+        settings[f"{prefix}key-file"] = key_of(path)
+        settings[f"{prefix}trusted-ca-file"] = CA
+        settings[f"{prefix}client-cert-auth"] = True
+    return settings
 
 
-def _merged(present, changes):
+def _merge(present, changes):
     return {name: value for name, value in (present | changes).items() if value is not None}

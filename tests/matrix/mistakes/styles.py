@@ -57,12 +57,12 @@ def _unit(lines):
 
 
 def _config(settings):
-    found = {}
+    config = {}
     for name, value in settings.items():
         section, key = config_key(name)
-        place = found.setdefault(section, {}) if section else found
+        place = config.setdefault(section, {}) if section else config
         place[key] = value
-    return yaml.safe_dump(found, sort_keys=False)
+    return yaml.safe_dump(config, sort_keys=False)
 
 
 def _text(value):

@@ -56,26 +56,26 @@ ON_ONE_MEMBER = {
 
 
 def assert_one_block(cluster, *words):
-    shown = screen(cluster.lab)
-    print(shown)
-    assert shown.count("→") == 1, shown
-    assert height(shown) <= HEIGHT, shown
-    assert [word for word in words if word not in " ".join(shown.split())] == [], shown
-    assert "hunter2" not in shown
+    text = screen(cluster.lab)
+    print(text)
+    assert text.count("→") == 1, text
+    assert height(text) <= HEIGHT, text
+    assert [word for word in words if word not in " ".join(text.split())] == [], text
+    assert "hunter2" not in text
 
 
 def await_logged(node, text):
     until(lambda: text in execute(node, "journalctl -q -u etcd -o cat"), text, pause=0.5)
 
 
-def test_each_mistake_in_a_unit_is_one_block_that_an_earlier_one_does_not_disturb(cluster):
+def test_each_mistake_in_a_unit_is_shown_as_one_block_despite_earlier_ones(cluster):
     cluster.create_working(NEWEST, "variables")
     adopting.attach(cluster.lab)
     for options, words in ON_ONE_MEMBER.items():
         cluster.restart({"n3": cluster.working["n3"].with_options(*options)})
         if "TimeoutStartSec=2" in options:
             await_logged(cluster.lab.node("n3"), "restart counter is at 2")
-        oracle.settled(cluster)
+        oracle.await_settled(cluster)
         assert_one_block(cluster, *words)
 
 
@@ -84,7 +84,7 @@ def test_the_advised_command_ends_well_once_the_unit_is_corrected(cluster, optio
     cluster.create_working(NEWEST, "variables")
     adopting.attach(cluster.lab)
     cluster.restart({"n3": cluster.working["n3"].with_options(option)})
-    oracle.settled(cluster)
+    oracle.await_settled(cluster)
     command = follow_advice.next_command(attached.status(cluster.lab)["advice"], cluster.lab)
     cluster.edit({"n3": cluster.working["n3"]})
     if command.words[0] == "sudo":
@@ -123,10 +123,10 @@ def test_a_unit_without_settings_is_found(cluster):
     cluster.create(OLDEST, "flags", dict.fromkeys(cluster.working, bare))
     await_logged(cluster.lab.node("n3"), "CHDIR")
     adopting.attach(cluster.lab)
-    shown = " ".join(screen(cluster.lab).split())
-    assert shown.count(f"WorkingDirectory=/gone ({UNIT}:") == 1, shown
-    assert "`recover" not in shown
-    assert "`restore" not in shown
+    text = " ".join(screen(cluster.lab).split())
+    assert text.count(f"WorkingDirectory=/gone ({UNIT}:") == 1, text
+    assert "`recover" not in text
+    assert "`restore" not in text
 
 
 @pytest.mark.parametrize("version", [OLDEST, NEWEST])
@@ -134,17 +134,17 @@ def test_a_failed_discovery_needs_no_recovery_and_shows_no_secret(cluster, versi
     discovery = {"initial-cluster": None, "discovery": f"http://{cluster.client.address}:2999/t0ken-of-ours"}
     options = ("Environment=ETCD_ROOT_PASSWORD=hunter2", "TimeoutStartSec=4")
     changed = {
-        name: each.with_settings(discovery).with_options(*options) for name, each in cluster.working.items()
+        name: setup.with_settings(discovery).with_options(*options) for name, setup in cluster.working.items()
     }
     cluster.create(version, "variables", changed)
     for node in cluster.lab.nodes:
         await_logged(node, "restart counter is at 1")
     adopting.attach(cluster.lab)
-    shown = screen(cluster.lab)
-    print(shown)
-    assert f"{cluster.client.address}:2999" in shown
-    assert "`recover" not in shown
-    assert "`restore" not in shown
+    text = screen(cluster.lab)
+    print(text)
+    assert f"{cluster.client.address}:2999" in text
+    assert "`recover" not in text
+    assert "`restore" not in text
     tasks = (
         ["status", "-o", "json"],
         ["logs", "--lines", "300"],
@@ -154,31 +154,33 @@ def test_a_failed_discovery_needs_no_recovery_and_shows_no_secret(cluster, versi
     )
     runs = [drive.run(cluster.lab, *words) for words in tasks]
     assert "ETCD_ROOT_PASSWORD=…" in runs[1].out
-    said = "".join([shown, *map(str, runs), beside(cluster.lab.inventory).read_text()])
-    assert not (leaks := re.findall(".{0,200}(?:hunter2|t0ken-of-ours)", said)), "\n".join(leaks[:9])
+    all_output = "".join([text, *map(str, runs), beside(cluster.lab.inventory).read_text()])
+    assert not (leaks := re.findall(".{0,200}(?:hunter2|t0ken-of-ours)", all_output)), "\n".join(leaks[:9])
 
 
-def test_an_encrypted_key_and_the_bundle_of_the_system_print_nothing_of_their_own(cluster):
+def test_encrypted_key_and_system_ca_bundle_cause_no_prompt_or_warning(cluster):
     """`drive` fails on a prompt or a warning of a library."""
     cluster.create_working(NEWEST, "flags")
     adopting.attach(cluster.lab)
     setup = cluster.working["n3"]
     key = f"{PKI}/server-key.pem"
-    locked = replace(setup.files[key], content=encrypted(setup.files[key].content))
-    bundle = replace(setup.files[CA], content=setup.files[CA].content + with_serial_zero())
+    locked = replace(setup.files[key], content=encrypt_key(setup.files[key].content))
+    bundle = replace(setup.files[CA], content=setup.files[CA].content + cas_with_serial_zero())
     cluster.restart({"n3": setup.with_files({key: locked, CA: bundle})})
-    assert oracle.settled(cluster).broken
+    assert oracle.await_settled(cluster).broken
     assert f"{key} (--key-file in {UNIT}) holds no key" in " ".join(screen(cluster.lab).split())
 
 
-def with_serial_zero():
+def cas_with_serial_zero():
     """Return the CAs of Debian's bundle that our library warns of."""
     blocks = re.findall("-----BEGIN.*?END CERTIFICATE-----\n", SYSTEM_BUNDLE.read_text(), re.S)
-    found = [pem for pem in blocks if bytes.fromhex("a003020102020100") in ssl.PEM_cert_to_DER_cert(pem)[:20]]
-    assert found
-    return "".join(found).encode()
+    matching = [
+        pem for pem in blocks if bytes.fromhex("a003020102020100") in ssl.PEM_cert_to_DER_cert(pem)[:20]
+    ]
+    assert matching
+    return "".join(matching).encode()
 
 
-def encrypted(pem):
+def encrypt_key(pem):
     key = load_pem_private_key(pem, None)
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(b"unknown to etcd"))

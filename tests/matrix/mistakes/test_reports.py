@@ -16,14 +16,14 @@ from tests.matrix.mistakes import oracle
 from tests.matrix.mistakes.certificates import CLIENT, PAST, Certificate
 from tests.matrix.mistakes.hand_made import host_of, plant, remove_second_address
 from tests.matrix.mistakes.mistake import word
-from tests.matrix.mistakes.setups import CA, CA_NAME, DATA, LOOPBACK, PKI, working
+from tests.matrix.mistakes.setups import CA, CA_NAME, DATA, LOOPBACK, PKI, working_setups
 from tests.matrix.mistakes.verdicts import FIREWALL, LARGE_DATABASE, blames
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
 OLDEST = "3.4.23"
-LEAK = "@held = map { IO::Socket::INET->new($ARGV[0]) or die } 1 .. 1000; sleep"
+LEAK_CONNECTIONS = "@held = map { IO::Socket::INET->new($ARGV[0]) or die } 1 .. 1000; sleep"
 REPEAT = 'while sleep 0.5; do "$@"; done'
 ON_HOSTS = re.compile(r"\bon (each|every|all|n\d(?:(?:, | and )n\d)*)\b", re.IGNORECASE)
 
@@ -35,7 +35,7 @@ def attach_working(cluster, version=NEWEST, style="variables", changed=None):
 
 def restart_broken(cluster, changed):
     cluster.restart(changed)
-    assert oracle.settled(cluster).broken
+    assert oracle.await_settled(cluster).broken
 
 
 def listening_on_loopback(cluster):
@@ -49,7 +49,7 @@ def advice(cluster):
 
 def assert_named(lines, *words):
     """Assert that one of the lines has all the words."""
-    assert any(all(re.search(word(each), line) for each in words) for line in lines), "\n".join(lines)
+    assert any(all(re.search(word(name), line) for name in words) for line in lines), "\n".join(lines)
 
 
 def await_logged(node, text, times=1):
@@ -58,7 +58,10 @@ def await_logged(node, text, times=1):
 
 
 def firewall_commands(lines, names):
-    """Yield each host with a command for it: the hosts after the last "on" before the command, else all of its line."""
+    """Yield a host and a command for each advised iptables command.
+
+    The hosts are those after the last "on" before the command, or else those in its line. If none is named, all are meant.
+    """
     for line in lines:
         for command in re.finditer(r"`(sudo iptables [^`]+)`", line):
             *_, place = (line, *ON_HOSTS.findall(line[: command.start()]))
@@ -88,7 +91,7 @@ def test_leaked_connections_fail_health_and_status_names_the_limit_and_their_sou
     limited = {name: replace(setup, limits={"LimitNOFILE": 1024}) for name, setup in cluster.working.items()}
     attach_working(cluster, OLDEST, changed=limited)  # newer versions close a connection without a handshake
     url = oracle.advertised(cluster, "n2")
-    plant(cluster.client, "perl", "-MIO::Socket::INET", "-e", LEAK, url.removeprefix("https://"))
+    plant(cluster.client, "perl", "-MIO::Socket::INET", "-e", LEAK_CONNECTIONS, url.removeprefix("https://"))
     until(lambda: list(oracle.ask(cluster).unusable) == ["n2"], "n2 without room for a connection")
 
     health = drive.run(cluster.lab, "health")
@@ -103,9 +106,9 @@ def rebuilt(cluster):
     """n3 has no data, and its certificates come from a new CA with the name of the old one."""
     attach_working(cluster)
     hosts = [setup.host for setup in cluster.working.values()]
-    anew = working(hosts, host_of(cluster.client), Certificate(CA_NAME))
+    new_setups = working_setups(hosts, host_of(cluster.client), Certificate(CA_NAME))
     execute(cluster.lab.node("n3"), 'systemctl stop etcd; rm -r "$1"', DATA)
-    restart_broken(cluster, {"n3": anew["n3"]})
+    restart_broken(cluster, {"n3": new_setups["n3"]})
     return cluster
 
 
@@ -133,8 +136,8 @@ def test_an_application_with_an_expired_certificate_is_named_by_its_address(clus
     plant(cluster.client, "sh", "-c", REPEAT, "sh", *read)
     await_logged(cluster.lab.node("n2"), "certificate has expired", times=10)
 
-    said = drive.run(cluster.lab, task, "-o", "json").json()
-    lines = said["advice"] if task == "status" else [str(finding) for finding in said["findings"]]
+    report = drive.run(cluster.lab, task, "-o", "json").json()
+    lines = report["advice"] if task == "status" else [str(finding) for finding in report["findings"]]
     assert_named(lines, cluster.client.address, "expired")
 
 
@@ -157,9 +160,9 @@ def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
     cluster.await_working()
 
     done = drive.run(cluster.lab, "diagnose", "-o", "json")
-    assert ("slow-disk", "n3") in [(each["code"], each["node"]) for each in done.json()["findings"]], str(
-        done
-    )
+    assert ("slow-disk", "n3") in [
+        (finding["code"], finding["node"]) for finding in done.json()["findings"]
+    ], str(done)
 
 
 @pytest.mark.preinstalled

@@ -21,7 +21,7 @@ NUMBERS = [int(number) for number in os.environ.get("CASES", "").split()]
 
 @pytest.fixture
 def transcript(tmp_path, capfd):
-    """A file that gets each case when it ends. Its path is shown at once, also from a worker."""
+    """Yield a function that appends to the transcript. The file's path is shown at once, also from a pytest worker."""
     path = tmp_path / "transcript.txt"
     path.touch()
     with capfd.disabled():
@@ -32,10 +32,10 @@ def transcript(tmp_path, capfd):
 
 @pytest.mark.parametrize("seed", SEEDS, ids="seed-{}".format)
 def test_status_names_the_mistakes(transcript, cluster, seed, record_property):
-    drawn = {case.number: case for case in cases.drawn(seed)}
+    by_number = {case.number: case for case in cases.drawn(seed)}
     outcomes = []
-    for number in NUMBERS or drawn:
-        outcomes.append(trials.run(cluster, drawn[number]))
+    for number in NUMBERS or by_number:
+        outcomes.append(trials.run(cluster, by_number[number]))
         transcript(scores.details(outcomes[-1]))
     summary = "\n".join([scores.score(outcomes), *map(scores.line, outcomes)])
     misses = [scores.details(outcome) for outcome in outcomes if not outcome.verdict.hit]

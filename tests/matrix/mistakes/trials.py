@@ -20,7 +20,7 @@ class Outcome:
     case: Case
     truth: oracle.Truth
     verdict: Verdict
-    said: str
+    answer: str
     """The state and the whole advice, or the error of the task."""
     status_seconds: float = 0.0
     seconds: float = 0.0
@@ -39,10 +39,10 @@ def _outcome(cluster, case):
         cluster.create_working(case.version, case.style)
         attach = adopting.look(cluster.lab, task="attach")
         cluster.restart(changed)
-        truth = oracle.settled(cluster)
+        truth = oracle.await_settled(cluster)
     else:
         cluster.create(case.version, case.style, changed)
-        truth = oracle.settled(cluster)
+        truth = oracle.await_settled(cluster)
         attach = adopting.look(cluster.lab, task="attach")
     if attach.code:
         return Outcome(case, truth, Verdict(Kind.NO_ANSWER, ("`attach` refuses",)), str(attach))
@@ -61,19 +61,19 @@ def _ask_status(cluster, case, hosts, truth):
         return Outcome(case, truth, Verdict(Kind.NO_ANSWER, ("`status` fails",)), str(done), done.seconds)
     status = done.json()
     lines = [f"[{code}] {line}" for code, line in zip(status["advice_codes"], status["advice"], strict=True)]
-    said = "\n  ".join([status["state"], *lines])
-    shown = screen(cluster.lab) if lines else ""
-    return Outcome(case, truth, judge(case, hosts, truth, status), said, done.seconds, screen=shown)
+    answer = "\n  ".join([status["state"], *lines])
+    screen_text = screen(cluster.lab) if lines else ""
+    return Outcome(case, truth, judge(case, hosts, truth, status), answer, done.seconds, screen=screen_text)
 
 
 def _hosts(cluster, changed):
-    """`attach` may call a node as its member is called, which can be the mistake."""
+    """Return the words for the hosts. `attach` may name a node after its member, whose name can be the mistake."""
     nodes = yaml.safe_load(cluster.lab.inventory.read_text("utf-8"))["nodes"]
-    called = {_ssh_host(entry): name for name, entry in nodes.items()}
+    node_names = {_ssh_host(entry): name for name, entry in nodes.items()}
     wrong = [setup.host for setup in changed.values()]
     right = [setup.host for name, setup in cluster.working.items() if name not in changed]
     return Hosts(
-        frozenset(name for host in wrong for name in (host.name, called.get(host.address, host.name))),
+        frozenset(name for host in wrong for name in (host.name, node_names.get(host.address, host.name))),
         frozenset(address for host in wrong for address in (host.address, host.second, host.unused)),
         frozenset(word for host in right for word in (host.name, host.address)),
     )

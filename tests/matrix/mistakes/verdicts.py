@@ -57,7 +57,7 @@ def judge(case, hosts, truth, status):
     healthy = status["state"] == "healthy"
     lines = list(zip(status["advice"], status["advice_codes"], strict=True))
     wrong = tuple(why for line, code in lines for why in _wrong_causes(case, hosts, line, code))
-    named = any(names_thing(case, line) and _has(line, hosts.changed_names) for line, _ in lines)
+    named = any(names_thing(case, line) and _mentions_any(line, hosts.changed_names) for line, _ in lines)
     if truth.broken and healthy and not named:
         return Verdict(Kind.SILENT_HEALTHY, wrong)
     if wrong:
@@ -77,8 +77,8 @@ def names_thing(case, line):
 
 def blames(cause, text):
     """Whether a text speaks of a cause, other than to deny it, as in "this is not a firewall"."""
-    found = re.finditer(cause, text, re.IGNORECASE)
-    return any(not re.search(_DENIAL, text[: each.start()], re.IGNORECASE) for each in found)
+    mentions = re.finditer(cause, text, re.IGNORECASE)
+    return any(not re.search(_DENIAL, text[: mention.start()], re.IGNORECASE) for mention in mentions)
 
 
 def _wrong_causes(case, hosts, line, code):
@@ -89,10 +89,12 @@ def _wrong_causes(case, hosts, line, code):
         yield "a large database, but it is nearly empty"
     if (blames(DATA_LOSS, line) or code in DATA_LOSS_CODES) and not _may_speak_of_data(case, line):
         yield "lost or damaged data, or a task that replaces data, but the data is not at fault"
-    # Go has one message for both ends of a certificate's time.
+    # Go has the same message for a certificate that has expired and one that is not yet valid.
     if (blames(EXPIRY, line) or code == "certificate-expired") and way not in (EXPIRED, NOT_YET_VALID):
         yield "an expired certificate, but none is"
-    if _has(line, hosts.unchanged) and not _has(line, hosts.changed_names | hosts.changed_addresses):
+    if _mentions_any(line, hosts.unchanged) and not _mentions_any(
+        line, hosts.changed_names | hosts.changed_addresses
+    ):
         yield "only hosts that were not changed"
 
 
@@ -103,5 +105,5 @@ def _may_speak_of_data(case, line):
     return case.mistake.thing in ("data-dir", DATA) and names_thing(case, line)
 
 
-def _has(line, words):
-    return any(re.search(word(each), line) for each in words)
+def _mentions_any(line, words):
+    return any(re.search(word(name), line) for name in words)

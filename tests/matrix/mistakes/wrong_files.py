@@ -1,4 +1,4 @@
-"""The mistakes in certificates, keys and CA files. What is wrong for a file follows from what it holds."""
+"""The mistakes in certificates, keys and CA files. A file's content decides which mistakes apply to it."""
 
 from __future__ import annotations
 
@@ -38,19 +38,19 @@ def mistakes(setup, other):
     for path in setup.files:
         names = _names(path, setup)
         for way, change in OF_ANY_FILE.items():
-            yield Mistake(path, way, partial(_changed, path, change), names, 0.5)
+            yield Mistake(path, way, partial(_change_file, path, change), names, 0.5)
         certificate = setup.certificates.get(path)
         if certificate is None:
-            yield Mistake(path, "a new key", partial(_changed, path, _with_new_key), names)
-            yield Mistake(path, "another member's", partial(_copied, [path]), names)
+            yield Mistake(path, "a new key", partial(_change_file, path, _with_new_key), names)
+            yield Mistake(path, "another member's", partial(_copy_from_other, [path]), names)
             continue
         for way, change in (OF_A_LEAF if certificate.issuer else OF_A_CA).items():
-            yield Mistake(path, way, partial(_issued, path, change), names)
+            yield Mistake(path, way, partial(_reissue, path, change), names)
         if certificate.issuer:
             both = (*names, *_names(key_of(path), setup))
-            yield Mistake(path, "another member's", partial(_copied, [path]), names)
+            yield Mistake(path, "another member's", partial(_copy_from_other, [path]), names)
             yield Mistake(
-                path, "another member's, with its key", partial(_copied, [path, key_of(path)]), both
+                path, "another member's, with its key", partial(_copy_from_other, [path, key_of(path)]), both
             )
 
 
@@ -63,13 +63,13 @@ def _with_new_key(file):
     return replace(file, content=key_pem(new_key()))
 
 
-def _changed(path, change, setup, other):
+def _change_file(path, change, setup, other):
     return setup.with_files({path: change(setup.files[path])})
 
 
-def _issued(path, change, setup, other):
+def _reissue(path, change, setup, other):
     return setup.with_files({path: File(change(setup.certificates[path], setup.host).pem())})
 
 
-def _copied(paths, setup, other):
+def _copy_from_other(paths, setup, other):
     return setup.with_files({path: other.files[path] for path in paths})

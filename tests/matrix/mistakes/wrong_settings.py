@@ -1,4 +1,4 @@
-"""The mistakes in etcd's settings. What is wrong for a setting follows from the kind of its value."""
+"""The mistakes in etcd's settings. The kind of a setting's value decides which mistakes apply to it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .setups import LOOPBACK
 from .styles import variable
 
 SHARED_WAY = 0.25
-"""The weight of a way that every setting has."""
+"""The weight of a mistake that many settings share."""
 OPPOSITES = {"new": "existing"}
 HOSTS = {
     "loopback": lambda host: LOOPBACK,
@@ -24,26 +24,28 @@ HOSTS = {
 def mistakes(setup, other):
     for setting, value in setup.settings.items():
         stored = setting == "name" or setting.startswith("initial-")
-        found = [*_of_any_setting(setting, value), *_of_its_kind(setting, value, setup)]
+        candidates = [*_of_any_setting(setting, value), *_of_its_kind(setting, value, setup)]
         if other.settings[setting] != value:
-            found.append(_changed(setting, "another member's", partial(_others, setting)))
-        yield from (replace(mistake, stored=stored) for mistake in found)
+            candidates.append(
+                _setting_mistake(setting, "another member's", partial(_other_members_value, setting))
+            )
+        yield from (replace(mistake, stored=stored) for mistake in candidates)
 
 
-def _changed(setting, way, new, weight=1.0, also=()):
-    """`new` takes the right value, the member's setup and another member's, and returns the wrong value."""
+def _setting_mistake(setting, way, wrong_value, weight=1.0, extra_names=()):
+    """`wrong_value` takes the right value, the member's setup and another member's, and returns the wrong value."""
 
     def make(setup, other):
-        return setup.with_settings({setting: new(setup.settings[setting], setup, other)})
+        return setup.with_settings({setting: wrong_value(setup.settings[setting], setup, other)})
 
-    return Mistake(setting, way, make, (*setting_names(setting), *also), weight)
-
-
-def _set_to(setting, way, value, weight=1.0, also=()):
-    return _changed(setting, way, lambda *_: value, weight, also)
+    return Mistake(setting, way, make, (*setting_names(setting), *extra_names), weight)
 
 
-def _others(setting, value, setup, other):
+def _set_to(setting, way, value, weight=1.0, extra_names=()):
+    return _setting_mistake(setting, way, lambda *_: value, weight, extra_names)
+
+
+def _other_members_value(setting, value, setup, other):
     return other.settings[setting]
 
 
@@ -87,7 +89,7 @@ def _of_number(setting, value):
 
 
 def _of_path(setting, path, files):
-    """The wrong path names the mistake as well as the setting does."""
+    """Advice may name such a mistake by the wrong path, or by the setting."""
     wrong = {"a path that does not exist": f"{path}.old"}
     if path in files:
         wrong["another file"] = files[files.index(path) - 1]
@@ -103,11 +105,11 @@ def _of_urls(setting):
         return ",".join(dict.fromkeys(urls))
 
     for way in ("another scheme", "another port", *HOSTS):
-        yield _changed(setting, way, partial(change, way), 2.0)
+        yield _setting_mistake(setting, way, partial(change, way), 2.0)
 
 
 def _of_member_list(setting):
-    """The entry that is wrong is that of the other member."""
+    """Each mistake changes the other member's entry in the list."""
 
     def change(way, value, setup, other):
         entries = dict(entry.split("=") for entry in value.split(","))
@@ -118,7 +120,7 @@ def _of_member_list(setting):
         return ",".join(f"{name}={url}" for name, url in entries.items())
 
     for way in ("another scheme", "another port", *HOSTS, "nothing"):
-        yield _changed(setting, f"{way} for one member", partial(change, way))
+        yield _setting_mistake(setting, f"{way} for one member", partial(change, way))
 
 
 def _wrong_url(url, way, host):

@@ -1,4 +1,4 @@
-"""The slips in the text of the unit, the file of variables and the configuration file."""
+"""Typing errors in the text of the unit, the file of variables and the configuration file."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ SLIPS = {
 def mistakes(setup, other):
     for (path, styles), slips in SLIPS.items():
         for way, slip in slips.items():
-            yield Mistake(path, way, _edited(path, slip), (word(path),), 2.0, styles=styles)
+            yield Mistake(path, way, _with_slip(path, slip), (word(path),), 2.0, styles=styles)
     for path, style in ((UNIT, "flags"), (VARIABLES, "variables"), (CONFIG, "file")):
-        make = _edited(path, ("\n", "\r\n"))
+        make = _with_slip(path, ("\n", "\r\n"))
         yield Mistake(path, "line ends of Windows", make, (word(path),), 2 * MILD, styles=(style,))
 
 
-def _edited(path, slip):
+def _with_slip(path, slip):
     return lambda setup, other: replace(setup, slips={path: slip})
