@@ -63,46 +63,46 @@ FAILURES = {
 }
 
 
-def fail(cluster, failure):
-    """Without a start timeout, systemd does not restart a waiting member while the operator does."""
-    patient = {"TimeoutStartSec": "infinity"}
-    cluster.working = {name: replace(setup, limits=patient) for name, setup in cluster.working.items()}
+def install_wrongly(cluster, failure):
+    """Create the failed installation. It has no start timeout, so that systemd's restarts do not meet the operator's."""
+    no_timeout = {"TimeoutStartSec": "infinity"}
+    cluster.working = {name: replace(setup, limits=no_timeout) for name, setup in cluster.working.items()}
     changed = {
         name: setup.with_settings(failure.wrong(name, cluster.working))
         for name, setup in cluster.working.items()
     }
     cluster.create(failure.version, failure.style, changed)
-    assert oracle.settled(cluster).broken
+    assert oracle.await_settled(cluster).broken
 
 
-def printed(done, task):
+def printed_command(done, task):
     """Return the words of the first command for this task that a run has printed."""
     text = " ".join(f"{done.out} {done.err}".split())
-    found = re.search(rf"`({re.escape(task)}\b[^`]*)`", text)
-    assert found, f"no `{task}` in: {done}"
-    return shlex.split(found[1])
+    match = re.search(rf"`({re.escape(task)}\b[^`]*)`", text)
+    assert match, f"no `{task}` in: {done}"
+    return shlex.split(match[1])
 
 
-def typed(lab, words, *more):
+def run_printed(lab, words, *extra_words):
     """Run a printed command with its own inventory."""
-    place = words.index("-i") if "-i" in words else len(words)
-    inventory = Path(words[place + 1]) if "-i" in words else None
-    done = drive.run(lab, *words[:place], *words[place + 2 :], *more, inventory=inventory)
+    flag_index = words.index("-i") if "-i" in words else len(words)
+    inventory = Path(words[flag_index + 1]) if "-i" in words else None
+    done = drive.run(lab, *words[:flag_index], *words[flag_index + 2 :], *extra_words, inventory=inventory)
     print(f"$ {shlex.join(words)}\n{done}")  # shown if the test then fails
     return done
 
 
 def start_again(lab, done):
     """Type the printed `init` and `deploy --replace`. The lab has no internet, so the inventory gets its archives."""
-    init = printed(done, "init")
-    assert typed(lab, init).code == 0
+    init = printed_command(done, "init")
+    assert run_printed(lab, init).code == 0
     inventory = Path(init[-1]) if "-i" in init else lab.inventory
     written = yaml.safe_load(inventory.read_text())
     inventory.write_text(yaml.safe_dump(written | {"release": {"archive": releases.pattern()}}))
-    replacing = printed(done, "deploy --replace")
-    asked = typed(lab, replacing, "-y")
-    assert (asked.code, f"--confirm {lab.name}" in asked.err) == (2, True), asked
-    assert typed(lab, replacing, "--confirm", lab.name).code == 0
+    replacing = printed_command(done, "deploy --replace")
+    unconfirmed = run_printed(lab, replacing, "-y")
+    assert (unconfirmed.code, f"--confirm {lab.name}" in unconfirmed.err) == (2, True), unconfirmed
+    assert run_printed(lab, replacing, "--confirm", lab.name).code == 0
     inventory.replace(lab.inventory)
 
 

@@ -11,7 +11,7 @@ from etcdctl_remote.lab.model import each
 from tests.cluster import adopting, attached, debian_packages, drive
 from tests.matrix.mistakes import oracle
 
-from .failures import FAILURES, fail, follow_status, printed, start_again
+from .failures import FAILURES, follow_status, install_wrongly, printed_command, start_again
 
 pytestmark = pytest.mark.cluster
 
@@ -35,7 +35,7 @@ def assert_deployed(lab):
 @pytest.mark.parametrize("name", FAILURES)
 def test_the_installation_is_mended(cluster, name):
     failure = FAILURES[name]
-    fail(cluster, failure)
+    install_wrongly(cluster, failure)
     adopting.attach(cluster.lab)
     advice = " ".join(attached.status(cluster.lab)["advice"])
     assert failure.named in advice
@@ -51,9 +51,9 @@ def test_the_installation_is_mended(cluster, name):
 @pytest.mark.parametrize(("name", "first_task"), list(zip(FAILURES, cycle(("attach", "adopt")))))
 def test_the_installation_is_replaced(cluster, name, first_task):
     lab = cluster.lab
-    fail(cluster, FAILURES[name])
+    install_wrongly(cluster, FAILURES[name])
     done = adopting.look(lab, task=first_task)
-    printed(done, "status")
+    printed_command(done, "status")
     start_again(lab, done)
     assert_deployed(lab)
     for node in lab.nodes:
@@ -62,7 +62,7 @@ def test_the_installation_is_replaced(cluster, name, first_task):
 
 
 @pytest.fixture
-def packaged(lab_factory):
+def debian_lab(lab_factory):
     """Three hosts, on each of which Debian's package has started its empty etcd."""
     lab = lab_factory(3)
 
@@ -75,23 +75,23 @@ def packaged(lab_factory):
     each(lab.nodes, lambda node: execute(node, "dpkg --purge etcd-server etcd-client pipexec 2>&1; :"))
 
 
-def test_debians_package_is_mended_once_it_is_configured(packaged):
-    lab = packaged
+def test_debians_package_is_mended_once_it_is_configured(debian_lab):
+    lab = debian_lab
     founders = ",".join(f"{node.name}=http://{node.address}:2380" for node in lab.nodes)
     each(lab.nodes, lambda node: execute(node, CONFIGURE, node.name, node.address, founders))
     lab.inventory.unlink()
-    printed(adopting.attach(lab), "deploy --replace")
+    printed_command(adopting.attach(lab), "deploy --replace")
     assert "identity of its first start" in " ".join(attached.status(lab)["advice"])
     follow_status(lab)
 
 
-def test_the_empty_etcd_of_debians_package_is_replaced(packaged):
-    lab = packaged
+def test_the_empty_etcd_of_debians_package_is_replaced(debian_lab):
+    lab = debian_lab
     refused = drive.run(lab, "deploy", "-y")
-    printed(refused, "attach")
-    replaced = drive.must(lab, *printed(refused, "deploy --replace")[:2], "--confirm", lab.name)
+    printed_command(refused, "attach")
+    replaced = drive.must(lab, *printed_command(refused, "deploy --replace")[:2], "--confirm", lab.name)
     assert_deployed(lab)
-    remove_scripts = printed(replaced, "sudo rm")
-    purge = printed(replaced, "sudo apt-get purge")
+    remove_scripts = printed_command(replaced, "sudo rm")
+    purge = printed_command(replaced, "sudo apt-get purge")
     each(lab.nodes, lambda node: execute(node, f"{' '.join(remove_scripts)} && yes | {' '.join(purge)}"))
     assert_deployed(lab)

@@ -1,4 +1,4 @@
-"""`deploy --replace` beside data, and when it is killed."""
+"""`deploy --replace` refuses an installation that was used, and a killed run is finished by the next."""
 
 from __future__ import annotations
 
@@ -13,27 +13,29 @@ from tests.matrix.mistakes.setups import DATA, LOOPBACK
 
 pytestmark = pytest.mark.cluster
 
-PLAIN = f"http://{LOOPBACK}:2377"
+PLAIN_URL = f"http://{LOOPBACK}:2377"
 
 
-def alone(cluster, version, **settings):
+def start_single_members(cluster, version, **settings):
     """Start a cluster of one on each host, with a port that needs no certificate."""
 
-    def own(setup):
-        urls = f"{setup.settings['listen-client-urls']},{PLAIN}"
+    def as_single_member(setup):
+        urls = f"{setup.settings['listen-client-urls']},{PLAIN_URL}"
         founder = f"{setup.host.name}={setup.settings['initial-advertise-peer-urls']}"
         return setup.with_settings({"initial-cluster": founder, "listen-client-urls": urls, **settings})
 
-    cluster.create(version, "flags", {name: own(setup) for name, setup in cluster.working.items()})
+    cluster.create(
+        version, "flags", {name: as_single_member(setup) for name, setup in cluster.working.items()}
+    )
     each(cluster.lab.nodes, lambda node: execute(node, "systemctl start etcd"))
     access.write_inventory(cluster.lab, NEWEST)
 
 
 def etcdctl(node, *words, api=3):
-    return execute(node, f'ETCDCTL_API={api} etcdctl --endpoints={PLAIN} "$@"', *words)
+    return execute(node, f'ETCDCTL_API={api} etcdctl --endpoints={PLAIN_URL} "$@"', *words)
 
 
-def refused(lab, node, reason):
+def assert_refused(lab, node, reason):
     """Assert that only this node is named, and that no etcd was stopped."""
     before = drive.pids(lab)
     done = drive.run(lab, "deploy", "--replace", "--confirm", lab.name, "-o", "json")
@@ -47,30 +49,30 @@ def refused(lab, node, reason):
 def test_any_sign_of_use_on_one_host_is_refused(cluster):
     lab = cluster.lab
     node = lab.node("n2")
-    alone(cluster, "3.4.23", **{"enable-v2": True})
+    start_single_members(cluster, "3.4.23", **{"enable-v2": True})
 
-    def anew():
+    def wipe_and_restart():
         execute(node, f"systemctl stop etcd && rm -r {DATA}/member && systemctl start etcd")
 
     etcdctl(node, "put", "/only", "key")
-    refused(lab, "n2", "the key /only was written")
+    assert_refused(lab, "n2", "the key /only was written")
     etcdctl(node, "del", "/only")
     etcdctl(node, "compact", "--physical", "3")
-    refused(lab, "n2", "written to it")
-    anew()
+    assert_refused(lab, "n2", "written to it")
+    wipe_and_restart()
     etcdctl(node, "--no-sync", "set", "/v2", "key", api=2)
-    refused(lab, "n2", "v2 API")
-    anew()
+    assert_refused(lab, "n2", "v2 API")
+    wipe_and_restart()
     etcdctl(node, "user", "add", "root:secret")
-    refused(lab, "n2", "user")
-    anew()
+    assert_refused(lab, "n2", "user")
+    wipe_and_restart()
     etcdctl(node, "member", "add", "far", "--learner", f"--peer-urls=https://{cluster.client.address}:2380")
-    refused(lab, "n2", f"members on other hosts: https://{cluster.client.address}:2380")
+    assert_refused(lab, "n2", f"members on other hosts: https://{cluster.client.address}:2380")
 
 
 def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluster):
     lab = cluster.lab
-    alone(cluster, NEWEST)
+    start_single_members(cluster, NEWEST)
 
     def write_then_confirm():
         etcdctl(lab.node("n3"), "put", "/late", "kept")
@@ -89,7 +91,7 @@ def test_a_run_that_is_killed_after_each_kind_of_step_is_finished_by_the_next(cl
     lab = cluster.lab
     for node in lab.nodes:
         execute(node, "install -d -o etcd /var/lib/etcd-log")
-    alone(cluster, "3.5.37", **{"wal-dir": "/var/lib/etcd-log/wal"})
+    start_single_members(cluster, "3.5.37", **{"wal-dir": "/var/lib/etcd-log/wal"})
     for step in (
         "stop etcd",
         "link *",
