@@ -45,14 +45,14 @@ class Trio:
             raise CommandFailed(node, " ".join(words), done.returncode, done.stderr)
         return done.stdout
 
-    def patiently(self, *words: str) -> str:
+    def ask_with_retries(self, *words: str) -> str:
         """Retry etcdctl until it succeeds. New connections and learners need some seconds."""
-        end = time.monotonic() + SECONDS
+        deadline = time.monotonic() + SECONDS
         while True:
             try:
                 return self.ask(*words)
             except CommandFailed as error:
-                if time.monotonic() > end or not any(why in error.stderr for why in (UNHEALTHY, BEHIND)):
+                if time.monotonic() > deadline or not any(why in error.stderr for why in (UNHEALTHY, BEHIND)):
                     raise
             time.sleep(0.3)
 
@@ -79,8 +79,8 @@ class Trio:
 
     def serves(self, node: str) -> bool:
         """Wait until a member serves or exits, and return whether it serves."""
-        end = time.monotonic() + SECONDS
-        while self.running[node].poll() is None and time.monotonic() < end:
+        deadline = time.monotonic() + SECONDS
+        while self.running[node].poll() is None and time.monotonic() < deadline:
             try:
                 self.ask("get", "any", node=node)
             except CommandFailed:
@@ -96,10 +96,10 @@ class Trio:
     def join(self, node: str, version: str) -> None:
         """Add a member as `add-node` does."""
         self.peers[node] = f"http://127.0.0.1:{free_port()}"
-        self.patiently("member", "add", node, "--learner", f"--peer-urls={self.peers[node]}")
+        self.ask_with_retries("member", "add", node, "--learner", f"--peer-urls={self.peers[node]}")
         self.start(node, version)
-        (id_,) = [each["ID"] for each in self.members() if self.peers[node] in each["peerURLs"]]
-        self.patiently("member", "promote", f"{id_:x}")
+        (id_,) = [member["ID"] for member in self.members() if self.peers[node] in member["peerURLs"]]
+        self.ask_with_retries("member", "promote", f"{id_:x}")
 
     def members(self, node: str = "n1") -> list[dict[str, object]]:
         return list(json.loads(self.ask("member", "list", "-w", "json", node=node))["members"])
@@ -108,19 +108,19 @@ class Trio:
 @pytest.fixture
 def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
     """Yield three members of which two joined on 3.5.16. All were upgraded to 3.5.37, the founder last."""
-    found = Trio(tmp_path, programs)
+    trio = Trio(tmp_path, programs)
     try:
-        found.start("n1", "3.5.16")
-        assert found.serves("n1")
+        trio.start("n1", "3.5.16")
+        assert trio.serves("n1")
         for node in ("n2", "n3"):
-            found.join(node, "3.5.16")
+            trio.join(node, "3.5.16")
         for node in ("n2", "n3", "n1"):
-            found.stop(node)
-            found.start(node, "3.5.37")
-            assert found.serves(node), found.log(node).read_text()[-2000:]
-        yield found
+            trio.stop(node)
+            trio.start(node, "3.5.37")
+            assert trio.serves(node), trio.log(node).read_text()[-2000:]
+        yield trio
     finally:
-        for process in found.running.values():
+        for process in trio.running.values():
             process.kill()
             process.wait(SECONDS)
 
@@ -134,7 +134,7 @@ def test_3_6_starts_only_after_the_member_list_is_rewritten(trio: Trio) -> None:
     trio.start("n1", "3.5.37")
     assert trio.serves("n1")
     before = trio.members()
-    assert not any(each.get("isLearner") for each in before)
+    assert not any(member.get("isLearner") for member in before)
     RewriteMembers("n2", trio.etcdctl("n2")).run(LocalHost("n2"), lambda done, total: None)  # type: ignore[arg-type]
     for node in NAMES:
         assert trio.members(node) == before

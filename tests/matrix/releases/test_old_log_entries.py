@@ -1,4 +1,4 @@
-"""Log entries of 3.5 on the way to 3.7: skipped from 3.7.4 on, and put behind a snapshot for earlier patches."""
+"""Upgrades to 3.7 with log entries of 3.5. From 3.7.4 on, etcd skips them; earlier patches need a snapshot after them."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ OLD, _, NEW = BUILT_WITH_GO
 EARLY = "3.7.1"
 
 
-def change(lab: Lab, task: str, to: str) -> list[str]:
+def change_version(lab: Lab, task: str, to: str) -> list[str]:
     """Change the version without loss, and return the steps that started a downgrade."""
     plan = drive.document(lab, task, "--to", to, "--dry-run")
     drive.must(lab, task, "--to", to, "-y")
     assert set(invariants.running_releases(lab).values()) == {to}
     assert {drive.get(node, "before") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)
-    steps = [each["step"] for stage in plan["stages"] for each in stage["steps"]]
+    steps = [step["step"] for stage in plan["stages"] for step in stage["steps"]]
     return [step.partition(",")[0] for step in steps if step.startswith("start a downgrade")]
 
 
@@ -32,18 +32,18 @@ def lab(lab_factory: drive.Factory, release: Release) -> Lab:
     """A cluster on 3.5 that has never written a snapshot."""
     for version in (*BUILT_WITH_GO, EARLY):
         release(version)
-    made = lab_factory(3, version=OLD)
-    drive.deploy(made)
-    drive.put(made.nodes[0], "before", "kept")
-    return made
+    lab = lab_factory(3, version=OLD)
+    drive.deploy(lab)
+    drive.put(lab.nodes[0], "before", "kept")
+    return lab
 
 
 def test_late_3_7_needs_a_checkpoint_only_to_downgrade_to_an_early_3_7(lab: Lab) -> None:
-    assert change(lab, "upgrade", NEW) == []
+    assert change_version(lab, "upgrade", NEW) == []
     for node in lab.nodes:
         assert "dropping legacy v2 WAL request" in execute(node, "journalctl -u etcd -o cat")
-    assert change(lab, "downgrade", EARLY) == ["start a downgrade to 3.6"]
+    assert change_version(lab, "downgrade", EARLY) == ["start a downgrade to 3.6"]
 
 
 def test_an_early_3_7_gets_its_checkpoint(lab: Lab) -> None:
-    assert change(lab, "upgrade", EARLY) == ["start a downgrade to 3.5"]
+    assert change_version(lab, "upgrade", EARLY) == ["start a downgrade to 3.5"]

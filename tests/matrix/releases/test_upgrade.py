@@ -1,4 +1,4 @@
-"""Upgrades and downgrades with real releases, under load, killed, and put back."""
+"""Upgrades and downgrades with real releases, under load, killed, and rolled back."""
 
 from __future__ import annotations
 
@@ -31,51 +31,51 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
         node.handle().update(cpu_shares=CPU_SHARE)
     drive.edit(lab, settings=SETTINGS)
     drive.deploy(lab)
-    refused(lab, 2, "etcd 3.9 is not known", "upgrade", "--to", "3.9.0")
-    refused(lab, 2, "there is no such archive (etcd 3.6.99", "upgrade", "--to", "3.6.99", "--dry-run")
+    assert_refused(lab, 2, "etcd 3.9 is not known", "upgrade", "--to", "3.9.0")
+    assert_refused(lab, 2, "there is no such archive (etcd 3.6.99", "upgrade", "--to", "3.6.99", "--dry-run")
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
     since = time.time()
-    with clients.writing(lab, folder, retry=True, pause=PACE) as found:
+    with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
         drive.must(lab, "upgrade", "--to", "3.7.5", "-y", program=drive.FIRST)
-    invariants.nothing_lost(lab, found)
+    invariants.nothing_lost(lab, writes)
     invariants.same_everywhere(lab)
     assert set(invariants.running_releases(lab).values()) == {"3.7.5"}
-    gone = invariants.stops(lab, since)
-    assert len(gone) == 9, "each member restarts once a release"
-    each = ", ".join(f"{stop.seconds:.2f}" for stop in gone)
-    record_property(SUMMARY_LINE, f"upgrade: stop to ready {each} s; {clients.summary(found)}")
+    stops = invariants.stops(lab, since)
+    assert len(stops) == 9, "each member restarts once a release"
+    downtimes = ", ".join(f"{stop.seconds:.2f}" for stop in stops)
+    record_property(SUMMARY_LINE, f"upgrade: stop to ready {downtimes} s; {clients.summary(writes)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert 'version: "3.7.5"' in text
     assert f"settings: {SETTINGS}" in text
     assert "--corrupt-check-time=5m" in execute(lab.nodes[0], "cat /etc/systemd/system/etcd.service")
     drive.assert_converged(lab)
     invariants.settled_on(lab, "3.7")
-    back(lab, folder, record_property)
+    downgrade_to_3_5(lab, folder, record_property)
 
 
-def back(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
+def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
     """Downgrade one minor version at a time, and never to 3.4. After a kill, the same command continues."""
-    refused(lab, 4, "one minor version at a time", "downgrade", "--to", "3.5")
-    with clients.writing(lab, folder, retry=True, pause=PACE) as found:
-        killed(lab, "restart etcd", "downgrade", "--to", "3.6")
+    assert_refused(lab, 4, "one minor version at a time", "downgrade", "--to", "3.5")
+    with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
+        kill_after_step(lab, "restart etcd", "downgrade", "--to", "3.6")
         assert sorted(invariants.running_releases(lab).values()) == ["3.6.18", "3.7.5", "3.7.5"]
         drive.must(lab, "downgrade", "--to", "3.6.18", "-y")
-        killed(lab, "enable the downgrade to 3.5", "downgrade", "--to", "3.5")
+        kill_after_step(lab, "enable the downgrade to 3.5", "downgrade", "--to", "3.5")
         drive.must(lab, "downgrade", "--to", "3.5", "-y")
-    invariants.nothing_lost(lab, found)
+    invariants.nothing_lost(lab, writes)
     invariants.same_everywhere(lab)
     assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
-    record_property(SUMMARY_LINE, f"downgrade: {clients.summary(found)}")
+    record_property(SUMMARY_LINE, f"downgrade: {clients.summary(writes)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert f"settings: {SETTINGS}" in text
-    refused(lab, 4, "from 3.5 to 3.4 is not supported", "downgrade", "--to", "3.4")
+    assert_refused(lab, 4, "from 3.5 to 3.4 is not supported", "downgrade", "--to", "3.4")
     drive.assert_converged(lab)
 
 
 # A release that accepts its settings, but exits on real data. If it were newer than `.complete`, it would be unpacked
 # again.
-BROKEN = r"""
+FAIL_ON_REAL_DATA = r"""
 cd /opt/etcd/v3.6.18 && mv etcd etcd.real && cat >etcd <<'EOF' && chmod 755 etcd
 #!/bin/sh
 case "$*" in *--data-dir=/var/lib/etcd*) echo "broken on purpose" >&2; exit 1 ;; esac
@@ -84,7 +84,7 @@ EOF
 touch .complete
 """
 REPAIR = "cd /opt/etcd/v3.6.18 && mv -T etcd.real etcd"
-LAME = r"""
+FAIL_AT_ONCE = r"""
 cd /opt/etcd/v3.6.18 && mv etcd etcd.real && printf '#!/bin/sh\nexit 3\n' >etcd && chmod 755 etcd
 touch .complete
 """
@@ -105,23 +105,23 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
     drive.deploy(lab)
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     voters = invariants.member_list(lab.nodes[0])
-    known = drive.document(lab, "versions")
-    assert [node["runs"] for node in known["nodes"]] == ["3.5.16"] * 3
-    assert any(hit["security"] and hit["nodes"] == ["n1", "n2", "n3"] for hit in known["advisories"])
-    assert any("`upgrade --to" in line for line in known["way_out"])
+    report = drive.document(lab, "versions")
+    assert [node["runs"] for node in report["nodes"]] == ["3.5.16"] * 3
+    assert any(hit["security"] and hit["nodes"] == ["n1", "n2", "n3"] for hit in report["advisories"])
+    assert any("`upgrade --to" in line for line in report["way_out"])
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
     words = ("upgrade", "--to", "3.6.18")
-    with clients.writing(lab, folder, retry=True, pause=PACE) as found:
+    with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
         paused = drive.must(lab, *words, "--pause", "-y")
         assert "(paused: run the same command to continue)" in paused.out, paused
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
-        killed(lab, "restart etcd", *words)
+        kill_after_step(lab, "restart etcd", *words)
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
         drive.fails(lab, 4, "upgrade --to", task="deploy")
-        execute(lab.nodes[1], LAME)
-        refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
-        execute(lab.nodes[1], f"{REPAIR}; {BROKEN}")
+        execute(lab.nodes[1], FAIL_AT_ONCE)
+        assert_refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
+        execute(lab.nodes[1], f"{REPAIR}; {FAIL_ON_REAL_DATA}")
         done = drive.run(lab, *words, "-y")
         assert done.code == 1, done
         assert (
@@ -131,7 +131,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
         execute(lab.nodes[1], REPAIR)
         drive.must(lab, *words, "-y")
-    invariants.nothing_lost(lab, found)
+    invariants.nothing_lost(lab, writes)
     invariants.same_everywhere(lab)
     assert [invariants.member_list(node) for node in lab.nodes] == [voters] * 3
     assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
@@ -142,16 +142,16 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
 def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
-    """During an upgrade it is replaced. During a downgrade etcd accepts no new member, so the next run rolls it back."""
+    """During a downgrade etcd accepts no new member, so the next run rolls the failed member back instead."""
     release("3.6.18")
     lab = lab_factory(3, version="3.5.37", disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     up = ("upgrade", "--to", "3.6.18")
     down = ("downgrade", "--to", "3.5")
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as found:
+    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
         drive.must(lab, *up, "--pause", "-y")
-        node = left_down(lab, "3.6.18", *up)
+        node = break_next_restart(lab, "3.6.18", *up)
         done = drive.run(lab, *up, "-y")
         assert done.code == 4, done
         assert f"`replace-node --name {node.name}`" in done.err, done
@@ -160,7 +160,7 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
         drive.must(lab, *up, "-y")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
 
-        node = left_down(lab, "3.5.37", *down)
+        node = break_next_restart(lab, "3.5.37", *down)
         done = drive.run(lab, "replace-node", "--name", node.name, "-y")
         assert done.code == 4, done
         assert "etcd 3.6.18 cannot join while a downgrade to 3.5 is in progress" in done.err, done
@@ -172,33 +172,35 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
         execute(node, REPAIR.replace("3.6.18", "3.5.37"))
         drive.must(lab, *down, "-y")
         assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
-    invariants.nothing_lost(lab, found)
+    invariants.nothing_lost(lab, writes)
     invariants.same_everywhere(lab)
     drive.assert_converged(lab)
 
 
-def left_down(lab: Lab, version: str, *words: str) -> LabNode:
+def break_next_restart(lab: Lab, version: str, *words: str) -> LabNode:
     """Break a release on the node that restarts next, and kill the task right after that restart."""
-    steps = [each for stage in drive.document(lab, *words, "--dry-run")["stages"] for each in stage["steps"]]
-    name = next(each["host"] for each in steps if each["step"] == "restart etcd")
+    steps = [
+        planned for stage in drive.document(lab, *words, "--dry-run")["stages"] for planned in stage["steps"]
+    ]
+    name = next(planned["host"] for planned in steps if planned["step"] == "restart etcd")
     node = next(node for node in lab.nodes if node.name == name)
-    execute(node, BROKEN.replace("3.6.18", version))
-    killed(lab, "restart etcd", *words)
+    execute(node, FAIL_ON_REAL_DATA.replace("3.6.18", version))
+    kill_after_step(lab, "restart etcd", *words)
     return node
 
 
-def killed(lab: Lab, step: str, *words: str) -> None:
+def kill_after_step(lab: Lab, step: str, *words: str) -> None:
     """Run a task, and kill it as soon as the first step with this title is done."""
     plan = drive.document(lab, *words, "--dry-run")
-    titles = [each["step"] for stage in plan["stages"] for each in stage["steps"]]
+    titles = [planned["step"] for stage in plan["stages"] for planned in stage["steps"]]
     done = drive.run(lab, "any", str(titles.index(step)), "after", *words, "-y", program=CUT)
     assert done.code == KILLED, done
 
 
-def refused(lab: Lab, code: int, said: str, *words: str) -> None:
+def assert_refused(lab: Lab, code: int, message: str, *words: str) -> None:
     """Assert that a task ends with this exit code and message, and changes nothing."""
     before = lab.inventory.read_bytes(), drive.pids(lab)
     done = drive.run(lab, *words, "-y")
     assert done.code == code, done
-    assert said in done.err, done
+    assert message in done.err, done
     assert (lab.inventory.read_bytes(), drive.pids(lab)) == before

@@ -13,21 +13,21 @@ from tests.cluster.killing import CUT, KILLED
 pytestmark = pytest.mark.cluster
 
 UPGRADE = ("upgrade", "--to", "3.6.18")
-V2 = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl --endpoints=https://127.0.0.1:2379 \
+ETCDCTL_V2 = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl --endpoints=https://127.0.0.1:2379 \
 --ca-file=ca.crt --cert-file=etcdctl.crt --key-file=etcdctl.key "$@" """
 
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("deleted", [True, False], ids=["deleted", "left"])
-def test_the_upgrade_goes_on(lab_factory, deleted):
+def test_upgrade_to_3_6_clears_the_v2_data(lab_factory, deleted):
     lab = lab_factory(version="3.5.37")
     keys = {"/app/a b?": "1", "/app/_hidden": "2"}
     drive.edit(lab, settings="{enable-v2: true}")
     drive.deploy(lab)
     for key, value in keys.items():
-        execute(lab.nodes[0], V2, "set", key, value)
+        execute(lab.nodes[0], ETCDCTL_V2, "set", key, value)
     if deleted:
-        execute(lab.nodes[0], V2, "rm", "-r", "/app")
+        execute(lab.nodes[0], ETCDCTL_V2, "rm", "-r", "/app")
     drive.edit(lab, settings="{enable-v2: false}")
     drive.deploy(lab)
     if not deleted:
@@ -40,7 +40,7 @@ def test_the_upgrade_goes_on(lab_factory, deleted):
         assert list(lab.state.glob("snapshots/*/*.json")) == []
     else:
         (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
-        assert {each["key"]: each["value"] for each in json.loads(saved.read_text())} == {
+        assert {entry["key"]: entry["value"] for entry in json.loads(saved.read_text())} == {
             "/app": None,
             **keys,
         }
