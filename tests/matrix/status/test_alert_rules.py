@@ -18,11 +18,11 @@ DAY = 86400
 SIZE = "etcd_mvcc_db_total_size_in_bytes"
 QUOTA = {"etcd_server_quota_backend_bytes": 1000}
 FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
-TRIP = "etcd_network_peer_round_trip_time_seconds_bucket"
+ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds_bucket"
 OURS = "etcdctl_remote_"
 
 
-def within(histogram, low, high):
+def histogram_between(histogram, low, high):
     """Return the series of a histogram whose observations all lie between two bounds."""
     return {
         f'{histogram} le="{low}"': 0,
@@ -31,7 +31,7 @@ def within(histogram, low, high):
     }
 
 
-def members(metric, *values):
+def per_member(metric, *values):
     return {f'{metric} node="n{number}"': value for number, value in enumerate(values, 1)}
 
 
@@ -39,8 +39,8 @@ def members(metric, *values):
 CASES = {
     "MemberDown": ({"up": 0}, {"up": 1}),
     "NoQuorum": (
-        members("up", 1, 0, 0, 1, 1) | members("etcd_server_is_learner", 0, 0, 0, 1, 1),
-        members("up", 1, 1, 0, 0) | members("etcd_server_is_learner", 0, 0, 0, 1),
+        per_member("up", 1, 0, 0, 1, 1) | per_member("etcd_server_is_learner", 0, 0, 0, 1, 1),
+        per_member("up", 1, 1, 0, 0) | per_member("etcd_server_is_learner", 0, 0, 0, 1),
     ),
     "NoLeader": ({"etcd_server_has_leader": 0}, {"etcd_server_has_leader": 1}),
     "LeaderChanges": tuple({"etcd_server_leader_changes_seen_total": each} for each in ("0+0.5", "0+0.1")),
@@ -51,9 +51,12 @@ CASES = {
     "DatabaseFragmented": tuple(
         {SIZE: each, "etcd_mvcc_db_total_size_in_use_in_bytes": 100, **QUOTA} for each in (600, 400)
     ),
-    "DiskSlow": (within(FSYNC, 0.032, 0.064), within(FSYNC, 0.008, 0.016)),
-    "DiskVerySlow": (within(FSYNC, 0.128, 0.256), within(FSYNC, 0.032, 0.064)),
-    "PeersSlow": (within(TRIP, 0.2048, 0.4096), within(TRIP, 0.0512, 0.1024)),
+    "DiskSlow": (histogram_between(FSYNC, 0.032, 0.064), histogram_between(FSYNC, 0.008, 0.016)),
+    "DiskVerySlow": (histogram_between(FSYNC, 0.128, 0.256), histogram_between(FSYNC, 0.032, 0.064)),
+    "PeersSlow": (
+        histogram_between(ROUND_TRIP, 0.2048, 0.4096),
+        histogram_between(ROUND_TRIP, 0.0512, 0.1024),
+    ),
     "ProposalsFailing": tuple({"etcd_server_proposals_failed_total": each} for each in ("0+60", 500)),
     "Learner": ({"etcd_server_is_learner": 1}, {"etcd_server_is_learner": 0}),
     "MixedVersions": tuple(
@@ -76,14 +79,18 @@ CASES = {
     "BackupsUnchecked": tuple({f"{OURS}backup_store_up": each} for each in (0, 1)),
 }
 
-LEADERS = "etcd_server_leader_changes_seen_total"
+LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
 # A list has a value for each minute, and the last one stays.
 EVENTS = {
-    "two rolling restarts and a transfer": ("LeaderChanges", {LEADERS: [40] * 20 + [41, 1, 2, 1, 2]}, False),
-    "six rolling restarts": ("LeaderChanges", {LEADERS: [40] * 20 + [1, 2] * 6}, False),
-    "five elections": ("LeaderChanges", {LEADERS: [1] * 20 + [2, 3, 4, 5, 6]}, True),
-    "elections after a restart": ("LeaderChanges", {LEADERS: [40] * 20 + [1, 3, 6]}, True),
-    "leaders crash in turn": ("LeaderChanges", {LEADERS: [1, 1, 2, 2, 3, 3] * 8}, True),
+    "two rolling restarts and a transfer": (
+        "LeaderChanges",
+        {LEADER_CHANGES: [40] * 20 + [41, 1, 2, 1, 2]},
+        False,
+    ),
+    "six rolling restarts": ("LeaderChanges", {LEADER_CHANGES: [40] * 20 + [1, 2] * 6}, False),
+    "five elections": ("LeaderChanges", {LEADER_CHANGES: [1] * 20 + [2, 3, 4, 5, 6]}, True),
+    "elections after a restart": ("LeaderChanges", {LEADER_CHANGES: [40] * 20 + [1, 3, 6]}, True),
+    "leaders crash in turn": ("LeaderChanges", {LEADER_CHANGES: [1, 1, 2, 2, 3, 3] * 8}, True),
     "a slow reboot": ("MemberDown", {"up": [1] + [0] * 14 + [1]}, False),
     "a host that stays down": ("MemberDown", {"up": [1] + [0] * 16 + [1]}, True),
     "one sample during a start": ("NoLeader", {"etcd_server_has_leader": [1, 0, 1]}, False),
@@ -92,7 +99,7 @@ EVENTS = {
     "a new member gets the data": ("DatabaseGrowing", {SIZE: [1, 1, 700], **QUOTA}, False),
     "three minutes of copying": (
         "DiskVerySlow",
-        within(FSYNC, 0.128, 0.256)
+        histogram_between(FSYNC, 0.128, 0.256)
         | {f'{FSYNC} le="{bound}"': [0] * 10 + [60, 120, 180] for bound in (0.256, "+Inf")},
         False,
     ),
@@ -100,15 +107,15 @@ EVENTS = {
 
 
 def series(name, value):
-    metric, _, own = name.partition(" ")
+    metric, _, own_labels = name.partition(" ")
     labels = {
         "job": f"etcd-{CLUSTER.name}",
         "cluster": CLUSTER.name,
         "node": "n1",
-        **dict(re.findall(r'(\w+)="(.*?)"', own)),
+        **dict(re.findall(r'(\w+)="(.*?)"', own_labels)),
     }
     labels["instance"] = labels["node"]
-    text = ",".join(f'{label}="{each}"' for label, each in labels.items())
+    text = ",".join(f'{label}="{label_value}"' for label, label_value in labels.items())
     if isinstance(value, list):
         values = " ".join(map(str, value)) + f"+0x{MINUTES - len(value)}"
     else:
@@ -134,10 +141,10 @@ def test_an_alert_fires_only_when_it_should(folder, name):
     tests = [
         {
             "interval": "1m",
-            "input_series": [series(*each) for each in given.items()],
+            "input_series": [series(*item) for item in inputs.items()],
             "promql_expr_test": [{"expr": count, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
         }
-        for given, expected in zip(CASES[name], ([{"labels": "{}", "value": 1}], []), strict=True)
+        for inputs, expected in zip(CASES[name], ([{"labels": "{}", "value": 1}], []), strict=True)
     ]
     (folder / "test.yml").write_text(
         yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "1m", "tests": tests})
@@ -147,12 +154,12 @@ def test_an_alert_fires_only_when_it_should(folder, name):
 
 @pytest.mark.parametrize("event", EVENTS)
 def test_planned_work_fires_at_no_time_but_a_similar_fault_does(folder, event):
-    name, given, fires = EVENTS[event]
+    name, inputs, fires = EVENTS[event]
     ever = f'count(count_over_time(ALERTS{{alertname="Etcd{name}", alertstate="firing"}}[{MINUTES}m]))'
     expected = [{"labels": "{}", "value": 1}] if fires else []
     test = {
         "interval": "1m",
-        "input_series": [series(*each) for each in given.items()],
+        "input_series": [series(*item) for item in inputs.items()],
         "promql_expr_test": [{"expr": ever, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
     }
     (folder / "test.yml").write_text(

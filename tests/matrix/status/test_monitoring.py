@@ -17,20 +17,19 @@ until = partial(waiting.until, pause=1.0)
 FILL = "head -c 300000 /dev/urandom | base64 >/run/etcd-value; while etcdctl.sh put big </run/etcd-value; do :; done"
 
 
-def assert_quiet_and_drawn(found, folder):
-    until(lambda: found.values("up") == ["1"] * 3, lambda: found.get("targets"))
+def assert_dashboard_filled_and_no_alert(server, folder):
+    until(lambda: server.values("up") == ["1"] * 3, lambda: server.get("targets"))
     queries = [
         panel["targets"][0]["expr"] for panel in json.loads((folder / "dashboard.json").read_text())["panels"]
     ]
 
-    def empty():
-        return [query for query in queries if len(found.values(query)) != 3]
+    def incomplete_queries():
+        return [query for query in queries if len(server.values(query)) != 3]
 
-    until(lambda: not empty(), empty)
-    assert found.alerts() == {}
-    assert [
-        name for name, _ in found.alerts("pending") if "Slow" not in name
-    ] == []  # the lab shares one busy disk
+    until(lambda: not incomplete_queries(), incomplete_queries)
+    assert server.alerts() == {}
+    # The lab shares one busy disk, so alerts of slowness may be pending.
+    assert [name for name, _ in server.alerts("pending") if "Slow" not in name] == []
 
 
 def test_a_port_without_tls_needs_no_certificate(lab_factory, tmp_path):
@@ -39,8 +38,8 @@ def test_a_port_without_tls_needs_no_certificate(lab_factory, tmp_path):
     drive.assert_line(drive.deploy(lab), ":2381", "without a certificate", "no keys or values")
     assert "without a certificate" not in drive.deploy(lab).err
     assert "certs.issue" not in drive.must(lab, "monitoring", "--out", str(tmp_path)).out
-    with prometheus.scraping(tmp_path) as found:
-        assert_quiet_and_drawn(found, tmp_path)
+    with prometheus.scraping(tmp_path) as server:
+        assert_dashboard_filled_and_no_alert(server, tmp_path)
 
 
 def test_alerts_fire_for_a_full_database_and_no_leader_and_a_member_down_is_pending(lab_factory, tmp_path):
@@ -50,21 +49,23 @@ def test_alerts_fire_for_a_full_database_and_no_leader_and_a_member_down_is_pend
     drive.deploy(lab)
     assert "certs.issue --kind prometheus" in drive.must(lab, "monitoring", "--out", str(tmp_path)).out
     drive.must(lab, "certs.issue", "--kind", "prometheus", "--out", str(tmp_path))
-    with prometheus.scraping(tmp_path) as found:
+    with prometheus.scraping(tmp_path) as server:
 
-        def fire(*alerts):
-            until(lambda: {*alerts} <= found.alerts().keys(), found.alerts)
+        def await_firing(*alerts):
+            until(lambda: {*alerts} <= server.alerts().keys(), server.alerts)
 
-        assert_quiet_and_drawn(found, tmp_path)
+        assert_dashboard_filled_and_no_alert(server, tmp_path)
         execute(n1, FILL)
         execute(n3, "systemctl stop etcd")
-        fire(("EtcdAlarm", None))
-        until(lambda: ("EtcdMemberDown", "n3") in found.alerts("pending"), found.alerts)
-        assert "EtcdDatabaseFull" in {name for name, _ in found.alerts()}  # the members' files differ in size
-        assert "`etcdctl-remote alarms.resolve`" in found.alerts()["EtcdAlarm", None]
-        assert {name for name, _ in found.alerts()}.isdisjoint({"EtcdNoQuorum", "EtcdNoLeader"})
+        await_firing(("EtcdAlarm", None))
+        until(lambda: ("EtcdMemberDown", "n3") in server.alerts("pending"), server.alerts)
+        assert "EtcdDatabaseFull" in {
+            name for name, _ in server.alerts()
+        }  # the members' files differ in size
+        assert "`etcdctl-remote alarms.resolve`" in server.alerts()["EtcdAlarm", None]
+        assert {name for name, _ in server.alerts()}.isdisjoint({"EtcdNoQuorum", "EtcdNoLeader"})
         execute(n2, "systemctl stop etcd")
-        fire(("EtcdNoLeader", "n1"), ("EtcdNoQuorum", None))
+        await_firing(("EtcdNoLeader", "n1"), ("EtcdNoQuorum", None))
 
 
 def test_four_rolling_restarts_raise_no_alert_but_a_leader_that_keeps_changing_does(lab_factory, tmp_path):
@@ -72,14 +73,14 @@ def test_four_rolling_restarts_raise_no_alert_but_a_leader_that_keeps_changing_d
     drive.edit(lab, ports="{metrics: {port: 2381, tls: false}}")
     drive.deploy(lab)
     drive.must(lab, "monitoring", "--out", str(tmp_path))
-    with prometheus.scraping(tmp_path) as found:
+    with prometheus.scraping(tmp_path) as server:
         drive.must(lab, "upgrade", "--to", "3.7.5", "-y", "--confirm", lab.name)
         drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
-        until(lambda: found.values("up") == ["1"] * 3)
-        assert found.values("increase(etcd_server_leader_changes_seen_total[15m]) > 4")
-        assert found.get("query", query='ALERTS{alertname="EtcdLeaderChanges"}[1h]')["result"] == []
-        assert found.get("query", query='ALERTS{alertstate="firing"}[1h]')["result"] == []
+        until(lambda: server.values("up") == ["1"] * 3)
+        assert server.values("increase(etcd_server_leader_changes_seen_total[15m]) > 4")
+        assert server.get("query", query='ALERTS{alertname="EtcdLeaderChanges"}[1h]')["result"] == []
+        assert server.get("query", query='ALERTS{alertstate="firing"}[1h]')["result"] == []
 
         for node in lab.nodes * 2:
             drive.must(lab, "move-leader", "--to", node.name, "-y")
-        until(lambda: ("EtcdLeaderChanges", None) in found.alerts("pending"), found.alerts)
+        until(lambda: ("EtcdLeaderChanges", None) in server.alerts("pending"), server.alerts)

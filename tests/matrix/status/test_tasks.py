@@ -1,4 +1,4 @@
-"""The remaining tasks on real nodes: their effect and their output."""
+"""`etcdctl`, `logs`, `audit`, `check`, the lock and the installed package, on real nodes."""
 
 from __future__ import annotations
 
@@ -42,31 +42,31 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
         "get",
         "endpoint health --endpoints=https://127.0.0.1:1 --command-timeout=300ms",
     ):
-        here = execute(lab3.nodes[0], f"etcdctl.sh {wrong} >/dev/null 2>&1; echo $?").strip()
+        direct_code = execute(lab3.nodes[0], f"etcdctl.sh {wrong} >/dev/null 2>&1; echo $?").strip()
         done = drive.run(lab3, "etcdctl", "-c", wrong)
-        assert (str(done.code), done.out) == (here, ""), done
-        assert here != "0"
+        assert (str(done.code), done.out) == (direct_code, ""), done
+        assert direct_code != "0"
         assert "rror" in done.err
     for words in ([], ["-c", ""], ["-c", "get 'a"], ["-c", "get a", "--node", "n9"]):
         done = drive.run(lab3, "etcdctl", *words)
         assert (done.code, done.out) == (2, ""), done
 
     execute(lab3.nodes[0], "printf 'a\\033]0;title\\007b' | etcdctl.sh put odd")
-    asked = ("etcdctl", "-c", "get odd --print-value-only")
-    assert drive.must(lab3, *asked).out == "a\x1b]0;title\x07b\n"
-    assert terminal.run(lab3, *asked).out.splitlines()[-1] == "ab"
+    get_odd = ("etcdctl", "-c", "get odd --print-value-only")
+    assert drive.must(lab3, *get_odd).out == "a\x1b]0;title\x07b\n"
+    assert terminal.run(lab3, *get_odd).out.splitlines()[-1] == "ab"
 
     watch = drive.start(lab3, "etcdctl", "-c", "watch k --rev=1", "--node", "n1")
     assert watch.stdout
     assert [watch.stdout.readline() for _ in range(2)] == ["PUT\n", "k\n"]
-    assert watching(lab3)
+    assert is_watching(lab3)
     assert drive.interrupt(watch).code == 130
     deadline = time.monotonic() + 5
-    while watching(lab3):
+    while is_watching(lab3):
         assert time.monotonic() < deadline
 
 
-def watching(lab: Lab) -> bool:
+def is_watching(lab: Lab) -> bool:
     """Whether an etcdctl watches on the first node."""
     words = execute(lab.nodes[0], "cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\\0' '\\n' || :")
     return "--rev=1" in words.splitlines()
@@ -78,16 +78,16 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     lines = drive.must(lab3, "logs", "--lines", "60").out.splitlines()
     entries = [re.match(r"(\S+Z) (n[123]) +\| ", line) for line in lines if not line.startswith(" ")]
     assert all(entries), lines
-    found = [(entry[1], entry[2]) for entry in entries if entry]
-    assert len(found) == 180
-    assert [at for at, _ in found] == sorted(at for at, _ in found)
-    nodes = [node for _, node in found]
+    times_and_nodes = [(entry[1], entry[2]) for entry in entries if entry]
+    assert len(times_and_nodes) == 180
+    assert [at for at, _ in times_and_nodes] == sorted(at for at, _ in times_and_nodes)
+    nodes = [node for _, node in times_and_nodes]
     assert set(nodes) == {"n1", "n2", "n3"}
     assert nodes != sorted(nodes), "one node after the other is not merged"
 
-    alone = drive.must(lab3, "logs", "--node", "n2", "--lines", "5").out.splitlines()
-    assert len(alone) == 5
-    assert all(" n2 | " in line for line in alone)
+    n2_lines = drive.must(lab3, "logs", "--node", "n2", "--lines", "5").out.splitlines()
+    assert len(n2_lines) == 5
+    assert all(" n2 | " in line for line in n2_lines)
     assert drive.run(lab3, "logs", "--node", "n9").code == 2
 
     follow = drive.start(lab3, "logs", "--follow", "--lines", "1", program=drive.FIRST)
@@ -114,8 +114,8 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     began = datetime.now(UTC).replace(microsecond=0)
     first = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, first, "step", "install")
-    pause(lab3, first)
-    asked = datetime.now(UTC)
+    suspend_outside_journal_lock(lab3, first)
+    paused_at = datetime.now(UTC)
     try:
         second = drive.run(lab3, "deploy", "-y", "-o", "json")
         assert second.code == 4, second
@@ -125,7 +125,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
         )
         assert match, second
         assert (match[1], match[2]) == (operator(), "deploy")
-        assert began <= datetime.fromisoformat(match[3]) <= asked
+        assert began <= datetime.fromisoformat(match[3]) <= paused_at
         assert drive.run(lab3, "stop", "--confirm", lab3.name).code == 4
         assert drive.run(lab3, "plan").code == 5, "who only looks needs no lock"
     finally:
@@ -136,7 +136,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     assert drive.leftovers(lab3) == []
 
 
-def pause(lab: Lab, process: subprocess.Popen[str]) -> None:
+def suspend_outside_journal_lock(lab: Lab, process: subprocess.Popen[str]) -> None:
     """Suspend a run at a moment when it does not hold the journal's lock, which would block other runs."""
     while True:
         process.send_signal(signal.SIGSTOP)
@@ -174,11 +174,11 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
     assert all(run["id"] in text for run in runs)
     assert "unfinished" in text
 
-    one = drive.document(lab3, "audit", "--run", runs[1]["id"])
-    events = [entry["event"] for entry in one["entries"]]
+    details = drive.document(lab3, "audit", "--run", runs[1]["id"])
+    events = [entry["event"] for entry in details["entries"]]
     assert (events[0], events[1], events[-1]) == ("start", "plan", "end")
-    assert one["entries"][-1]["exit"] == 0
-    assert events.count("step") == events.count("done") == one["steps"] > 0
+    assert details["entries"][-1]["exit"] == 0
+    assert events.count("step") == events.count("done") == details["steps"] > 0
     assert "start etcd" in drive.must(lab3, "audit", "--run", runs[1]["id"]).out
     unknown = drive.run(lab3, "audit", "--run", "no-such-run", "-o", "json")
     assert unknown.code == 2
@@ -192,10 +192,10 @@ def test_check_passes_as_table_and_json_before_and_after_deploy(lab3: Lab) -> No
     for _ in range(2):
         done = drive.run(lab3, "check", "-o", "json")
         assert done.code == 0, done
-        found = json.dumps(done.json())
-        assert '"fail"' not in found
+        report = json.dumps(done.json())
+        assert '"fail"' not in report
         for node in lab3.nodes:
-            assert f'"{node.name}"' in found
+            assert f'"{node.name}"' in report
         text = drive.must(lab3, "check").out
         assert "RESULT" in text
         assert "0 failed" in text
@@ -227,9 +227,11 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
             [str(program), *words], capture_output=True, text=True, cwd=folder, env=clean, check=False
         )
 
-    where = [str(python), "-c", "import etcdctl_remote; print(etcdctl_remote.__file__)"]
-    seen = subprocess.run(where, capture_output=True, text=True, cwd=folder, check=True).stdout
-    assert seen.startswith(str(home))
+    show_module_path = [str(python), "-c", "import etcdctl_remote; print(etcdctl_remote.__file__)"]
+    module_path = subprocess.run(
+        show_module_path, capture_output=True, text=True, cwd=folder, check=True
+    ).stdout
+    assert module_path.startswith(str(home))
     assert run("--version").stdout.startswith("etcdctl-remote ")
     listed = run("--list").stdout
     for task in ("init", "check", "plan", "deploy", "health", "status", "etcdctl", "logs", "lab.up"):

@@ -19,39 +19,40 @@ from tests.waiting import until
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def row(shown, node):
-    return next(line.split() for line in shown.text().splitlines() if line.startswith(f"{node} "))
+def row(terminal, node):
+    return next(line.split() for line in terminal.text().splitlines() if line.startswith(f"{node} "))
 
 
 def test_the_view_follows_a_host_that_goes_and_comes_and_gives_the_terminal_back(lab3, record_property):
     n1, _, n3 = lab3.nodes
     drive.deploy(lab3)
     drive.must(lab3, "backup")
-    with screen(lab3.state) as shown:
-        before = shown.run("stty -g")
-        shown.type("etcdctl-remote status --watch", "Enter")
-        shown.wait_for("last backup: 0 min ago")
-        shown.wait_for("certificates: 364 days left")
-        assert "is healthy" in shown.text()
+    with screen(lab3.state) as terminal:
+        before = terminal.run("stty -g")
+        terminal.type("etcdctl-remote status --watch", "Enter")
+        terminal.wait_for("last backup: 0 min ago")
+        terminal.wait_for("certificates: 364 days left")
+        assert "is healthy" in terminal.text()
         execute(n1, "systemd-run -q -u etcd-writer sh -c 'while etcdctl.sh put a 1; do sleep 0.1; done'")
-        until(lambda: row(shown, "n2")[3] not in ("0", "-"), shown.text)
+        until(lambda: row(terminal, "n2")[3] not in ("0", "-"), terminal.text)
         faults.power_off(n3)
-        gone = time.monotonic()
-        shown.wait_for("n3 cannot be seen")
+        powered_off_at = time.monotonic()
+        terminal.wait_for("n3 cannot be seen")
         record_property(
-            SUMMARY_LINE, f"a host that lost its power is shown after {time.monotonic() - gone:.1f} s"
+            SUMMARY_LINE,
+            f"a host that lost its power is shown after {time.monotonic() - powered_off_at:.1f} s",
         )
-        shown.wait_for("is degraded;")
+        terminal.wait_for("is degraded;")
         faults.power_on(n3)
-        shown.wait_for("n3 is back")
-        shown.wait_for(f"{lab3.name} is healthy")
-        shown.type("q")
-        until(lambda: shown.text().startswith(before), shown.text)
-        shown.type("etcdctl-remote status --watch", "Enter")
-        shown.wait_for("q quits")
-        shown.type("C-c")
-        until(lambda: shown.text().startswith(before), shown.text)
-        assert shown.run("stty -g") == before
+        terminal.wait_for("n3 is back")
+        terminal.wait_for(f"{lab3.name} is healthy")
+        terminal.type("q")
+        until(lambda: terminal.text().startswith(before), terminal.text)
+        terminal.type("etcdctl-remote status --watch", "Enter")
+        terminal.wait_for("q quits")
+        terminal.type("C-c")
+        until(lambda: terminal.text().startswith(before), terminal.text)
+        assert terminal.run("stty -g") == before
 
 
 def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
@@ -78,17 +79,17 @@ def test_overview_shows_a_live_cluster_before_a_dead_one_has_timed_out(lab_facto
         drive.deploy(lab)
     shutil.copy(Path(drive.ROOT, "inventory.yaml"), tmp_path)
     (tmp_path / "other.yaml").write_text("a: 1")
-    with screen(tmp_path, 200) as shown:
-        assert "there is no inventory in this folder" in shown.run("etcdctl-remote overview")
-        assert "exit 0" in shown.run(f"etcdctl-remote overview {live.inventory}; echo exit $?")
+    with screen(tmp_path, 200) as terminal:
+        assert "there is no inventory in this folder" in terminal.run("etcdctl-remote overview")
+        assert "exit 0" in terminal.run(f"etcdctl-remote overview {live.inventory}; echo exit $?")
         with faults.frozen(dead.nodes[0]):
-            shown.type(
+            terminal.type(
                 "clear",
                 "Enter",
                 f"etcdctl-remote overview {dead.inventory} {live.inventory}; echo exit $?",
                 "Enter",
             )
-            shown.wait_for("healthy   1 of 1")
-            assert "unknown" not in shown.text()
-            shown.wait_for("exit 3")
-        assert f"{dead.inventory}  unknown" in shown.text()
+            terminal.wait_for("healthy   1 of 1")
+            assert "unknown" not in terminal.text()
+            terminal.wait_for("exit 3")
+        assert f"{dead.inventory}  unknown" in terminal.text()
