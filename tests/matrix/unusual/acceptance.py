@@ -13,13 +13,13 @@ BY_SYSTEMD = 'timeout 60 systemctl "$1" etcd || { journalctl -u etcd -o cat | ta
 
 
 def assert_accepted(cluster, change, *, version=NEWEST, style="variables"):
-    """Give every member the setup that `change` makes of the usual one, and run the tasks."""
+    """Apply `change` to every member's usual setup, and assert that the tasks pass."""
     attach_working(cluster, change, version=version, style=style)
     assert_tasks_pass(cluster)
 
 
 def attach_working(cluster, change, *, version=NEWEST, style="variables"):
-    """A restart by systemd decides whether the set-up works."""
+    """Create the cluster, prove with a restart by systemd that the set-up works, and attach it."""
     cluster.create(version, style, {name: change(setup) for name, setup in cluster.working.items()})
     for verb in ("start", "restart"):
         execute(cluster.lab.node("n2"), BY_SYSTEMD, verb)

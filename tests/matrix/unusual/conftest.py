@@ -9,7 +9,7 @@ from etcdctl_remote.lab.model import each
 from tests.matrix.mistakes.hand_made import hand_made
 
 # The engine mounts /etc/hosts, so it can only be overwritten. Its own rules in the table `nat` must stay.
-PUT_BACK = """kept=$(grep -v '[.]test$' /etc/hosts); echo "$kept" >/etc/hosts
+RESTORE_NETWORK = """kept=$(grep -v '[.]test$' /etc/hosts); echo "$kept" >/etc/hosts
 iptables -w -t nat -S | sed -n '/--comment unusual/s/^-A/-D/p' | xargs -rL 1 iptables -w -t nat"""
 
 
@@ -17,4 +17,4 @@ iptables -w -t nat -S | sed -n '/--comment unusual/s/^-A/-D/p' | xargs -rL 1 ipt
 def cluster(lab_factory, release):
     with hand_made(lab_factory(4), release) as cluster:
         yield cluster
-        each(cluster.whole_lab.nodes, lambda node: execute(node, PUT_BACK))
+        each(cluster.whole_lab.nodes, lambda node: execute(node, RESTORE_NETWORK))

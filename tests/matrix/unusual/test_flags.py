@@ -17,7 +17,7 @@ from .changes import PEER_FILE, reissue, replace_in_settings, with_leaf, with_pe
 
 pytestmark = pytest.mark.cluster
 
-OWN_FOLDER = f"install -d -o {USER} /srv/etcd"
+CREATE_FOLDER = f"install -d -o {USER} /srv/etcd"
 
 
 def settings(changes):
@@ -120,7 +120,7 @@ def test_relative_paths_in_a_config_file(cluster):
 
 def test_wal_dir_and_a_log_file(cluster):
     places = {"wal-dir": "/srv/etcd/wal", "log-outputs": "/srv/etcd/etcd.log", "enable-log-rotation": True}
-    assert_accepted(cluster, lambda setup: setup.with_settings(places).with_commands(OWN_FOLDER))
+    assert_accepted(cluster, lambda setup: setup.with_settings(places).with_commands(CREATE_FOLDER))
 
 
 def test_peers_connect_from_the_second_address(cluster):

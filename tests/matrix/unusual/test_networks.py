@@ -1,4 +1,4 @@
-"""Names, translations and firewalls through which etcd gets, and an operator's login may not."""
+"""Host names, NAT and firewalls that work for etcd, but perhaps not for the operator's login."""
 
 from __future__ import annotations
 
@@ -43,11 +43,11 @@ def test_peer_names_behind_nat(cluster):
 def test_peer_port_that_is_forwarded(cluster):
     forward = "-p tcp --dport 12380 -m comment --comment unusual -j REDIRECT --to-ports 2380"
 
-    def forwarded(setup):
+    def with_forwarded_port(setup):
         setup = with_peer_urls(setup, cluster, lambda host: [f"https://{host.address}:12380"])
         return setup.with_commands(f"iptables -w -t nat -A PREROUTING {forward}")
 
-    assert_accepted(cluster, forwarded)
+    assert_accepted(cluster, with_forwarded_port)
 
 
 def test_proxy_for_everything_but_the_peers(cluster):

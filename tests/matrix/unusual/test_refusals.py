@@ -1,4 +1,4 @@
-"""What has changed since the members started is still judged, however unusual their set-up is."""
+"""A harmful change since the members started still causes a refusal, however unusual their set-up is."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_a_firewall_that_also_blocks_etcds_user_is_refused(cluster):
     assert_restart_refused(cluster, "cannot be reached from n3", "firewall")
 
 
-def test_a_translation_that_has_ended_is_refused(cluster):
+def test_restart_is_refused_once_nat_no_longer_works(cluster):
     attach_behind_nat(cluster)
     unused = cluster.working["n1"].host.unused
     execute(

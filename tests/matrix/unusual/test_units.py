@@ -116,11 +116,11 @@ def test_simple_service_that_starts_etcd_through_a_shell(cluster):
 
 
 def test_program_with_the_version_in_its_name(cluster):
-    def renamed(setup):
+    def rename_program(setup):
         setup = setup.with_commands(f"ln {PROGRAM} {PROGRAM}-3.6")
         return setup.with_options("ExecStart=", f"ExecStart={PROGRAM}-3.6")
 
-    assert_accepted(cluster, renamed)
+    assert_accepted(cluster, rename_program)
 
 
 def test_low_limits(cluster):
