@@ -13,71 +13,71 @@ from tests.waiting import until
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def boots(lab):
+def boot_times(lab):
     started = each(lab.nodes, lambda node: execute(node, "cut -d' ' -f22 /proc/1/stat"))
     return dict(zip((node.name for node in lab.nodes), started, strict=True))
 
 
-def rebooted(lab, before):
-    return [name for name, boot in boots(lab).items() if boot != before[name]]
+def rebooted_hosts(lab, before):
+    return [name for name, boot in boot_times(lab).items() if boot != before[name]]
 
 
 def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(lab3, tmp_path):
     saved_cluster.restore(lab3)
     clients.equip(lab3, tmp_path)
-    before = boots(lab3)
-    earlier = len(drive.document(lab3, "audit")["runs"])
+    before = boot_times(lab3)
+    earlier_runs = len(drive.document(lab3, "audit")["runs"])
     command = "echo etcd is $(systemctl is-active etcd) # hunter2"
-    with clients.writing_on(lab3, tmp_path) as seen:
+    with clients.writing_on(lab3, tmp_path) as writes:
         process = drive.start(lab3, "reboot", "--run", command, "-y", "-o", "json")
-        drive.await_event(lab3, process, "done", "start etcd", earlier)
-        (first,) = rebooted(lab3, before)
+        drive.await_event(lab3, process, "done", "start etcd", earlier_runs)
+        (first,) = rebooted_hosts(lab3, before)
         assert execute(lab3.node(first), "flock -n /run/etcdctl-remote.lock true || echo held") == "held\n"
         done = drive.finish(process)
     assert done.code == 0, done
-    assert rebooted(lab3, before) == ["n1", "n2", "n3"]
+    assert rebooted_hosts(lab3, before) == ["n1", "n2", "n3"]
     assert sorted(drive.lines_with(done.err, "| etcd is")) == [f"n{n} | etcd is inactive" for n in (1, 2, 3)]
     canary = done.json()["canary"]
     assert canary["lost"] == 0
     assert all(stop > 1 for stop in canary["stops"].values()), canary
-    assert clients.lost(lab3, seen) == []
+    assert clients.lost(lab3, writes) == []
     assert "hunter2" not in beside(lab3.inventory).read_text()
     drive.assert_converged(lab3)
 
 
 def test_if_needed_reboots_only_where_the_system_asks(lab3):
     saved_cluster.restore(lab3)
-    before = boots(lab3)
+    before = boot_times(lab3)
     pids = drive.pids(lab3)
     assert "nothing to do" in drive.must(lab3, "reboot", "--if-needed").out
     execute(lab3.node("n2"), "touch /run/reboot-required")
     drive.must(lab3, "reboot", "--if-needed", "-y")
-    assert rebooted(lab3, before) == ["n2"]
+    assert rebooted_hosts(lab3, before) == ["n2"]
     assert all(drive.pids(lab3)[name] == pids[name] for name in ("n1", "n3"))
 
-    before = boots(lab3)
+    before = boot_times(lab3)
     patch = '[ "$(hostname)" != n3 ] || touch /run/reboot-required'
     drive.must(lab3, "reboot", "--if-needed", "--run", patch, "--node", "n1", "--node", "n3", "-y")
-    assert rebooted(lab3, before) == ["n3"]
+    assert rebooted_hosts(lab3, before) == ["n3"]
     drive.must(lab3, "health")
 
 
 def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
     saved_cluster.restore(lab3)
     drive.shorten_connect_timeout(lab3)
-    before = boots(lab3)
+    before = boot_times(lab3)
     pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "echo broken >&2; exit 3", "-y")
     assert done.code == 1, done
     drive.assert_line(done, "| broken")
     until(lambda: drive.run(lab3, "health").code == 0)
-    assert rebooted(lab3, before) == []
+    assert rebooted_hosts(lab3, before) == []
     assert sum(pid != pids[name] for name, pid in drive.pids(lab3).items()) == 1
 
     pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "touch /etc/ssh/sshd_not_to_be_run", "--within", "1m", "-y")
     assert done.code == 3, str(done)
-    (lost,) = rebooted(lab3, before)
+    (lost,) = rebooted_hosts(lab3, before)
     execute(lab3.node(lost), "rm /etc/ssh/sshd_not_to_be_run; systemctl start ssh")
     drive.assert_line(done, f"{lost} is not back 60 s after its reboot")
     assert all(pid == pids[name] for name, pid in drive.pids(lab3).items() if name != lost)
@@ -111,20 +111,20 @@ def test_after_an_interrupt_the_member_starts_by_itself_when_the_command_has_end
 def test_no_host_reboots_while_another_member_is_down(lab3):
     saved_cluster.restore(lab3)
     execute(lab3.node("n3"), "systemctl stop etcd")
-    before = boots(lab3)
+    before = boot_times(lab3)
     assert drive.run(lab3, "reboot", "--node", "n1", "--confirm", lab3.name).code == 4
-    assert rebooted(lab3, before) == []
+    assert rebooted_hosts(lab3, before) == []
 
 
 def test_the_stopped_member_returns_without_a_reboot_if_another_fails_meanwhile(lab3):
     saved_cluster.restore(lab3)
-    before = boots(lab3)
+    before = boot_times(lab3)
     wait = "until [ -e /run/etcd-go ]; do sleep 0.2; done"
     process = drive.start(lab3, "reboot", "--node", "n1", "--run", wait, "-y")
     until(lambda: execute(lab3.node("n1"), "ls /run").count("etcdctl-remote.output"))
     execute(lab3.node("n3"), "systemctl stop etcd")
     execute(lab3.node("n1"), "touch /run/etcd-go")
     done = drive.finish(process)
-    assert (done.code, rebooted(lab3, before)) == (4, []), done
+    assert (done.code, rebooted_hosts(lab3, before)) == (4, []), done
     drive.assert_line(done, "starts by itself")
     until(lambda: drive.document(lab3, "status")["tolerates"] == 0)

@@ -29,7 +29,7 @@ from tests.reporting import SUMMARY_LINE
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 MB = 1_000_000
-COPIES = "ls /var/lib/etcd/member/snap/ | grep -c db.tmp || true"
+COUNT_COPIES = "ls /var/lib/etcd/member/snap/ | grep -c db.tmp || true"
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,10 @@ class UpkeepCluster:
         return GatewayClient(self.lab.nodes[0], self.context)
 
 
-CHECKS = {"3.4": "experimental-corrupt-check-time", "3.5": "experimental-compact-hash-check-time"}
+CORRUPTION_CHECK_FLAGS = {
+    "3.4": "experimental-corrupt-check-time",
+    "3.5": "experimental-compact-hash-check-time",
+}
 """The flag for the corruption check's interval, in versions where it is not `compact-hash-check-time`."""
 
 
@@ -55,7 +58,7 @@ def upkeep(
 ) -> UpkeepCluster:
     """Deploy three members with a small quota, and a corruption check every second."""
     lab = lab_for_module(labs.Shape(3), request.param)
-    check = CHECKS.get(request.param[:3], "compact-hash-check-time")
+    check = CORRUPTION_CHECK_FLAGS.get(request.param[:3], "compact-hash-check-time")
     drive.edit(lab, settings=f"{{quota-backend-bytes: {full_database.QUOTA * MB}, {check}: 1s}}")
     drive.deploy(lab)
     return UpkeepCluster(lab, database_load.trusted(lab.nodes[0], tmp_path_factory.mktemp("client")))
@@ -65,42 +68,47 @@ def revision(lab: Lab) -> int:
     return int(invariants.ask_member(lab.nodes[0], "endpoint", "status")[0]["Status"]["header"]["revision"])
 
 
-def ragged(lab: Lab, ask: GatewayClient, megabytes: int, keep: int) -> None:
+def fragment_databases(lab: Lab, client: GatewayClient, megabytes: int, keep: int) -> None:
     """Grow the databases to `megabytes`, and then delete and compact all but `keep` megabytes."""
-    database_load.fill(ask, megabytes)
-    database_load.delete(ask, "fill", f"{megabytes - keep:05}")
+    database_load.fill(client, megabytes)
+    database_load.delete(client, "fill", f"{megabytes - keep:05}")
     drive.must(lab, "compact", "-y", "--revision", str(revision(lab)))
 
 
-def in_time(lab: Lab, silent: Mapping[str, float]) -> str:
+def check_downtimes(lab: Lab, silences: Mapping[str, float]) -> str:
     """Assert that no member was unresponsive for longer than the plan predicted. Return each one's time, for the summary."""
-    (first, *_) = (entry for entry in last_run(lab) if entry["event"] == "plan")
-    steps = [step for stage in first["stages"] for step in stage["steps"]]
-    said = {
-        step["host"]: float(found[1])
+    (plan, *_) = (entry for entry in last_run(lab) if entry["event"] == "plan")
+    steps = [step for stage in plan["stages"] for step in stage["steps"]]
+    estimates = {
+        step["host"]: float(match[1])
         for step in steps
-        if (found := re.search(r"unavailable for up to ([\d.]+) s", step["step"]))
+        if (match := re.search(r"unavailable for up to ([\d.]+) s", step["step"]))
     }
-    assert said
-    late = {name: (silent[name], said[name]) for name in said if silent[name] > said[name]}
+    assert estimates
+    late = {name: (silences[name], estimates[name]) for name in estimates if silences[name] > estimates[name]}
     assert not late, f"silent for longer than was said: {late}"
-    return ", ".join(f"{name} {silent[name]:.2f} s of {said[name]:.1f} s" for name in sorted(said))
+    return ", ".join(
+        f"{name} {silences[name]:.2f} s of {estimates[name]:.1f} s" for name in sorted(estimates)
+    )
 
 
 def test_defrag_shrinks_files_within_the_estimated_downtime(
     upkeep: UpkeepCluster, record_property: Callable[[str, object], None]
 ) -> None:
     lab = upkeep.lab
-    ragged(lab, upkeep.ask(), 30, 10)
+    fragment_databases(lab, upkeep.ask(), 30, 10)
     limits = ("--size", "20", "--free", "30")
     done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=CUT)
     assert done.code == KILLED, done
-    with database_load.silences(lab, upkeep.context) as silent:
+    with database_load.silences(lab, upkeep.context) as silences:
         done = drive.must(lab, "defrag", "-y", "-o", "json", *limits)
-    record_property(SUMMARY_LINE, f"defragmented, 10 MB kept of 30: silent for {in_time(lab, silent)}")
+    record_property(
+        SUMMARY_LINE,
+        f"defragmented, 10 MB kept of 30: silent for {check_downtimes(lab, silences)}",
+    )
     assert done.json()["canary"]["lost"] == 0
     assert all(size < 12 * MB for size, _ in database_load.sizes(lab).values())
-    assert each(lab.nodes, lambda node: execute(node, COPIES).strip()) == ["0"] * 3
+    assert each(lab.nodes, lambda node: execute(node, COUNT_COPIES).strip()) == ["0"] * 3
     assert "nothing to do" in drive.must(lab, "defrag", "-y", *limits).out
 
 
@@ -116,7 +124,7 @@ def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
     invariants.assert_consistent(upkeep.lab.nodes)
 
 
-SPOIL = """db=/var/lib/etcd/member/snap/db
+CORRUPT_VALUE = """db=/var/lib/etcd/member/snap/db
 for at in $(grep -abo "$1" $db | cut -d: -f1); do printf X | dd of=$db bs=1 seek="$at" conv=notrunc status=none; done"""
 """Changes one byte of a value in a running member's file, also in free pages. etcd maps the file, so it sees the change."""
 PRECIOUS = "precious-precious-precious"
@@ -127,41 +135,40 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     node = upkeep.lab.nodes[2]
     drive.put(lab.nodes[0], "gold", PRECIOUS)
     time.sleep(0.3)  # etcd writes to its database every tenth of a second
-    execute(node, SPOIL, PRECIOUS)
+    execute(node, CORRUPT_VALUE, PRECIOUS)
     # 3.4 compares nothing while the newest revision is the compacted one
     execute(lab.nodes[0], 'etcdctl.sh compact "$1"; etcdctl.sh put next one || true', str(revision(lab)))
-    end = time.monotonic() + 30
-    while not (found := drive.document(lab, "alarms")["alarms"]):
-        assert time.monotonic() < end, "etcd has not found it"
-    assert [alarm["alarm"] for alarm in found] == ["CORRUPT"]
-    if found[0]["node"]:  # before 3.6, the alarm names no member
-        assert found[0]["node"] == "n3"
-        _nobodys(upkeep.ask(), str(int(found[0]["id"], 16)))
+    deadline = time.monotonic() + 30
+    while not (alarms := drive.document(lab, "alarms")["alarms"]):
+        assert time.monotonic() < deadline, "etcd has not found it"
+    assert [alarm["alarm"] for alarm in alarms] == ["CORRUPT"]
+    if alarms[0]["node"]:  # before 3.6, the alarm names no member
+        assert alarms[0]["node"] == "n3"
+        _anonymise_alarm(upkeep.ask(), str(int(alarms[0]["id"], 16)))
     done = drive.run(lab, "alarms.resolve", "-y")
     assert done.code == 4, done
     drive.assert_line(done, "`replace-node --name n3`")
-    assert found[0] in drive.document(lab, "alarms")["alarms"]
+    assert alarms[0] in drive.document(lab, "alarms")["alarms"]
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     drive.must(lab, "alarms.resolve", "-y")
-    assert {drive.get(each, "gold") for each in lab.nodes} == {PRECIOUS}
-    drive.put(
-        lab.nodes[1], "after", "all"
-    )  # a member that took part in a compaction reports another hash for that revision
+    assert {drive.get(member, "gold") for member in lab.nodes} == {PRECIOUS}
+    # A member that took part in a compaction reports another hash for that revision.
+    drive.put(lab.nodes[1], "after", "all")
     invariants.assert_consistent(lab.nodes)
 
 
-def _nobodys(ask: GatewayClient, member: str) -> None:
+def _anonymise_alarm(client: GatewayClient, member: str) -> None:
     """Replace a member's CORRUPT alarm with one that names no member."""
-    for action, id in (("ACTIVATE", "0"), ("DEACTIVATE", member)):
-        ask("/v3/maintenance/alarm", {"action": action, "memberID": id, "alarm": "CORRUPT"})
+    for action, member_id in (("ACTIVATE", "0"), ("DEACTIVATE", member)):
+        client("/v3/maintenance/alarm", {"action": action, "memberID": member_id, "alarm": "CORRUPT"})
 
 
-LEFT_OVER = 10
+LEFTOVER_SECONDS = 10
 """Seconds after which a copy counts as left over: see `scripts/lib/left_copies.sh`."""
-KILLED_IN_IT = f"""etcdctl.sh --command-timeout=60s defrag >/dev/null 2>&1 & sleep 0.5
-ls /var/lib/etcd/member/snap/db.tmp.* >/dev/null && systemctl kill -s KILL etcd && sleep {LEFT_OVER}
+KILL_DURING_DEFRAG = f"""etcdctl.sh --command-timeout=60s defrag >/dev/null 2>&1 & sleep 0.5
+ls /var/lib/etcd/member/snap/db.tmp.* >/dev/null && systemctl kill -s KILL etcd && sleep {LEFTOVER_SECONDS}
 until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done
-{COPIES}"""
+{COUNT_COPIES}"""
 """Kills etcd during a defragmentation, waits until systemd has restarted it, and prints the number of leftover copies."""
 
 
@@ -176,14 +183,15 @@ def test_defrag_downtime_of_a_big_database_stays_within_the_estimate(
     lab = lab_factory(version=version)
     drive.deploy(lab)
     context = database_load.trusted(lab.nodes[0], tmp_path)
-    ragged(lab, GatewayClient(lab.nodes[0], context), 400, 200)
-    left = execute(lab.nodes[1], KILLED_IN_IT).strip()
-    assert left == ("1" if version.startswith("3.7") else "0"), "3.7 leaves its copy for ever"
-    with database_load.silences(lab, context) as silent:
+    fragment_databases(lab, GatewayClient(lab.nodes[0], context), 400, 200)
+    copies = execute(lab.nodes[1], KILL_DURING_DEFRAG).strip()
+    assert copies == ("1" if version.startswith("3.7") else "0"), "3.7 leaves its copy for ever"
+    with database_load.silences(lab, context) as silences:
         drive.must(lab, "defrag", "-y")
     record_property(
-        SUMMARY_LINE, f"etcd {version} defragmented, 200 MB kept of 400: silent for {in_time(lab, silent)}"
+        SUMMARY_LINE,
+        f"etcd {version} defragmented, 200 MB kept of 400: silent for {check_downtimes(lab, silences)}",
     )
     sizes = database_load.sizes(lab)
     assert all(size < 210 * MB for size, _ in sizes.values()), json.dumps(sizes)
-    assert execute(lab.nodes[1], COPIES).strip() == "0"
+    assert execute(lab.nodes[1], COUNT_COPIES).strip() == "0"
