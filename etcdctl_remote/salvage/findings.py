@@ -75,7 +75,7 @@ class Examination:
         """Name what keeps etcd from starting with all that these files hold."""
         base = self.method().base
         has_sound_database = base.place is not None and base.place[0] == self.files.database
-        parts = [] if has_sound_database and base.title != _STATE_TITLES[1] else ["database"]
+        parts = [] if has_sound_database and not base.is_previous else ["database"]
         if self.log.first_damaged or self.cut_off or not self.extent.stretches or self.has_unused_entries:
             parts.append("log")
         return parts
@@ -173,7 +173,7 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
                 findings.extent = replace(findings.extent, began_empty=False)
         else:
             findings.lines.append(f"{state_title} is sound, and ends at entry {applied.index}")
-            findings.bases.append(Base(state_title, applied, (path, state)))
+            findings.bases.append(Base(applied, (path, state), is_previous=state is not states[0]))
         return
 
 

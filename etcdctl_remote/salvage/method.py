@@ -26,12 +26,14 @@ class Outcome(StrEnum):
 class Base:
     """A sound state, on which the log can be replayed."""
 
-    title: str
     applied: AppliedPosition
     place: tuple[Path, DatabaseState] | None = None
+    is_previous: bool = False
+    """Whether the file also has a newer state, which is damaged."""
 
 
-EMPTY = Base("an empty database", AppliedPosition(index=0))
+EMPTY = Base(AppliedPosition(index=0))
+"""An empty database."""
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,6 @@ from ...pki.profiles import Kind, Profile, node_profiles
 from .pem_files import parse_bundle
 from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
 
-ROTATE = "`rotate-certs`"
 ROTATE_CA = "`rotate-certs --ca`"
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
 SLACK = timedelta(seconds=2)
@@ -21,12 +20,14 @@ SLACK = timedelta(seconds=2)
 
 
 class Advice(StrEnum):
-    """Advice that `report_rows` recognises by identity, so that it can replace it."""
+    """The two ways to replace a faulty leaf. Rules compare these members, so their text may change."""
 
     DEPLOY = "`deploy` installs the files from the certificate store"
+    ROTATE = "`rotate-certs`"
 
 
 DEPLOY = Advice.DEPLOY
+ROTATE = Advice.ROTATE
 
 
 def stored_cas(survey: Survey, role: str) -> tuple[Leaf, ...]:
@@ -53,13 +54,10 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
 
 
 def leaf_flaws(
-    survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str, ahead: timedelta | None = None
+    survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: Advice, ahead: timedelta | None = None
 ) -> Iterator[Flaw]:
     """Judge what a leaf says, wherever it is: dates, issuer, names, usages."""
-    signer = survey.generation.authorities.signer(kind) if survey.generation else None
-    renew = ROTATE_CA if fix == ROTATE and signer and leaf.not_after >= signer.not_after else fix
-    if renew == ROTATE and survey.within and survey.within > leaf.last_third:
-        renew = f"`rotate-certs --within {duration(survey.within)}`"
+    renew = _advise_renewal(survey, kind, leaf) if fix is ROTATE else fix
     yield from date_flaws(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
     yield from _issuer_flaws(survey, node, kind, leaf, fix)
     profile = _profile(survey, node, kind)
@@ -71,6 +69,14 @@ def leaf_flaws(
         yield Flaw(
             Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(missing_usages)} certificate", fix
         )
+
+
+def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> str:
+    if survey.generation and leaf.not_after >= survey.generation.authorities.signer(kind).not_after:
+        return ROTATE_CA
+    if survey.within and survey.within > leaf.last_third:
+        return f"`rotate-certs --within {duration(survey.within)}`"
+    return ROTATE
 
 
 def date_flaws(
@@ -135,12 +141,12 @@ def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:
     return node_profiles(survey.cluster, spec)[kind] if spec.address else None
 
 
-def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> str:
+def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> Advice:
     """Advise how to fix a leaf on a node: install the store's if that one is fine, else issue a new one."""
     stored = stored_leaf(survey, node, kind)
     if stored is None or (leaf and leaf.fingerprint == stored.fingerprint):
         return ROTATE
-    return ROTATE if any(leaf_flaws(survey, node, kind, stored, fix="")) else DEPLOY
+    return ROTATE if any(leaf_flaws(survey, node, kind, stored, ROTATE)) else DEPLOY
 
 
 def stored_leaf(survey: Survey, node: str, kind: Kind) -> Leaf | None:

@@ -67,6 +67,8 @@ class Flaw:
     verdict: Validity
     symptom: str
     fix: str
+    store_is_behind: bool = False
+    """Whether the node has something newer than the certificate store."""
 
 
 @dataclass(frozen=True)

@@ -46,9 +46,9 @@ def judge(survey: Survey) -> tuple[Row, ...]:
 
 def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
     """Replace the advice to deploy if any node has newer files than the store, because a deploy would overwrite them."""
-    newer_store_advice = leaf_checks.advise_newer_store(survey)
-    if not any(fault.fix == newer_store_advice for row in rows for fault in row.faults):
+    if not any(fault.store_is_behind for row in rows for fault in row.faults):
         return rows
+    newer_store_advice = leaf_checks.advise_newer_store(survey)
 
     def corrected(flaw: Flaw) -> Flaw:
         return replace(flaw, fix=newer_store_advice) if flaw.fix is DEPLOY else flaw
@@ -124,7 +124,8 @@ def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Lea
     """Compare a CA on a node with the store's bundle, and with what the running process may have read."""
     if survey.generation and leaf.fingerprint not in {ca.fingerprint for ca in stored_cas(survey, role)}:
         problem = "the certificate store does not trust this CA"
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, leaf_checks.advise_newer_store(survey))
+        advice = leaf_checks.advise_newer_store(survey)
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, advice, store_is_behind=True)
     if on_node.running and on_node.stale:
         stale = "etcd has not restarted since its configuration changed, so it may still use other CAs"
         yield Flaw(
@@ -216,9 +217,10 @@ def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | No
 def _compare_with_store(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
     stored = leaf_checks.stored_leaf(survey, node, kind)
     if stored and stored.fingerprint != leaf.fingerprint:
-        advice = leaf_checks.advise_newer_store(survey) if leaf.not_before > stored.not_before else DEPLOY
+        is_newer = leaf.not_before > stored.not_before
+        advice = leaf_checks.advise_newer_store(survey) if is_newer else DEPLOY
         problem = f"the certificate store has a different one, which expires on {stored.not_after:%Y-%m-%d}"
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, advice)
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, advice, store_is_behind=is_newer)
 
 
 def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
