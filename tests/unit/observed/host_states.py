@@ -51,9 +51,9 @@ def healthy_hosts() -> dict[str, HostState]:
     return {name: serving_host(name) for name in NAMES}
 
 
-def status_of(hosts: dict[str, HostState], *, want: ClusterSpec | None = None, **lost: str) -> Status:
+def status_of(hosts: dict[str, HostState], *, cluster: ClusterSpec | None = None, **lost: str) -> Status:
     """Return the status of these hosts. `lost` gives the reason for each unreachable one."""
-    return status(want or cluster_spec(), ClusterState(hosts, lost), {"n1": 300})
+    return status(cluster or cluster_spec(), ClusterState(hosts, lost), {"n1": 300})
 
 
 def stopped_host(name: str, **changes: object) -> HostState:
@@ -67,11 +67,11 @@ HANGING_HOST = replace(stopped_host("n3"), unit=RUNNING, endpoint_error="context
 
 
 def inventory_of(*names: str) -> ClusterSpec:
-    known = {node.name: node for node in cluster_spec().nodes} | {
+    nodes = {node.name: node for node in cluster_spec().nodes} | {
         "n4": NodeSpec("n4", "n4", address="10.0.0.14")
     }
-    return replace(cluster_spec(), nodes=tuple(known[name] for name in names))
+    return replace(cluster_spec(), nodes=tuple(nodes[name] for name in names))
 
 
-def hosts_without(*names: str, **more: HostState) -> dict[str, HostState]:
-    return {name: host for name, host in healthy_hosts().items() if name not in names} | more
+def hosts_without(*names: str, **extra: HostState) -> dict[str, HostState]:
+    return {name: host for name, host in healthy_hosts().items() if name not in names} | extra

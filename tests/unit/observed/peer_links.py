@@ -14,8 +14,11 @@ N3 = "10.226.82.13"
 
 
 def state_with_links(links, *members, age=60.0):
-    """Return the state of three voters, or of `members`, in which the links in `links` are missing."""
-    now = observed(members or [Voter()] * 3)
+    """Return the state of three voters, or of `members`.
+
+    `links` maps a node to the IDs of the peers that it reports as linked. Other nodes report all their peers.
+    """
+    state = observed(members or [Voter()] * 3)
     hosts = {
         name: replace(
             host,
@@ -27,6 +30,6 @@ def state_with_links(links, *members, age=60.0):
             unit=replace(host.unit, age=age),
             wire=Wire(Served(), Served(), links.get(name, ALL - {host.member_id})),
         )
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)

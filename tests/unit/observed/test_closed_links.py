@@ -28,7 +28,7 @@ class Tunnel:
 
 
 @dataclass
-class Dials:
+class DiallingHost:
     """A host on which the addresses in `answers` behave as given, and all others accept the connection."""
 
     name: str
@@ -54,12 +54,12 @@ class Dials:
         return Result(0, b"", b"")
 
 
-def claimed(now):
-    return [link for link in questionable(now) if link.reported]
+def reported_links(state):
+    return [link for link in questionable(state) if link.reported]
 
 
-def linked(now, name):
-    return now.hosts[name].wire.links
+def links_of(state, name):
+    return state.hosts[name].wire.links
 
 
 @pytest.mark.parametrize(
@@ -74,19 +74,21 @@ def linked(now, name):
     ],
 )
 def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
-    host = Dials("n1", {N2: answer})
-    now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({}))
-    assert linked(now, "n1") == ({2, 3} if stands else {3})
+    host = DiallingHost("n1", {N2: answer})
+    state = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({}))
+    assert links_of(state, "n1") == ({2, 3} if stands else {3})
     assert sorted(host.dialled) == ([N2, N3] if stands else [N2, N2, N3])
 
 
 def test_link_stands_if_only_etcd_may_connect():
-    host = Dials("n1", {N2: ConnectionRefusedError(), N3: ConnectionRefusedError()}, open_for_etcd=(N2,))
-    assert linked(LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({})), "n1") == {2}
+    host = DiallingHost(
+        "n1", {N2: ConnectionRefusedError(), N3: ConnectionRefusedError()}, open_for_etcd=(N2,)
+    )
+    assert links_of(LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({})), "n1") == {2}
 
 
 @dataclass
-class Passing(Dials):
+class HostWithClock(DiallingHost):
     """A host whose connection attempts advance a fake clock."""
 
     now: float = 0.0
@@ -97,21 +99,21 @@ class Passing(Dials):
 
 
 def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
-    host = Passing("n1", {N2: TimeoutError()})
+    host = HostWithClock("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
     monkeypatch.setattr(attempt, "monotonic", lambda: host.now)
     probe = LinkProbe(Fleet({"n1": host}))
-    now = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
+    state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
-        assert linked(probe.corrected(OURS, now), "n1") == set()
+        assert links_of(probe.corrected(OURS, state), "n1") == set()
         assert host.dialled == [N2, N2]
     host.now += RETRY_SECONDS
     host.answers.clear()
-    assert linked(probe.corrected(OURS, now), "n1") == {2}
+    assert links_of(probe.corrected(OURS, state), "n1") == {2}
 
 
 def test_single_timeout_does_not_drop_a_link(monkeypatch):
-    host = Passing("n1", {N2: TimeoutError()})
+    host = HostWithClock("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
     monkeypatch.setattr(attempt, "monotonic", lambda: host.now)
     dial = host.dial
@@ -123,26 +125,22 @@ def test_single_timeout_does_not_drop_a_link(monkeypatch):
             host.answers.clear()
 
     host.dial = once
-    assert linked(
-        LinkProbe(Fleet({"n1": host})).corrected(
-            OURS, state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
-        ),
-        "n1",
-    ) == {2}
+    state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
+    assert links_of(LinkProbe(Fleet({"n1": host})).corrected(OURS, state), "n1") == {2}
 
 
 def test_gate_refuses_a_restart_because_of_a_closed_link():
-    hosts = {"n2": Dials("n2", {N3: ConnectionRefusedError()}), "n3": Dials("n3")}
-    now = state_with_links({})
-    assert not may([Intent(Act.RESTART, "n1")], now).refusals
-    now = LinkProbe(Fleet(hosts)).corrected(OURS, now)
-    assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], now).refusals[0]
+    hosts = {"n2": DiallingHost("n2", {N3: ConnectionRefusedError()}), "n3": DiallingHost("n3")}
+    state = state_with_links({})
+    assert not may([Intent(Act.RESTART, "n1")], state).refusals
+    state = LinkProbe(Fleet(hosts)).corrected(OURS, state)
+    assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], state).refusals[0]
 
 
 def test_only_links_of_serving_members_in_small_clusters_are_probed():
-    assert len(claimed(state_with_links({}))) == 6
-    assert len(list(claimed(state_with_links({"n1": None})))) == 4
-    assert len(list(claimed(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2
+    assert len(reported_links(state_with_links({}))) == 6
+    assert len(list(reported_links(state_with_links({"n1": None})))) == 4
+    assert len(list(reported_links(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2
     many = state_with_links({}, *([Voter()] * (MAX_MEMBERS_FOR_ALL_LINKS + 1)))
     wide = {n: replace(h, wire=replace(h.wire, links=ALL)) for n, h in many.hosts.items()}
-    assert list(claimed(replace(many, hosts=wide))) == []
+    assert list(reported_links(replace(many, hosts=wide))) == []

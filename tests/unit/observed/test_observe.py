@@ -1,6 +1,6 @@
 """Parse the observation of a host: answers of real hosts, and truncated or hostile ones.
 
-The files in `data/` are what the script printed on Debian 12 with etcd 3.6.14: on a fresh
+The files in `recorded/` are what the script printed on Debian 12 with etcd 3.6.14: on a fresh
 host, after a deploy, with the two other members stopped, on a stopped member, and where the
 data was wiped, another file put there, a drop-in added and the unit touched. `old-release` and
 `from-memory` are etcd 3.4.23's, the latter right after the two other members were killed.
@@ -41,14 +41,14 @@ def member(name: str, id: int, last: int) -> Member:
 
 
 def test_fresh_host_is_parsed_as_empty() -> None:
-    found = recorded_host("fresh")
-    assert replace(found, clock=0.0) == HostState("n1", arch="amd64", unit=UnitState(result="success"))
-    assert found.clock == 1795242735.594963345
+    host = recorded_host("fresh")
+    assert replace(host, clock=0.0) == HostState("n1", arch="amd64", unit=UnitState(result="success"))
+    assert host.clock == 1795242735.594963345
 
 
 def test_deployed_member_is_parsed_completely() -> None:
-    found = recorded_host("deployed")
-    assert found.unit == UnitState(
+    host = recorded_host("deployed")
+    assert host.unit == UnitState(
         "active",
         "running",
         "enabled",
@@ -61,15 +61,15 @@ def test_deployed_member_is_parsed_completely() -> None:
         DIGEST,
         "/opt/etcd/v3.6.14/etcd",
     )
-    assert (found.arch, found.user_exists, found.releases) == ("amd64", True, frozenset({"3.6.14"}))
-    assert (found.data, found.wal, found.dropins_hash) == (Data.MEMBER, Data.ABSENT, "")
-    assert found.marker == Marker("obs", CLUSTER_ID, N1, "n1")
-    assert found.endpoint == Endpoint(
+    assert (host.arch, host.user_exists, host.releases) == ("amd64", True, frozenset({"3.6.14"}))
+    assert (host.data, host.wal, host.dropins_hash) == (Data.MEMBER, Data.ABSENT, "")
+    assert host.marker == Marker("obs", CLUSTER_ID, N1, "n1")
+    assert host.endpoint == Endpoint(
         CLUSTER_ID, N1, "3.6.14", N1, 2, 8, 8, 20480, 16384, False, 1, storage="3.6.0"
     )
-    assert found.members == (member("n1", N1, 11), member("n3", N3, 13), member("n2", N2, 12))
-    assert found.health.serves_reads
-    assert (found.endpoint_error, found.members_error) == ("", "")
+    assert host.members == (member("n1", N1, 11), member("n3", N3, 13), member("n2", N2, 12))
+    assert host.health.serves_reads
+    assert (host.endpoint_error, host.members_error) == ("", "")
 
 
 def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
@@ -85,10 +85,8 @@ def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
 
 def test_drop_ins_keep_their_names() -> None:
     path = "/etc/systemd/system/etcd.service.d/my own.conf"
-    found = parse(
-        "n1", f"\n@@dropins\nabc  {path}\n@@emptied\n{path}:  ExecStartPost =\n@@missing\n/b/etcd\n"
-    )
-    assert (found.dropins, found.emptied, found.missing) == (
+    host = parse("n1", f"\n@@dropins\nabc  {path}\n@@emptied\n{path}:  ExecStartPost =\n@@missing\n/b/etcd\n")
+    assert (host.dropins, host.emptied, host.missing) == (
         (path,),
         (ClearedKey(path, "ExecStartPost"),),
         ("/b/etcd",),
@@ -136,84 +134,84 @@ def test_installed_units_configuration_is_parsed() -> None:
 
 
 def test_member_without_a_quorum_is_not_serving() -> None:
-    found = recorded_host("no-quorum")
-    assert found.endpoint
-    assert (found.endpoint.leader, found.endpoint.errors) == (0, ("etcdserver: no leader",))
-    assert found.members is None
-    assert found.members_error == "context deadline exceeded"
-    assert not found.health.serves_reads
-    assert found.unit.running
+    host = recorded_host("no-quorum")
+    assert host.endpoint
+    assert (host.endpoint.leader, host.endpoint.errors) == (0, ("etcdserver: no leader",))
+    assert host.members is None
+    assert host.members_error == "context deadline exceeded"
+    assert not host.health.serves_reads
+    assert host.unit.running
 
 
 def test_etcd_3_4_without_a_quorum_is_not_serving_despite_its_list() -> None:
     """Without a quorum, 3.4 still names a leader and returns the member list. Only a read shows the loss."""
-    found = recorded_host("from-memory")
-    assert found.endpoint
-    assert found.endpoint.leader not in (0, found.endpoint.member_id)
+    host = recorded_host("from-memory")
+    assert host.endpoint
+    assert host.endpoint.leader not in (0, host.endpoint.member_id)
     assert '"members":[{"ID"' in ANSWERS["from-memory"]
-    assert (found.members, found.members_error) == (None, "context deadline exceeded")
-    assert not found.health.serves_reads
+    assert (host.members, host.members_error) == (None, "context deadline exceeded")
+    assert not host.health.serves_reads
     assert recorded_host("old-release").health.serves_reads
 
 
 @pytest.mark.parametrize(
-    ("was", "is_"),
+    ("original", "changed"),
     [
         ("\n@@read\n", "\n@@other\n"),
         ("\n@@read\n0\n", "\n@@read\n1\n"),
         ('"health":true', '"health":false'),
     ],
 )
-def test_etcd_3_4_member_list_is_ignored_without_a_successful_read(was: str, is_: str) -> None:
+def test_etcd_3_4_member_list_is_ignored_without_a_successful_read(original: str, changed: str) -> None:
     text = ANSWERS["old-release"]
-    assert text.count(was) == 1
-    found = parse("n1", text.replace(was, is_))
-    assert (found.members, found.health.serves_reads) == (None, False)
-    assert found.members_error
+    assert text.count(original) == 1
+    host = parse("n1", text.replace(original, changed))
+    assert (host.members, host.health.serves_reads) == (None, False)
+    assert host.members_error
 
 
 def test_member_list_of_an_unknown_version_is_not_trusted() -> None:
     """If the status is denied, only the path of our release directory shows the version."""
     assert recorded_host("denied").health.serves_reads
     for program in ("/opt/etcd/v3.4.45/etcd", "/usr/bin/etcd", ""):
-        found = parse("n1", ANSWERS["denied"].replace("/opt/etcd/v3.5.30/etcd", program))
-        assert (found.members, found.health.serves_reads) == (None, False)
+        host = parse("n1", ANSWERS["denied"].replace("/opt/etcd/v3.5.30/etcd", program))
+        assert (host.members, host.health.serves_reads) == (None, False)
 
 
 def test_stopped_member_has_data_and_a_marker_but_no_endpoint() -> None:
-    found = recorded_host("stopped")
-    assert not found.unit.running
-    assert found.unit.digest is None
-    assert (found.endpoint, found.members, found.endpoint_error) == (None, None, "")
-    assert (found.data, found.marker) == (Data.MEMBER, Marker("obs", CLUSTER_ID, N2, "n2"))
+    host = recorded_host("stopped")
+    assert not host.unit.running
+    assert host.unit.digest is None
+    assert (host.endpoint, host.members, host.endpoint_error) == (None, None, "")
+    assert (host.data, host.marker) == (Data.MEMBER, Marker("obs", CLUSTER_ID, N2, "n2"))
 
 
 def test_wiped_member_has_a_marker_and_foreign_files() -> None:
-    found = recorded_host("wiped")
-    assert (found.data, found.marker) == (Data.OTHER, Marker("obs", CLUSTER_ID, N3, "n3"))
-    assert found.unit.needs_reload
-    assert len(found.dropins_hash) == 64
+    host = recorded_host("wiped")
+    assert (host.data, host.marker) == (Data.OTHER, Marker("obs", CLUSTER_ID, N3, "n3"))
+    assert host.unit.needs_reload
+    assert len(host.dropins_hash) == 64
 
 
 # -- torn and hostile ------------------------------------------------------------------------
 
 
 def test_empty_answer_means_unknown_data_not_absent_data() -> None:
-    found = parse("n1", "")
-    assert found.data is Data.UNKNOWN
-    assert (found.endpoint, found.members, found.marker) == (None, None, None)
-    assert not found.health.serves_reads
+    host = parse("n1", "")
+    assert host.data is Data.UNKNOWN
+    assert (host.endpoint, host.members, host.marker) == (None, None, None)
+    assert not host.health.serves_reads
 
 
 def test_torn_answers_are_never_wrong() -> None:
     whole = recorded_host("deployed")
     text = ANSWERS["deployed"]
     for cut in range(0, len(text), 29):
-        found = parse("n1", text[:cut])
-        assert found.data in (Data.UNKNOWN, whole.data)
-        assert found.endpoint in (None, whole.endpoint)
-        assert found.members in (None, whole.members)
-        assert found.releases <= whole.releases
+        host = parse("n1", text[:cut])
+        assert host.data in (Data.UNKNOWN, whole.data)
+        assert host.endpoint in (None, whole.endpoint)
+        assert host.members in (None, whole.members)
+        assert host.releases <= whole.releases
 
 
 def test_a_torn_marker_is_still_a_marker() -> None:
@@ -252,11 +250,11 @@ def test_unreadable_marker_is_parsed_as_an_empty_marker(content: str) -> None:
     ],
 )
 def test_garbage_in_a_section_is_parsed_as_unknown(section: str) -> None:
-    found = parse("n1", section + "\n")
-    assert not found.health.serves_reads
-    assert found.data is Data.UNKNOWN
-    assert (found.clock, found.unit.pid) == (0.0, 0)
-    assert found.releases == frozenset()
+    host = parse("n1", section + "\n")
+    assert not host.health.serves_reads
+    assert host.data is Data.UNKNOWN
+    assert (host.clock, host.unit.pid) == (0.0, 0)
+    assert host.releases == frozenset()
 
 
 def test_unfinished_or_broken_directories_are_not_listed_as_releases() -> None:
@@ -292,9 +290,9 @@ LINE = FRAGMENTS | st.text(max_size=30) | st.sampled_from(["0", "1", "[]", "null
 @settings(deadline=None, max_examples=150)
 def test_parse_never_fails(sections: list[tuple[str, list[str]]]) -> None:
     text = "".join(f"\n@@{name}\n" + "".join(f"{line}\n" for line in lines) for name, lines in sections)
-    found = parse("n1", text)
-    assert found.node == "n1"
-    assert isinstance(found.data, Data)
+    host = parse("n1", text)
+    assert host.node == "n1"
+    assert isinstance(host.data, Data)
 
 
 @given(st.randoms(use_true_random=False), st.sampled_from(sorted(ANSWERS)))
@@ -328,7 +326,7 @@ def cluster(paths: Layout | None = None) -> ClusterSpec:
     )
 
 
-class Canned:
+class CannedHost:
     """A host with a fixed answer."""
 
     name = "n1"
@@ -342,27 +340,27 @@ class Canned:
         return self.result
 
 
-def asked(host: Canned) -> HostState:
+def observe_canned(host: CannedHost) -> HostState:
     return observe(cluster(), Question(NODE, ("/etc/etcd",)), host)  # type: ignore[arg-type]
 
 
 def test_observation_is_one_read_only_command() -> None:
     stdout, stderr = ANSWERS["deployed"].split("\n@@end\n")
-    host = Canned(stdout + "\n@@end\n", stderr)
-    found = asked(host)
+    host = CannedHost(stdout + "\n@@end\n", stderr)
+    observed = observe_canned(host)
     (sent,) = host.asked
     assert not sent.writes
     assert "https://10.0.0.1:12379" in sent.args
     assert sent.args[-1] == "/etc/etcd"
     assert "10.0.0.1" not in sent.script
-    assert replace(found, asked_at=0.0) == recorded_host("deployed")
-    assert found.asked_at > 0
+    assert replace(observed, asked_at=0.0) == recorded_host("deployed")
+    assert observed.asked_at > 0
 
 
 def test_a_cut_off_answer_is_refused() -> None:
     stdout = ANSWERS["deployed"].split("\n@@end\n")[0]
     with pytest.raises(Failed, match="n1: observe: the output ended early, after"):
-        asked(Canned(stdout))
+        observe_canned(CannedHost(stdout))
 
 
 def test_a_hanging_member_does_not_spoil_the_observation() -> None:

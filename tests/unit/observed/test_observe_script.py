@@ -24,7 +24,7 @@ from tests.unit.observed.script_host import NODE, SYSTEMCTL
 pytestmark = runs()
 
 
-def script(
+def run_script(
     tmp_path: Path, *paths: Path, wal: Path | None = None, systemctl: str = SYSTEMCTL, bin: str = "/nowhere"
 ) -> HostState:
     """Run the script here, with a systemctl that knows no unit."""
@@ -32,19 +32,19 @@ def script(
     stub = tmp_path / "bin" / "systemctl"
     stub.write_text(systemctl)
     stub.chmod(0o755)
-    where = Layout(
+    layout = Layout(
         config=f"{tmp_path}/config", data=f"{tmp_path}/data", wal=str(wal) if wal else None, bin=bin
     )
-    cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=where)
-    sent = command(cluster, Question(NODE, tuple(str(path) for path in paths)))
+    cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=layout)
+    observation = command(cluster, Question(NODE, tuple(str(path) for path in paths)))
     path = f"{tmp_path}/bin:/usr/bin:/bin"
-    done = subprocess.run(
-        sh(sent.script, *sent.args),
+    process = subprocess.run(
+        sh(observation.script, *observation.args),
         env={"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, check=True,
     )  # fmt: skip
-    assert systemctl != SYSTEMCTL or done.stderr == ""
-    assert done.stdout.endswith("\n@@end\n")
-    return parse("n1", f"{done.stdout}\n{done.stderr}")
+    assert systemctl != SYSTEMCTL or process.stderr == ""
+    assert process.stdout.endswith("\n@@end\n")
+    return parse("n1", f"{process.stdout}\n{process.stderr}")
 
 
 @runs("observe/host")
@@ -55,17 +55,21 @@ def test_the_script_distinguishes_files_directories_and_links(tmp_path: Path) ->
     odd.write_text("odd\n")
     link.symlink_to("plain")
     dangling.symlink_to("nothing")
-    found = script(tmp_path, plain, odd, link, dangling, tmp_path / "absent", tmp_path).paths
-    assert (found[str(plain)].kind, found[str(plain)].mode, found[str(plain)].text) == (
+    states = run_script(tmp_path, plain, odd, link, dangling, tmp_path / "absent", tmp_path).paths
+    assert (states[str(plain)].kind, states[str(plain)].mode, states[str(plain)].text) == (
         "file",
         0o640,
         "hello\n",
     )
-    assert found[str(odd)].kind == "file"
-    assert (found[str(link)].kind, found[str(link)].target, found[str(link)].text) == ("link", "plain", None)
-    assert (found[str(dangling)].kind, found[str(dangling)].target) == ("link", "nothing")
-    assert found[str(tmp_path)].kind == "directory"
-    assert str(tmp_path / "absent") not in found
+    assert states[str(odd)].kind == "file"
+    assert (states[str(link)].kind, states[str(link)].target, states[str(link)].text) == (
+        "link",
+        "plain",
+        None,
+    )
+    assert (states[str(dangling)].kind, states[str(dangling)].target) == ("link", "nothing")
+    assert states[str(tmp_path)].kind == "directory"
+    assert str(tmp_path / "absent") not in states
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
@@ -73,43 +77,43 @@ def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) 
     tmp_path.chmod(0o755)
     with in_memory(tmp_path) as place:
         place.chmod(0o755)
-        his = place / "his"
+        foreign = place / "his"
         secret = place / "secret"
-        his.mkdir()
-        (his / "text").write_text("hello\n")
-        for path in (secret, his / "hidden", his / "large"):
+        foreign.mkdir()
+        (foreign / "text").write_text("hello\n")
+        for path in (secret, foreign / "hidden", foreign / "large"):
             path.touch(0o600)
-        (his / "hard").hardlink_to(secret)
-        os.truncate(his / "large", 1 << 40)
-        for path in (his, his / "large", his / "text"):
+        (foreign / "hard").hardlink_to(secret)
+        os.truncate(foreign / "large", 1 << 40)
+        for path in (foreign, foreign / "large", foreign / "text"):
             os.chown(path, 1, 1)
-        found = script(place, *(his / name for name in ("text", "hidden", "large", "hard"))).paths
-    texts = {Path(path).name: (state.text, bool(state.sha256)) for path, state in found.items()}
+        states = run_script(place, *(foreign / name for name in ("text", "hidden", "large", "hard"))).paths
+    texts = {Path(path).name: (state.text, bool(state.sha256)) for path, state in states.items()}
     assert texts == {
         "text": ("hello\n", True),
         "hidden": (None, False),
         "large": (None, True),
         "hard": (None, False),
     }
-    assert found[str(his / "text")].sha256 == hashlib.sha256(b"hello\n").hexdigest()
+    assert states[str(foreign / "text")].sha256 == hashlib.sha256(b"hello\n").hexdigest()
 
 
 def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
     """systemd empties a list at a key without a value; lines that are added take nothing away."""
-    assert (script(tmp_path).dropins_hash, script(tmp_path).emptied) == ("", ())
+    assert (run_script(tmp_path).dropins_hash, run_script(tmp_path).emptied) == ("", ())
     mine = tmp_path / "10-mine.conf"
     other = tmp_path / "20-other.conf"
     mine.write_text("[Service]\nExecStartPost=/bin/true\n#ExecStartPost=\nEnvironment=\nLimitCORE=\n")
-    found = script(tmp_path)
-    assert (len(found.dropins_hash), found.emptied) == (64, ())
+    host = run_script(tmp_path)
+    assert (len(host.dropins_hash), host.emptied) == (64, ())
     other.write_text("[Unit]\nAssertPathExistsGlob =\n[Service]\n ExecStartPost= \nExecStartPost=/bin/true\n")
-    assert [*map(str, script(tmp_path).emptied)] == [
+    assert [*map(str, run_script(tmp_path).emptied)] == [
         f"{other}:AssertPathExistsGlob=",
         f"{other}:ExecStartPost=",
     ]
-    assert script(tmp_path).dropins_hash != found.dropins_hash
+    assert run_script(tmp_path).dropins_hash != host.dropins_hash
     other.write_text("[Service]\nExecStartPre=\nEnvironmentFile=\n")
-    assert [line.key for line in script(tmp_path).emptied] == ["ExecStartPre", "EnvironmentFile"]
+    assert [line.key for line in run_script(tmp_path).emptied] == ["ExecStartPre", "EnvironmentFile"]
 
 
 def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> None:
@@ -117,11 +121,11 @@ def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> No
     (tmp_path / "current").symlink_to("ab12")
     (tmp_path / "ab12" / "ca.crl").write_bytes(bytes(range(256)))
     used, beside = (tmp_path / name / "ca.crl" for name in ("current", "ab12"))
-    found = script(tmp_path, used, beside, tmp_path / "current" / "peer-ca.crl").paths
-    assert (found[str(used)].content, found[str(beside)].content) == (bytes(range(256)), None)
-    assert found[str(used)].sha256 == found[str(beside)].sha256
-    assert found[str(used)].text is None
-    assert set(found) == {str(used), str(beside)}
+    states = run_script(tmp_path, used, beside, tmp_path / "current" / "peer-ca.crl").paths
+    assert (states[str(used)].content, states[str(beside)].content) == (bytes(range(256)), None)
+    assert states[str(used)].sha256 == states[str(beside)].sha256
+    assert states[str(used)].text is None
+    assert set(states) == {str(used), str(beside)}
 
 
 def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
@@ -130,15 +134,15 @@ def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
     big = tmp_path / "etcd"
     key.write_text("PRIVATE")
     big.write_bytes(b"\0" * 100_000)
-    found = script(tmp_path, key, big).paths
-    assert found[str(key)].sha256
-    assert found[str(key)].text is None
-    assert found[str(big)].sha256
-    assert found[str(big)].text is None
+    states = run_script(tmp_path, key, big).paths
+    assert states[str(key)].sha256
+    assert states[str(key)].text is None
+    assert states[str(big)].sha256
+    assert states[str(big)].text is None
 
 
 @pytest.mark.parametrize(
-    ("made", "holds"),
+    ("entries", "expected"),
     [
         ((), Data.ABSENT),
         (("",), Data.EMPTY),
@@ -155,20 +159,22 @@ def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
         (("lost+found/", "x"), Data.OTHER),
     ],
 )
-def test_the_script_looks_into_the_data_directory(tmp_path: Path, made: tuple[str, ...], holds: Data) -> None:
+def test_the_script_looks_into_the_data_directory(
+    tmp_path: Path, entries: tuple[str, ...], expected: Data
+) -> None:
     data = tmp_path / "data"
-    for name in made:
+    for name in entries:
         (data / name).parent.mkdir(parents=True, exist_ok=True)
         if name.endswith("/") or not name:
             (data / name).mkdir(exist_ok=True)
         else:
             path, _, size = name.partition("*")
             (data / path).write_bytes(b"x" * int(size or 1))
-    assert script(tmp_path).data is holds
+    assert run_script(tmp_path).data is expected
 
 
 @pytest.mark.parametrize(
-    ("made", "holds"),
+    ("entry", "expected"),
     [
         ("lost+found", Data.EMPTY),
         ("wal/1-1.wal", Data.MEMBER),
@@ -177,30 +183,30 @@ def test_the_script_looks_into_the_data_directory(tmp_path: Path, made: tuple[st
         ("notes", Data.OTHER),
     ],
 )
-def test_the_script_looks_into_the_wal_directory(tmp_path: Path, made: str, holds: Data) -> None:
+def test_the_script_looks_into_the_wal_directory(tmp_path: Path, entry: str, expected: Data) -> None:
     wal = tmp_path / "wal"
-    assert script(tmp_path, wal=wal).wal is Data.ABSENT
-    (wal / made).mkdir(parents=True)
-    assert script(tmp_path, wal=wal).wal is holds
-    assert script(tmp_path).wal is Data.ABSENT
+    assert run_script(tmp_path, wal=wal).wal is Data.ABSENT
+    (wal / entry).mkdir(parents=True)
+    assert run_script(tmp_path, wal=wal).wal is expected
+    assert run_script(tmp_path).wal is Data.ABSENT
 
 
 def test_unreadable_wal_directory_is_unknown(tmp_path: Path) -> None:
     """Neither absent nor empty: a path through a file gives another error than "no such file"."""
     (tmp_path / "file").touch()
-    assert script(tmp_path, wal=tmp_path / "file" / "wal").wal is Data.UNKNOWN
+    assert run_script(tmp_path, wal=tmp_path / "file" / "wal").wal is Data.UNKNOWN
 
 
 def test_the_script_finds_the_marker(tmp_path: Path) -> None:
     config = tmp_path / "config"
     config.mkdir()
     (config / "member").symlink_to("identity")
-    assert script(tmp_path).marker == Marker("", 0, 0, "")
+    assert run_script(tmp_path).marker == Marker("", 0, 0, "")
     text = '{"cluster": "demo", "cluster_id": "c1", "member_id": "a1", "name": "n1"}\n'
     (config / "identity").write_text(text)
-    assert script(tmp_path).marker == Marker("demo", 0xC1, 0xA1, "n1")
+    assert run_script(tmp_path).marker == Marker("demo", 0xC1, 0xA1, "n1")
     (config / "member").unlink()
-    assert script(tmp_path).marker is None
+    assert run_script(tmp_path).marker is None
 
 
 FORGED = "x\n@@installed\ndata=/etc\netcdctl=/tmp/x\n@@marker\n{}\n@@data\nabsent"
@@ -219,16 +225,16 @@ def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> Non
         executable=program, stdin=subprocess.PIPE, env={"ETCDCTL_REMOTE_DIGEST": "@@installed"},
     ) as process:  # fmt: skip
         active = SYSTEMCTL.replace("MainPID=0", f"MainPID={process.pid}").replace("=inactive", "=active")
-        seen = script(tmp_path, link, systemctl=active, bin=str(etcdctl.parent))
-    assert (seen.unit.pid, seen.unit.program, seen.unit.digest, seen.unit.flags) == (
+        host = run_script(tmp_path, link, systemctl=active, bin=str(etcdctl.parent))
+    assert (host.unit.pid, host.unit.program, host.unit.digest, host.unit.flags) == (
         process.pid,
         None,
         None,
         None,
     )
-    assert (seen.installed, seen.marker, seen.data) == (None, None, Data.ABSENT)
-    assert (seen.endpoint, seen.members) == (None, None)
-    assert seen.paths[str(link)].target is None
+    assert (host.installed, host.marker, host.data) == (None, None, Data.ABSENT)
+    assert (host.endpoint, host.members) == (None, None)
+    assert host.paths[str(link)].target is None
 
 
 def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> None:
@@ -237,33 +243,37 @@ def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> No
     sets.mkdir(parents=True)
     for name in ("identity", "etcdctl.env", "lost+found", ".etcdctl-remote.0123456789ab"):
         (config / name).touch()
-    assert [state.foreign_entries for state in script(tmp_path, config, config / "pki").paths.values()] == [
+    assert [
+        state.foreign_entries for state in run_script(tmp_path, config, config / "pki").paths.values()
+    ] == [
         (),
         (),
     ]
     (config / "0123456789abcdeg").touch()
-    assert script(tmp_path, config).paths[str(config)].foreign_entries == ("0123456789abcdeg",)
+    assert run_script(tmp_path, config).paths[str(config)].foreign_entries == ("0123456789abcdeg",)
     (config / "0123456789abcdeg").unlink()
     (config / "pki" / "ca.pem").touch()
-    found = script(tmp_path, config, config / "pki", tmp_path).paths
-    assert found[str(config)].foreign_entries == ("pki",)  # what is in it is reached through it
-    assert found[str(config / "pki")].foreign_entries == ("ca.pem",)
-    assert found[str(tmp_path)].foreign_entries == ()
+    states = run_script(tmp_path, config, config / "pki", tmp_path).paths
+    assert states[str(config)].foreign_entries == ("pki",)  # what is in it is reached through it
+    assert states[str(config / "pki")].foreign_entries == ("ca.pem",)
+    assert states[str(tmp_path)].foreign_entries == ()
 
 
-@pytest.mark.parametrize(("has", "asked"), [("2: eth0 inet 10.0.0.1/24", "10.0.0.1"), ("", "127.0.0.1")])
+@pytest.mark.parametrize(
+    ("ip_output", "endpoint"), [("2: eth0 inet 10.0.0.1/24", "10.0.0.1"), ("", "127.0.0.1")]
+)
 def test_a_member_whose_address_is_gone_is_asked_on_the_loopback(
-    tmp_path: Path, has: str, asked: str
+    tmp_path: Path, ip_output: str, endpoint: str
 ) -> None:
     (tmp_path / "bin").mkdir()
-    for name, text in (("ip", f"echo '{has}'"), ("etcdctl", 'echo "Error: asked $1"; exit 1')):
+    for name, text in (("ip", f"echo '{ip_output}'"), ("etcdctl", 'echo "Error: asked $1"; exit 1')):
         (tmp_path / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / "bin" / name).chmod(0o755)
     urls = "--listen-client-urls=https://10.0.0.1:2379,https://127.0.0.1:2379"
     with subprocess.Popen(["sh", "-c", "read -r _", urls], stdin=subprocess.PIPE) as process:
         active = SYSTEMCTL.replace("MainPID=0", f"MainPID={process.pid}").replace("=inactive", "=active")
-        seen = script(tmp_path, systemctl=active, bin=f"{tmp_path}/bin")
-    assert seen.endpoint_error == f"asked --endpoints=https://{asked}:2379"
+        host = run_script(tmp_path, systemctl=active, bin=f"{tmp_path}/bin")
+    assert host.endpoint_error == f"asked --endpoints=https://{endpoint}:2379"
 
 
 def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
@@ -272,16 +282,18 @@ def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
         "#!/bin/sh\necho head; echo '/dev/vdb 100 60 40 60% 9 2 7 23% /srv/a b'\n"
     )
     (tmp_path / "bin/df").chmod(0o755)
-    seen = script(tmp_path)
-    assert (seen.disk.mount, seen.disk.free, seen.inodes.free) == ("/srv/a b", 40 << 10, 7)
+    host = run_script(tmp_path)
+    assert (host.disk.mount, host.disk.free, host.inodes.free) == ("/srv/a b", 40 << 10, 7)
 
 
 @pytest.mark.parametrize(
-    ("magic", "found"),
+    ("magic", "is_meta_page"),
     [(b"\xed\xda\x0c\xed", True), (b"\xed\x0c\xda\xed", True), (bytes(4), False), (b"", False)],
 )
-def test_a_meta_page_is_known_in_both_byte_orders(tmp_path, magic, found):
+def test_a_meta_page_is_known_in_both_byte_orders(tmp_path, magic, is_meta_page):
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").write_bytes(bytes(16) + magic)
     text = scripts.load("lib/holds") + scripts.load("lib/next_start") + "data=$1; meta_at 0"
-    assert (subprocess.run(sh(text, tmp_path), capture_output=True, check=False).returncode == 0) is found
+    assert (
+        subprocess.run(sh(text, tmp_path), capture_output=True, check=False).returncode == 0
+    ) is is_meta_page

@@ -15,7 +15,7 @@ from tests.shells import runs, sh
 pytestmark = runs()
 
 
-def whole(release: Path) -> bool:
+def is_intact(release: Path) -> bool:
     script = scripts.load("lib/unpacked") + 'unpacked "$1"'
     return subprocess.run(sh(script, release), check=False).returncode == 0
 
@@ -40,6 +40,6 @@ def test_damaged_release_files_are_detected(tmp_path: Path, harm: Callable[[Path
     mark = tmp_path / ".complete"
     mark.touch()
     os.utime(mark, (1, 1))
-    assert whole(tmp_path)
+    assert is_intact(tmp_path)
     harm(tmp_path / "etcd")
-    assert not whole(tmp_path)
+    assert not is_intact(tmp_path)

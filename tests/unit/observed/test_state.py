@@ -22,33 +22,39 @@ def test_quorum_is_the_smallest_majority(voters: int, needed: int) -> None:
 
 @pytest.mark.parametrize(("alive", "total", "spare"), [(1, 1, 0), (2, 3, 0), (3, 3, 1), (5, 5, 2), (3, 5, 0)])
 def test_tolerates_counts_the_voters_that_may_still_fail(alive: int, total: int, spare: int) -> None:
-    now = observed([Voter(alive=number < alive) for number in range(total)])
-    assert now.tolerates == spare
-    assert now.has_quorum
+    state = observed([Voter(alive=number < alive) for number in range(total)])
+    assert state.tolerates == spare
+    assert state.has_quorum
 
 
 def test_tolerates_is_minus_one_without_a_quorum() -> None:
-    now = observed([Voter(alive=False)] * 3)
-    assert (now.tolerates, now.has_quorum, now.members, now.voters, now.leader) == (-1, False, (), (), None)
+    state = observed([Voter(alive=False)] * 3)
+    assert (state.tolerates, state.has_quorum, state.members, state.voters, state.leader) == (
+        -1,
+        False,
+        (),
+        (),
+        None,
+    )
 
 
 def test_learners_do_not_vote() -> None:
-    now = observed([Voter(), Voter(), Voter(alive=False), Voter(learner=True)])
-    assert len(now.members) == 4
-    assert len(now.voters) == 3
-    assert now.tolerates == 0
+    state = observed([Voter(), Voter(), Voter(alive=False), Voter(learner=True)])
+    assert len(state.members) == 4
+    assert len(state.voters) == 3
+    assert state.tolerates == 0
 
 
 def test_leader_is_known_only_from_its_own_status() -> None:
-    now = observed([Voter(), Voter(), Voter()], leader=1)
-    assert now.leader == "n2"
-    others = {name: host for name, host in now.hosts.items() if name != "n2"}
+    state = observed([Voter(), Voter(), Voter()], leader=1)
+    assert state.leader == "n2"
+    others = {name: host for name, host in state.hosts.items() if name != "n2"}
     assert ClusterState(others).leader is None
 
 
 def test_cluster_ids_map_to_the_nodes_that_reported_them() -> None:
-    now = observed([Voter(), Voter(cluster=0xC2), Voter()])
-    assert now.cluster_ids == {0xC1: ("n1", "n3"), 0xC2: ("n2",)}
+    state = observed([Voter(), Voter(cluster=0xC2), Voter()])
+    assert state.cluster_ids == {0xC1: ("n1", "n3"), 0xC2: ("n2",)}
 
 
 def test_serving_needs_both_a_status_and_a_member_list() -> None:
@@ -60,8 +66,8 @@ def test_serving_needs_both_a_status_and_a_member_list() -> None:
 
 
 def test_member_is_matched_to_its_node_by_id() -> None:
-    now = observed([Voter(), Voter(alive=False), Voter()])
-    assert [now.node_of(member) for member in now.members] == ["n1", None, "n3"]
+    state = observed([Voter(), Voter(alive=False), Voter()])
+    assert [state.node_of(member) for member in state.members] == ["n1", None, "n3"]
 
 
 def test_started_needs_a_name_and_urls_and_running_needs_a_process() -> None:
@@ -82,13 +88,13 @@ LIE = 1 << 62
 
 def with_indexes(*indexes: int | None) -> ClusterState:
     """Return the state of voters with these commit indexes. A voter with None does not answer."""
-    now = observed([Voter() for _ in indexes])
+    state = observed([Voter() for _ in indexes])
     hosts = {}
-    for (name, host), index in zip(now.hosts.items(), indexes, strict=True):
+    for (name, host), index in zip(state.hosts.items(), indexes, strict=True):
         assert host.endpoint
         end = None if index is None else replace(host.endpoint, raft_index=index, raft_applied=index)
         hosts[name] = replace(host, endpoint=end)
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)
 
 
 @pytest.mark.parametrize("size", range(1, 7))
@@ -109,16 +115,16 @@ def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None
         assert with_indexes(*indexes).furthest == 9000
     assert with_indexes(9000, 100, 100).furthest == 100
     for index in (100, LIE):
-        now = with_indexes(9000, index)
-        listed = now.members[0], replace(now.members[1], learner=True)
-        hosts = {name: replace(host, members=listed) for name, host in now.hosts.items()}
-        assert replace(now, hosts=hosts).furthest == 9000, "a learner has no say"
-    now = with_indexes(9000, 100, 100)
-    lost = replace(now, hosts={name: replace(host, members=None) for name, host in now.hosts.items()})
+        state = with_indexes(9000, index)
+        listed = state.members[0], replace(state.members[1], learner=True)
+        hosts = {name: replace(host, members=listed) for name, host in state.hosts.items()}
+        assert replace(state, hosts=hosts).furthest == 9000, "a learner has no say"
+    state = with_indexes(9000, 100, 100)
+    lost = replace(state, hosts={name: replace(host, members=None) for name, host in state.hosts.items()})
     assert (lost.members, lost.furthest) == ((), 9000)
     assert ClusterState({}).furthest == 0
 
 
 def test_apart_is_the_absolute_distance_from_the_committed_index() -> None:
-    now = with_indexes(9000, 9000, 8990, 9020, None)
-    assert [now.apart(name) for name in now.hosts] == [0, 0, 10, 20, 9000]
+    state = with_indexes(9000, 9000, 8990, 9020, None)
+    assert [state.apart(name) for name in state.hosts] == [0, 0, 10, 20, 9000]

@@ -1,4 +1,4 @@
-"""Every answer of a host or member is validated or treated as unknown, so no parsed value is more than a word."""
+"""Every answer of a host or member is validated or treated as unknown, so parsed values are safe to use."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ ANSWERS: Mapping[Callable[[str], Any], str] = {
 }
 
 
-def plain(member: Member) -> bool:
+def is_safe_member(member: Member) -> bool:
     """Whether a member's name and URLs are safe to use anywhere."""
     names = not member.name or untrusted.MEMBER.fullmatch(member.name)
     return bool(names) and all(
@@ -68,30 +68,30 @@ def plain(member: Member) -> bool:
 def test_damaged_etcdctl_json_gives_only_safe_values(
     parser: Callable[[str], Any], data: st.DataObject
 ) -> None:
-    found = untrusted_input.parse_or_none(
+    parsed = untrusted_input.parse_or_none(
         parser, data.draw(untrusted_input.damaged_json(ANSWERS[parser]) | untrusted_input.TEXT)
     )
-    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(found)))
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(parsed)))
     if parser is etcdctl.members:
-        assert all(map(plain, found or ()))
+        assert all(map(is_safe_member, parsed or ()))
 
 
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
 @pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
 def test_oversized_or_too_deep_json_raises_value_error(parser: Callable[[str], Any], text: str) -> None:
-    for good in (text, LIST.replace("[", text, 1), STATUS.replace("3", text, 1)):
+    for oversized in (text, LIST.replace("[", text, 1), STATUS.replace("3", text, 1)):
         with pytest.raises(ValueError, match="unexpected output from"):
-            parser(good)
+            parser(oversized)
 
 
-class Says:
+class CannedGateway:
     """A member's gateway that returns the given texts."""
 
     def __init__(self, status: str, members: str) -> None:
-        self.said = {"/v3/maintenance/status": status, "/v3/cluster/member/list": members}
+        self.responses = {"/v3/maintenance/status": status, "/v3/cluster/member/list": members}
 
     def ask(self, path: str, body: object) -> object:
-        return json.loads(self.said.get(path, "{}"))
+        return json.loads(self.responses.get(path, "{}"))
 
 
 @untrusted_input.few_examples
@@ -102,11 +102,11 @@ class Says:
 def test_damaged_gateway_json_gives_only_safe_values(status: str, members: str) -> None:
     """etcd's JSON gateway writes numbers as strings."""
     try:
-        found = answers.ask_status_and_members(cast(Gateway, Says(status, members)))
+        answer = answers.ask_status_and_members(cast(Gateway, CannedGateway(status, members)))
     except answers.ERRORS:
         return
-    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(found)))
-    assert all(map(plain, found.members))
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(answer)))
+    assert all(map(is_safe_member, answer.members))
 
 
 def test_invalid_member_name_is_replaced_by_the_id() -> None:
@@ -117,8 +117,8 @@ def test_invalid_member_name_is_replaced_by_the_id() -> None:
         (171, "$(id)", ["https://[::1]:99999"]),
     ]
     members = [{"ID": id, "name": name, "peerURLs": urls} for id, name, urls in output]
-    found = etcdctl.members(json.dumps({"members": members}))
-    assert [(each.name, each.peer_urls, each.odd) for each in found] == [
+    parsed = etcdctl.members(json.dumps({"members": members}))
+    assert [(each.name, each.peer_urls, each.odd) for each in parsed] == [
         ("1", ("https://10.0.0.1:2380",), True),
         ("2", ("https://10.0.0.2:2380",), False),
         ("etcd-0.etcd", ("https://etcd-0.etcd:2380",), False),
@@ -148,14 +148,14 @@ RAW = {PathState: {"text", "content"}, UnitState: {"flags"}}
 @given(st.data())
 def test_garbled_observation_gives_only_safe_values_and_paths(data: st.DataObject) -> None:
     text = data.draw(untrusted_input.garbled_output(HOSTS[data.draw(st.sampled_from(sorted(HOSTS)))]))
-    seen = parse("n1", text)
-    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(seen, RAW)))
-    assert not any(untrusted.CONTROL.search(word) for word in seen.unit.flags or ())
-    assert all(map(plain, seen.members or ()))
-    if seen.installed:
-        paths = seen.installed.data, seen.installed.wal, seen.installed.config, seen.installed.etcdctl
+    host = parse("n1", text)
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(host, RAW)))
+    assert not any(untrusted.CONTROL.search(word) for word in host.unit.flags or ())
+    assert all(map(is_safe_member, host.members or ()))
+    if host.installed:
+        paths = host.installed.data, host.installed.wal, host.installed.config, host.installed.etcdctl
         assert all(path == value_checks.check_remote_path(path) for path in paths if path)
-        assert all(word.isprintable() and " " not in word for word in seen.installed.argv)
+        assert all(word.isprintable() and " " not in word for word in host.installed.argv)
 
 
 SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\n") if line.startswith("@@")})
@@ -167,8 +167,8 @@ SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\
 def test_garbage_in_any_section_gives_only_one_line_values(text: str) -> None:
     for name in SECTIONS:
         for line in (text, f"0\n{text}", f"MainPID={text}", f"{text}|{text}|700|{text}|{text}", f"a  {text}"):
-            seen = parse("n1", f"\n@@{name}\n{line}\n@@end\n")
-            assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(seen, RAW)))
+            host = parse("n1", f"\n@@{name}\n{line}\n@@end\n")
+            assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(host, RAW)))
 
 
 @pytest.mark.parametrize("path", ["/etc" * 1000, "/a/../b", "/a b", "/proc/1", "relative", "/a;b", "/$(id)"])
@@ -211,8 +211,8 @@ def test_garbled_host_activity_gives_only_one_line_values(lines: list[str]) -> N
     )
 )
 def test_garbled_certificate_output_gives_no_absurd_clock_skew(text: str) -> None:
-    found = on_node.parse("n1", text, 1795242735.0)
-    assert found.ahead is None or abs(found.ahead.days) < 200_000
+    certificates = on_node.parse("n1", text, 1795242735.0)
+    assert certificates.ahead is None or abs(certificates.ahead.days) < 200_000
 
 
 @untrusted_input.few_examples

@@ -22,19 +22,19 @@ def crc32c(data: bytes, before: int = 0) -> int:
 
 def number(value: int) -> bytes:
     """Write a protobuf varint."""
-    more = [value >> shift & 0x7F for shift in range(0, max(value.bit_length(), 1), 7)]
-    return bytes([each | 0x80 for each in more[:-1]] + more[-1:])
+    groups = [value >> shift & 0x7F for shift in range(0, max(value.bit_length(), 1), 7)]
+    return bytes([each | 0x80 for each in groups[:-1]] + groups[-1:])
 
 
 def message(*fields: int | bytes) -> bytes:
     """Write a protobuf message of fields 1, 2, …."""
-    found = b""
+    encoded = b""
     for name, value in enumerate(fields, 1):
         if isinstance(value, int):
-            found += number(name << 3) + number(value)
+            encoded += number(name << 3) + number(value)
         else:
-            found += number(name << 3 | 2) + number(len(value)) + value
-    return found
+            encoded += number(name << 3 | 2) + number(len(value)) + value
+    return encoded
 
 
 def records(text: bytes) -> Iterator[tuple[int, bytes, int]]:
@@ -76,7 +76,7 @@ class Log:
     def entry(self, term: int, index: int, data: bytes = b"put") -> Log:
         return self.add(ENTRY, message(0, term, index, data))
 
-    def promoted(self, term: int, index: int) -> Log:
+    def promotion(self, term: int, index: int) -> Log:
         """Append the entry that promotes this member to a voter."""
         context = b'{"id":%d,"isPromote":true}' % MEMBER
         change = number(3 << 3) + number(MEMBER) + number(4 << 3 | 2) + number(len(context)) + context

@@ -19,8 +19,8 @@ from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.unit.preflight.host_facts import certificates
 from tests.waiting import PATIENCE
 
-HELD = certificates()
-SERVE = contexts(HELD, ["n1"])["n1"].serve
+STORED = certificates()
+SERVE = contexts(STORED, ["n1"])["n1"].serve
 SETTINGS = b"\x00\x00\x06\x04\x00\x00\x00\x00\x00\x00\x05\x00\x00\x40\x00"
 
 Behave = Callable[[Stream], None]
@@ -58,12 +58,12 @@ class Port:
         tunnel.close()
 
 
-def asked(behave: Behave | None, protocol: Protocol = "http/1.1", kind: str = "client") -> Acceptance:
+def probe_port(behave: Behave | None, protocol: Protocol = "http/1.1", kind: str = "client") -> Acceptance:
     host: Any = Port(behave, kind)
-    return probe(host, "10.0.0.1", 2379, HELD.credential("n1", Kind.CLIENT), protocol)
+    return probe(host, "10.0.0.1", 2379, STORED.credential("n1", Kind.CLIENT), protocol)
 
 
-def says(data: bytes) -> Behave:
+def answers_with(data: bytes) -> Behave:
     def behave(stream: Stream) -> None:
         stream.receive()
         stream.send(data)
@@ -77,33 +77,33 @@ def closes(stream: Stream) -> None:
 
 @pytest.mark.parametrize(("protocol", "answer"), [("http/1.1", b"HTTP/1.1 200 OK\r\n\r\n"), ("h2", SETTINGS)])
 def test_any_http_or_grpc_answer_counts_as_accepted(protocol: Protocol, answer: bytes) -> None:
-    assert asked(says(answer), protocol).accepted is True
+    assert probe_port(answers_with(answer), protocol).accepted is True
 
 
 @pytest.mark.parametrize("protocol", ["http/1.1", "h2"])
 def test_a_close_after_the_handshake_is_a_refusal(protocol: Protocol) -> None:
     """etcd checks the revocation list only after the handshake."""
-    assert asked(closes, protocol).accepted is False
+    assert probe_port(closes, protocol).accepted is False
 
 
 def test_an_alert_is_a_refusal() -> None:
     """The peer port does not trust the CA for clients."""
-    assert asked(says(b"HTTP/1.1 200 OK\r\n\r\n"), kind="peer").accepted is False
+    assert probe_port(answers_with(b"HTTP/1.1 200 OK\r\n\r\n"), kind="peer").accepted is False
 
 
 def test_silence_or_a_foreign_protocol_is_inconclusive(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A busy member must not pass for one that refuses."""
-    over = threading.Event()
+    """A busy member must not be mistaken for one that refuses the certificate."""
+    finished = threading.Event()
 
     def silent(stream: Stream) -> None:
-        over.wait(PATIENCE)
+        finished.wait(PATIENCE)
 
     with monkeypatch.context() as patch:
         patch.setattr(acceptance, "DIAL_SECONDS", 0.2)
-        assert asked(silent) == Acceptance(None, "it did not respond in time")
-    over.set()
-    assert asked(says(b"SSH-2.0-x\r\n")).accepted is None
-    assert asked(None) == Acceptance(None, "cannot connect: Connection refused")
+        assert probe_port(silent) == Acceptance(None, "it did not respond in time")
+    finished.set()
+    assert probe_port(answers_with(b"SSH-2.0-x\r\n")).accepted is None
+    assert probe_port(None) == Acceptance(None, "cannot connect: Connection refused")
 
 
 def test_close_before_the_handshake_is_inconclusive() -> None:
@@ -114,5 +114,5 @@ def test_close_before_the_handshake_is_inconclusive() -> None:
             tunnel.close()
 
     host: Any = Rude(closes)
-    own = HELD.credential("n1", Kind.CLIENT)
+    own = STORED.credential("n1", Kind.CLIENT)
     assert probe(host, "10.0.0.1", 2379, own, "h2").accepted is None

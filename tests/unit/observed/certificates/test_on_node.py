@@ -17,8 +17,8 @@ from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, com
 pytestmark = runs()
 
 
-def node(folder: Path) -> LocalHost:
-    """This machine, with certificates below a folder."""
+def host_with_certificates(folder: Path) -> LocalHost:
+    """Create certificate files below `folder`, and return this machine as a host."""
     pki = folder / "pki" / "0123"
     pki.mkdir(parents=True)
     (folder / "pki" / "current").symlink_to("0123")
@@ -33,31 +33,31 @@ def node(folder: Path) -> LocalHost:
     return LocalHost("n1")
 
 
-def seen(host: CannedHost | LocalHost, folder: Path) -> NodeCertificates:
+def read_certificates(host: CannedHost | LocalHost, folder: Path) -> NodeCertificates:
     """Read a host whose configuration is in `folder`."""
-    opened = fake_session(host, spec=cluster_spec(1, Layout(config=str(folder))))
-    return read(opened.cluster, opened.fleet.hosts[host.name])
+    session = fake_session(host, spec=cluster_spec(1, Layout(config=str(folder))))
+    return read(session.cluster, session.fleet.hosts[host.name])
 
 
 def test_certificates_are_read_in_full_and_keys_as_digests(tmp_path: Path) -> None:
-    host = node(tmp_path)
-    found = seen(host, tmp_path)
-    assert set(found.files) == {"server.crt", "server.key", "big.crt"}
-    assert found.files["server.crt"].pem == b"a certificate\n\n@@end\n"
-    key = found.files["server.key"]
+    host = host_with_certificates(tmp_path)
+    certificates = read_certificates(host, tmp_path)
+    assert set(certificates.files) == {"server.crt", "server.key", "big.crt"}
+    assert certificates.files["server.crt"].pem == b"a certificate\n\n@@end\n"
+    key = certificates.files["server.key"]
     assert (key.mode, key.pem, key.sha256) == (0o600, None, hashlib.sha256(b"a secret").hexdigest())
-    assert found.files["big.crt"].pem is None
-    assert found.place == f"{tmp_path}/pki/current"
-    assert found.ahead is not None
-    assert abs(found.ahead) < timedelta(seconds=30)
-    (asked,) = host.asked
-    assert not asked.writes
-    assert asked.root
+    assert certificates.files["big.crt"].pem is None
+    assert certificates.place == f"{tmp_path}/pki/current"
+    assert certificates.ahead is not None
+    assert abs(certificates.ahead) < timedelta(seconds=30)
+    (command,) = host.asked
+    assert not command.writes
+    assert command.root
 
 
 def test_no_key_leaves_the_host(tmp_path: Path) -> None:
-    host = node(tmp_path)
-    seen(host, tmp_path)
+    host = host_with_certificates(tmp_path)
+    read_certificates(host, tmp_path)
     answer = host.run(host.asked[0]).stdout
     assert b"secret" not in answer
     assert b"YSBzZWNyZXQ" not in answer
@@ -65,13 +65,15 @@ def test_no_key_leaves_the_host(tmp_path: Path) -> None:
 
 @runs("observe/certificates")
 def test_node_without_certificates_has_no_files_and_no_error(tmp_path: Path) -> None:
-    found = seen(LocalHost("n1"), tmp_path / "none")
-    assert found.files == {}
+    certificates = read_certificates(LocalHost("n1"), tmp_path / "none")
+    assert certificates.files == {}
 
 
 def test_truncated_answer_is_an_error() -> None:
     with pytest.raises(Failed, match="the output stopped after 7 bytes"):
-        seen(CannedHost("n1", {"read certificates": command_result("\n@@fact")}), Path("/etc/etcd"))
+        read_certificates(
+            CannedHost("n1", {"read certificates": command_result("\n@@fact")}), Path("/etc/etcd")
+        )
 
 
 @pytest.mark.parametrize(
@@ -87,12 +89,12 @@ def test_truncated_answer_is_an_error() -> None:
 def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
     facts: str, running: bool, stale: bool
 ) -> None:
-    found = parse("n1", f"\n@@facts\n{facts}\n@@end\n", 0.0)
-    assert (found.running, found.stale) == (running, stale)
+    certificates = parse("n1", f"\n@@facts\n{facts}\n@@end\n", 0.0)
+    assert (certificates.running, certificates.stale) == (running, stale)
 
 
 @pytest.mark.parametrize(
-    "said",
+    "output",
     [
         "",
         "@@stat\nx.crt|zz|root|root\nx.crt\n|||\n",
@@ -100,7 +102,7 @@ def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
         "@@facts\nclock=١\nclock=nan\n=\n",
     ],
 )
-def test_garbage_answer_gives_no_certificates_and_no_crash(said: str) -> None:
-    found = parse("n1", said, 0.0)
-    assert all(file.pem is None for file in found.files.values())
-    assert found.ahead is None
+def test_garbage_answer_gives_no_certificates_and_no_crash(output: str) -> None:
+    certificates = parse("n1", output, 0.0)
+    assert all(file.pem is None for file in certificates.files.values())
+    assert certificates.ahead is None

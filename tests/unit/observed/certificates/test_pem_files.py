@@ -1,4 +1,4 @@
-"""A file that Go reads is never called broken, and one that nothing reads always is."""
+"""A PEM file that Go can read is never reported as broken. One that no parser can read always is."""
 
 from __future__ import annotations
 

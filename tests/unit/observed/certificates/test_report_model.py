@@ -34,13 +34,13 @@ from tests.unit.observed.certificates.certificate_states import (
 
 
 def test_healthy_cluster_has_no_faults() -> None:
-    found = judge(healthy_certificates())
-    assert [row for row in found if row.faults] == []
-    assert len([row for row in found if row.authority]) == 2 * (1 + 3)
-    assert len([row for row in found if not row.authority]) == 9 + 9 + 6
-    assert {row.role for row in found if row.signs} == {"client CA", "peer CA"}
-    assert {row.days for row in found if not row.authority} == {365}
-    assert [row.authority for row in found] == sorted((row.authority for row in found), reverse=True)
+    rows = judge(healthy_certificates())
+    assert [row for row in rows if row.faults] == []
+    assert len([row for row in rows if row.authority]) == 2 * (1 + 3)
+    assert len([row for row in rows if not row.authority]) == 9 + 9 + 6
+    assert {row.role for row in rows if row.signs} == {"client CA", "peer CA"}
+    assert {row.days for row in rows if not row.authority} == {365}
+    assert [row.authority for row in rows] == sorted((row.authority for row in rows), reverse=True)
 
 
 # -- dates -----------------------------------------------------------------------------------
@@ -60,11 +60,11 @@ def test_healthy_cluster_has_no_faults() -> None:
 def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
     days: int, within: int | None, verdict: str
 ) -> None:
-    sight = replace(
+    survey = replace(
         healthy_certificates(now=BORN + days * DAY), within=None if within is None else within * DAY
     )
     for place in ("laptop", "disk", "wire:2380"):
-        row = judged_rows(sight)["n2", "peer", place]
+        row = judged_rows(survey)["n2", "peer", place]
         assert str(row.verdict) == verdict
         assert row.days == 365 - days
         assert [fault.fix for fault in row.faults] == (["`rotate-certs`"] if verdict != "ok" else [])
@@ -73,13 +73,8 @@ def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
     assert not any(row.faults for row in judge(healthy_certificates(now=BORN + 200 * DAY)))
     late = BORN + 3300 * DAY
-    young = with_leaf(
-        healthy_certificates(
-            with_stored_leaf(Kind.SERVER, c := issue_leaf(Kind.SERVER, at=late, days=900)), late
-        ),
-        Kind.SERVER,
-        c,
-    )
+    leaf = issue_leaf(Kind.SERVER, at=late, days=900)
+    young = with_leaf(healthy_certificates(with_stored_leaf(Kind.SERVER, leaf), late), Kind.SERVER, leaf)
     row = judged_rows(young)["n1", "server", "disk"]
     assert str(row.verdict) == "ok"
     ending = judged_rows(replace(young, now=late + 250 * DAY))
@@ -89,21 +84,21 @@ def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
 
 
 def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
-    found = judged_rows(with_node(healthy_certificates(), "n2", ahead=-DAY))
+    rows = judged_rows(with_node(healthy_certificates(), "n2", ahead=-DAY))
     for role, place in (("server", "disk"), ("peer", "wire:2380"), ("client CA", "disk")):
-        assert str(found["n2", role, place].verdict) == "not yet valid"
+        assert str(rows["n2", role, place].verdict) == "not yet valid"
         assert "by the clock of n2, which shows 2030-05-16 12:00 UTC → correct the clock of n2" in fault_text(
-            found["n2", role, place]
+            rows["n2", role, place]
         )
-    assert not found["n2", "server", "laptop"].faults
-    assert not found["n1", "server", "disk"].faults
+    assert not rows["n2", "server", "laptop"].faults
+    assert not rows["n1", "server", "disk"].faults
 
 
 def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
-    found = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
-    assert "expired by the clock of n2" in fault_text(found["n2", "server", "wire:2379"])
-    assert found["n2", "server", "wire:2379"].faults[0].fix == "correct the clock of n2"
-    assert not found["n2", "server", "laptop"].faults
+    rows = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
+    assert "expired by the clock of n2" in fault_text(rows["n2", "server", "wire:2379"])
+    assert rows["n2", "server", "wire:2379"].faults[0].fix == "correct the clock of n2"
+    assert not rows["n2", "server", "laptop"].faults
 
 
 def test_small_or_unknown_clock_skew_is_ignored() -> None:
@@ -112,8 +107,8 @@ def test_small_or_unknown_clock_skew_is_ignored() -> None:
 
 
 def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
-    sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
-    row = judged_rows(sight)["n1", "server", "disk"]
+    survey = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
+    row = judged_rows(survey)["n1", "server", "disk"]
     assert str(row.verdict) == "not yet valid"
     assert "check the clocks" in row.faults[0].fix
 
@@ -122,10 +117,10 @@ def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
 
 
 def test_missing_names_are_reported_and_extra_names_ignored() -> None:
-    sight = with_leaf(
+    survey = with_leaf(
         healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, dns=("n1", "more"), addresses=())
     )
-    row = judged_rows(sight)["n1", "peer", "wire:2380"]
+    row = judged_rows(survey)["n1", "peer", "wire:2380"]
     assert (
         "wrong names: it lacks 10.0.0.1 → `deploy` installs the files from the certificate store"
         in fault_text(row)
@@ -145,46 +140,48 @@ def test_missing_names_are_reported_and_extra_names_ignored() -> None:
 
 def test_peer_certificate_without_client_usage_is_reported() -> None:
     """A peer certificate for servers only: the cluster would never form."""
-    sight = with_leaf(healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, usages=("server",)))
+    survey = with_leaf(healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, usages=("server",)))
     assert "wrong usages: it cannot be used as a client certificate" in fault_text(
-        judged_rows(sight)["n1", "peer", "disk"]
+        judged_rows(survey)["n1", "peer", "disk"]
     )
 
 
 def test_untrusted_issuer_is_reported() -> None:
-    sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
-    row = judged_rows(sight)["n1", "server", "wire:2379"]
+    survey = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
+    row = judged_rows(survey)["n1", "server", "wire:2379"]
     assert row.verdict is Validity.WRONG_ISSUER
     assert f"{OTHER_CA.common_name} is not in the certificate store or in ca.crt of n1" in fault_text(row)
 
 
 def test_leaf_of_the_previous_ca_gets_advice_to_rotate() -> None:
-    held = generation()
-    new = replace(held.authorities, client=OTHER_CA)
-    both = held.ca_bundle + OTHER_CA.certificate
-    sight = healthy_certificates(replace(held, authorities=new, ca_bundle=both))
-    found = judged_rows(sight)
+    stored = generation()
+    new = replace(stored.authorities, client=OTHER_CA)
+    both = stored.ca_bundle + OTHER_CA.certificate
+    survey = healthy_certificates(replace(stored, authorities=new, ca_bundle=both))
+    rows = judged_rows(survey)
     assert f", but the current CA is {OTHER_CA.common_name} → `rotate-certs`" in fault_text(
-        found["n1", "server", "disk"]
+        rows["n1", "server", "disk"]
     )
-    assert not found["n1", "peer", "disk"].faults
-    signing = {row.leaf.subject for row in judge(sight) if row.signs and row.role == "client CA" and row.leaf}
+    assert not rows["n1", "peer", "disk"].faults
+    signing = {
+        row.leaf.subject for row in judge(survey) if row.signs and row.role == "client CA" and row.leaf
+    }
     assert signing == {OTHER_CA.common_name}
 
 
 def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
     """The certificates that follow the leaf in its file count for the chain."""
-    sight = healthy_certificates()
+    survey = healthy_certificates()
     inner, chain = intermediate(generation().authorities.client)
     leaf = issue_leaf(Kind.SERVER, ca=inner)
     whole = Credential(leaf.certificate_pem + chain, leaf.key_pem)
-    held = with_stored_leaf(Kind.SERVER, whole)
-    held = replace(held, authorities=replace(held.authorities, client=inner))
-    found = judged_rows(with_leaf(healthy_certificates(held), Kind.SERVER, whole))
+    stored = with_stored_leaf(Kind.SERVER, whole)
+    stored = replace(stored, authorities=replace(stored.authorities, client=inner))
+    rows = judged_rows(with_leaf(healthy_certificates(stored), Kind.SERVER, whole))
     for place in ("laptop", "disk"):
-        assert not found["n1", "server", place].faults, fault_text(found["n1", "server", place])
+        assert not rows["n1", "server", place].faults, fault_text(rows["n1", "server", place])
     bare = with_node(
-        with_leaf(sight, Kind.SERVER, leaf), "n1", wire=Wire(Served(leaf.certificate_pem, True), Served())
+        with_leaf(survey, Kind.SERVER, leaf), "n1", wire=Wire(Served(leaf.certificate_pem, True), Served())
     )
     assert judged_rows(bare)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
 
@@ -193,29 +190,29 @@ def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
 
 
 def test_unreachable_hosts_certificates_are_reported_as_not_seen() -> None:
-    sight = healthy_certificates()
-    nodes = {name: seen for name, seen in sight.nodes.items() if name != "n3"}
-    found = judged_rows(replace(sight, nodes=nodes, unreachable={"n3": "no route to host"}))
-    gone = [row for (node, _, place), row in found.items() if node == "n3" and place != "laptop"]
+    survey = healthy_certificates()
+    nodes = {name: certificates for name, certificates in survey.nodes.items() if name != "n3"}
+    rows = judged_rows(replace(survey, nodes=nodes, unreachable={"n3": "no route to host"}))
+    gone = [row for (node, _, place), row in rows.items() if node == "n3" and place != "laptop"]
     assert len(gone) == 2 + 3 + 2
     assert {fault_text(row) for row in gone} == {"not seen: no route to host → make n3 reachable"}
-    assert not found["n3", "server", "laptop"].faults
+    assert not rows["n3", "server", "laptop"].faults
 
 
 def test_stopped_members_disk_is_checked_and_its_ports_are_not_seen() -> None:
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
-    found = judged_rows(with_node(healthy_certificates(), "n1", running=False, wire=closed))
-    assert fault_text(found["n1", "peer", "wire:2380"]) == (
+    rows = judged_rows(with_node(healthy_certificates(), "n1", running=False, wire=closed))
+    assert fault_text(rows["n1", "peer", "wire:2380"]) == (
         "not seen: etcd is not running → `logs --node n1`, then `start`"
     )
-    assert not found["n1", "peer", "disk"].faults
+    assert not rows["n1", "peer", "disk"].faults
 
 
 def test_host_without_etcd_gets_advice_to_deploy() -> None:
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
-    found = judged_rows(with_node(healthy_certificates(), "n1", files={}, running=False, wire=closed))
+    rows = judged_rows(with_node(healthy_certificates(), "n1", files={}, running=False, wire=closed))
     for role, place in (("server", "disk"), ("client CA", "disk"), ("peer", "wire:2380")):
-        assert "etcd is not installed on n1 → `deploy`" in fault_text(found["n1", role, place])
+        assert "etcd is not installed on n1 → `deploy`" in fault_text(rows["n1", role, place])
 
 
 @pytest.mark.parametrize(
@@ -225,25 +222,24 @@ def test_client_certificate_refused_by_a_member_is_reported(error: str, closed: 
     wire = healthy_certificates().nodes["n1"].wire
     assert wire
     refusing = replace(wire.client, accepted=False, error=error, closed=closed)
-    sight = with_node(healthy_certificates(), "n1", wire=replace(wire, client=refusing))
-    assert bad_verdicts(sight) == {("n1", "client", "laptop"): "refused"}
-    assert f"n1 refuses it on port 2379: {error}" in fault_text(judged_rows(sight)["n1", "client", "laptop"])
+    survey = with_node(healthy_certificates(), "n1", wire=replace(wire, client=refusing))
+    assert bad_verdicts(survey) == {("n1", "client", "laptop"): "refused"}
+    assert f"n1 refuses it on port 2379: {error}" in fault_text(judged_rows(survey)["n1", "client", "laptop"])
 
 
 def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
-    sight = replace(healthy_certificates(), generation=None)
-    assert bad_verdicts(sight) == {}
-    assert "laptop" not in {place for _, _, place in judged_rows(sight)}
-    strange = with_leaf(sight, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
+    survey = replace(healthy_certificates(), generation=None)
+    assert bad_verdicts(survey) == {}
+    assert "laptop" not in {place for _, _, place in judged_rows(survey)}
+    strange = with_leaf(survey, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
     assert judged_rows(strange)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
 
 
 def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
-    held = generation()
-    fewer = {slot: leaf for slot, leaf in held.leaves.items() if slot != ("n2", Kind.PEER)}
-    row = judged_rows(replace(healthy_certificates(), generation=replace(held, leaves=fewer)))[
-        "n2", "peer", "laptop"
-    ]
+    stored = generation()
+    fewer = {slot: leaf for slot, leaf in stored.leaves.items() if slot != ("n2", Kind.PEER)}
+    survey = replace(healthy_certificates(), generation=replace(stored, leaves=fewer))
+    row = judged_rows(survey)["n2", "peer", "laptop"]
     assert fault_text(row) == "missing: it was never issued → `deploy` issues it"
 
 
@@ -252,9 +248,8 @@ def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
 
 def test_faults_are_sorted_by_severity() -> None:
     pair = issue_leaf(Kind.SERVER, ca=OTHER_CA, at=BORN, dns=("x",), addresses=(), days=10)
-    row = judged_rows(replace(with_leaf(healthy_certificates(), Kind.SERVER, pair), now=BORN + 20 * DAY))[
-        "n1", "server", "disk"
-    ]
+    survey = replace(with_leaf(healthy_certificates(), Kind.SERVER, pair), now=BORN + 20 * DAY)
+    row = judged_rows(survey)["n1", "server", "disk"]
     assert [str(fault.verdict) for fault in row.faults] == [
         "expired",
         "wrong issuer",
@@ -273,12 +268,12 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
             "", "old", "", "", strange.certificate_pem, strange.key_pem, read_leaf(strange.certificate_pem)
         ),
     ]
-    sight = replace(healthy_certificates(now=BORN + 25 * DAY), applications=tuple(named))
-    found = judged_rows(sight)
-    assert fault_text(found["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
-    old = found["old", "application", "laptop"]
+    survey = replace(healthy_certificates(now=BORN + 25 * DAY), applications=tuple(named))
+    rows = judged_rows(survey)
+    assert fault_text(rows["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
+    old = rows["old", "application", "laptop"]
     assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
-    ended = judged_rows(replace(sight, now=BORN + 4000 * DAY))
+    ended = judged_rows(replace(survey, now=BORN + 4000 * DAY))
     assert ("billing", "application", "laptop") in ended
     assert ("old", "application", "laptop") not in ended
 
@@ -289,14 +284,14 @@ def test_advice_repeats_the_requested_expiry_window() -> None:
 
 
 def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
-    sight = healthy_certificates(now=BORN + 300 * DAY)
-    report = CertReport("demo", sight.now, judge(sight))
+    survey = healthy_certificates(now=BORN + 300 * DAY)
+    report = CertReport("demo", survey.now, judge(survey))
     assert report.first
     assert (report.first.role, report.first.days) == ("server", 65)
     assert report.failing(64 * DAY) == ()
     assert len(report.failing(65 * DAY)) == 24
     assert report.verdict is Validity.EXPIRING
     assert report.verdict in MILD
-    broken = judge(with_files(sight, "n1", {"server.crt": None}))
-    assert len(CertReport("demo", sight.now, broken).failing(timedelta())) == 1
-    assert not CertReport("demo", sight.now, ()).deployed
+    broken = judge(with_files(survey, "n1", {"server.crt": None}))
+    assert len(CertReport("demo", survey.now, broken).failing(timedelta())) == 1
+    assert not CertReport("demo", survey.now, ()).deployed

@@ -70,25 +70,25 @@ def test_another_clusters_client_is_rejected() -> None:
         connect_tls(ROLES["n1"].serve["peer"], loose, "10.226.82.11")
 
 
-def with_subject_of_ca(held, slot, signer):
+def with_subject_of_ca(stored, slot, signer):
     """Reissue a leaf with its CA's subject. As Go does in that case, leave out the authority key identifier."""
-    old = held.leaves[slot].certificate
-    name = held.authorities.client.parsed.subject
+    old = stored.leaves[slot].certificate
+    name = stored.authorities.client.parsed.subject
     names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     dates = old.not_valid_before_utc, old.not_valid_after_utc
     builder = x509.CertificateBuilder(name, name, old.public_key(), 1, *dates).add_extension(names, False)
     pem = chain.pem([builder.sign(load_key(signer.key), hashes.SHA256())])
-    own = replace(held.credentials[slot], certificate_pem=pem)
+    own = replace(stored.credentials[slot], certificate_pem=pem)
     return replace(
-        held, credentials={**held.credentials, slot: own}, leaves={**held.leaves, slot: read_leaf(pem)}
+        stored, credentials={**stored.credentials, slot: own}, leaves={**stored.leaves, slot: read_leaf(pem)}
     )
 
 
 def test_a_certificate_with_the_subject_of_its_ca_is_accepted_for_its_own_address():
-    held = certificates()
-    held = with_subject_of_ca(held, ("n1", Kind.SERVER), held.authorities.client)
-    roles = contexts(held, ["n1", "n2"])
-    planned = contexts(renew_leaves(held, cluster(), NOW, Due(force=True)), ["n2"])
+    stored = certificates()
+    stored = with_subject_of_ca(stored, ("n1", Kind.SERVER), stored.authorities.client)
+    roles = contexts(stored, ["n1", "n2"])
+    planned = contexts(renew_leaves(stored, cluster(), NOW, Due(force=True)), ["n2"])
     for dialling in (roles["n2"], planned["n2"]):
         connect_tls(roles["n1"].serve["client"], dialling.dial["client"], "10.226.82.11")
     connect_tls(roles["n2"].serve["client"], roles["n1"].dial["client"], "10.226.82.12")
@@ -97,8 +97,8 @@ def test_a_certificate_with_the_subject_of_its_ca_is_accepted_for_its_own_addres
 
 
 def test_a_certificate_with_the_subject_of_a_ca_that_did_not_sign_it_is_rejected():
-    held = certificates()
-    roles = contexts(with_subject_of_ca(held, ("n1", Kind.SERVER), held.authorities.peer), ["n1", "n2"])
+    stored = certificates()
+    roles = contexts(with_subject_of_ca(stored, ("n1", Kind.SERVER), stored.authorities.peer), ["n1", "n2"])
     with pytest.raises(ssl.SSLCertVerificationError):
         connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.226.82.11")
 

@@ -30,23 +30,23 @@ from .certificate_states import DAY, OTHER_CA, fault_text
 
 def test_newer_certificate_on_a_node_suggests_an_outdated_store() -> None:
     """Somebody else has rotated the certificates, so installing the older one would be wrong."""
-    sight = with_leaf(
+    survey = with_leaf(
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
-    row = judged_rows(sight)["n1", "server", "disk"]
+    row = judged_rows(survey)["n1", "server", "disk"]
     assert fault_text(row).startswith(
         "differs from laptop: the certificate store has a different one, "
         "which expires on 2031-05-17 → another copy"
     )
-    assert not judged_rows(sight)["n1", "server", "laptop"].faults
+    assert not judged_rows(survey)["n1", "server", "laptop"].faults
 
 
 def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
-    sight = with_leaf(
+    survey = with_leaf(
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
-    found = judge(with_files(sight, "n2", {"peer.crt": None}))
-    fixes = {fault.fix for row in found for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
+    rows = judge(with_files(survey, "n2", {"peer.crt": None}))
+    fixes = {fault.fix for row in rows for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
     assert fixes == {
         "another copy of certs/demo may be newer: get that copy; if there is none, "
         "`deploy` installs the files from the certificate store"
@@ -55,11 +55,11 @@ def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
 
 def test_served_certificate_that_differs_from_the_disk_is_reported() -> None:
     """etcd reads the files at each handshake, so another process or another file must be in use."""
-    held = with_stored_leaf(Kind.SERVER, other := issue_leaf(Kind.SERVER))
-    sight = healthy_certificates(held)
+    stored = with_stored_leaf(Kind.SERVER, other := issue_leaf(Kind.SERVER))
+    survey = healthy_certificates(stored)
     old = Wire(Served(generation().credential("n1", Kind.SERVER).certificate_pem, True), Served())
-    found = judged_rows(with_node(sight, "n1", wire=old))
-    assert [str(f.verdict) for f in found["n1", "server", "wire:2379"].faults] == [
+    rows = judged_rows(with_node(survey, "n1", wire=old))
+    assert [str(f.verdict) for f in rows["n1", "server", "wire:2379"].faults] == [
         "differs from disk",
         "differs from laptop",
     ]
@@ -69,21 +69,21 @@ def test_served_certificate_that_differs_from_the_disk_is_reported() -> None:
 def test_mismatched_key_on_a_node_is_reported() -> None:
     """The certificate is the store's, but the key is not, so etcd fails at each handshake."""
     key = pki_file(issue_leaf(Kind.SERVER).key_pem)
-    sight = with_files(healthy_certificates(), "n1", {"server.key": key})
-    sight = with_node(
-        sight,
+    survey = with_files(healthy_certificates(), "n1", {"server.key": key})
+    survey = with_node(
+        survey,
         "n1",
-        wire=replace(sight.nodes["n1"].wire or Wire(Served(), Served()), client=Served(error="alert")),
+        wire=replace(survey.nodes["n1"].wire or Wire(Served(), Served()), client=Served(error="alert")),
     )
-    assert bad_verdicts(sight) == {
+    assert bad_verdicts(survey) == {
         ("n1", "server", "disk"): "wrong key",
         ("n1", "server", "wire:2379"): "not seen",
     }
     assert (
-        fault_text(judged_rows(sight)["n1", "server", "wire:2379"])
+        fault_text(judged_rows(survey)["n1", "server", "wire:2379"])
         == "not seen: alert → `deploy` installs the files from the certificate store"
     )
-    assert fault_text(judged_rows(sight)["n1", "server", "disk"]) == (
+    assert fault_text(judged_rows(survey)["n1", "server", "disk"]) == (
         "wrong key: server.key is not the key of this certificate → `deploy` installs the files from the "
         "certificate store"
     )
@@ -92,8 +92,8 @@ def test_mismatched_key_on_a_node_is_reported() -> None:
 def test_mismatched_key_in_the_store_is_reported() -> None:
     """Nothing on the nodes is wrong, but the next write of these files would break a member."""
     pair = Credential(generation().credential("n1", Kind.PEER).certificate_pem, issue_leaf(Kind.PEER).key_pem)
-    found = judged_rows(replace(healthy_certificates(), generation=with_stored_leaf(Kind.PEER, pair)))
-    assert "belongs to another certificate → `rotate-certs`" in fault_text(found["n1", "peer", "laptop"])
+    rows = judged_rows(replace(healthy_certificates(), generation=with_stored_leaf(Kind.PEER, pair)))
+    assert "belongs to another certificate → `rotate-certs`" in fault_text(rows["n1", "peer", "laptop"])
 
 
 def test_world_readable_key_is_reported() -> None:
@@ -111,10 +111,10 @@ def test_world_readable_key_is_reported() -> None:
     ],
 )
 def test_deleted_file_is_reported_as_missing(name: str, where: tuple[str, str, str]) -> None:
-    sight = with_files(healthy_certificates(), "n1", {name: None})
-    assert bad_verdicts(sight) == {where: "missing"}
+    survey = with_files(healthy_certificates(), "n1", {name: None})
+    assert bad_verdicts(survey) == {where: "missing"}
     assert (
-        fault_text(judged_rows(sight)[where])
+        fault_text(judged_rows(survey)[where])
         == f"missing: {name} does not exist → `deploy` installs the files from the certificate store"
     )
 
@@ -130,30 +130,29 @@ def test_file_that_is_no_certificate_is_reported_as_unreadable(content: bytes, n
 
 
 def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
-    held = generation()
-    foreign = pki_file(held.ca_bundle + OTHER_CA.certificate)
-    more = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": foreign})) if r.faults]
-    assert [(r.node, r.role, str(r.verdict)) for r in more] == [("n2", "client CA", "differs from laptop")]
-    wider = replace(held, ca_bundle=held.ca_bundle + OTHER_CA.certificate)
-    less = [r for r in judge(replace(healthy_certificates(), generation=wider)) if r.faults]
-    assert {(r.node, r.role, str(r.verdict)) for r in less} == {
+    stored = generation()
+    foreign = pki_file(stored.ca_bundle + OTHER_CA.certificate)
+    with_extra = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": foreign})) if r.faults]
+    assert [(r.node, r.role, str(r.verdict)) for r in with_extra] == [
+        ("n2", "client CA", "differs from laptop")
+    ]
+    wider = replace(stored, ca_bundle=stored.ca_bundle + OTHER_CA.certificate)
+    with_missing = [r for r in judge(replace(healthy_certificates(), generation=wider)) if r.faults]
+    assert {(r.node, r.role, str(r.verdict)) for r in with_missing} == {
         (n, "client CA", "missing") for n in ("n1", "n2", "n3")
     }
-    assert "lacks this CA, which is in the certificate store" in fault_text(less[0])
+    assert "lacks this CA, which is in the certificate store" in fault_text(with_missing[0])
 
 
 def test_leaf_in_a_ca_bundle_is_reported_as_wrong_usages() -> None:
     leaf = pki_file(generation().ca_bundle + issue_leaf(Kind.SERVER).certificate_pem)
-    found = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": leaf})) if r.faults]
-    assert [str(r.verdict) for r in found] == ["wrong usages"]
+    rows = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": leaf})) if r.faults]
+    assert [str(r.verdict) for r in rows] == ["wrong usages"]
 
 
 def test_cas_are_reported_as_not_loaded_if_the_process_is_stale() -> None:
     """etcd reads CA files only at its start, so it may not trust what is on the disk now."""
-    sight = with_node(healthy_certificates(), "n3", stale=True)
-    assert bad_verdicts(sight) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
-    assert (
-        bad_verdicts(with_node(sight, "n3", running=False, wire=None))
-        .keys()
-        .isdisjoint({("n3", "peer CA", "disk")})
-    )
+    survey = with_node(healthy_certificates(), "n3", stale=True)
+    assert bad_verdicts(survey) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
+    stopped = with_node(survey, "n3", running=False, wire=None)
+    assert bad_verdicts(stopped).keys().isdisjoint({("n3", "peer CA", "disk")})

@@ -26,7 +26,7 @@ from tests.unit.observed.certificates.tls_servers import (
     OURS,
     LoopbackHost,
     http_response,
-    issued,
+    issue_generation,
     tls_server,
 )
 from tests.unit.preflight.host_facts import cluster
@@ -48,14 +48,14 @@ def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(wire, "DIAL_SECONDS", PATIENCE)
 
 
-def dialled(
+def request_version(
     context: ssl.SSLContext | None, answer: bytes | None, own: Credential | None = None
 ) -> tuple[Served, str]:
     with tls_server(context, answer) as port:
         return request_port(LoopbackHost(), "127.0.0.1", port, own or OURS.client("n2"), "/version")  # type: ignore[arg-type]
 
 
-def server(
+def server_context(
     generation: Generation = OURS, *, port: str = "client", version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
 ) -> ssl.SSLContext:
     """Return n1's TLS context for one of its ports."""
@@ -69,25 +69,25 @@ VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_3, ssl.TLSVe
 
 @VERSIONS
 def test_served_certificate_and_response_are_returned(version: ssl.TLSVersion) -> None:
-    served, text = dialled(server(version=version), http_response("hello"))
+    served, text = request_version(server_context(version=version), http_response("hello"))
     assert (served.accepted, served.error, text) == (True, "", "hello")
     assert served.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
     assert not served.refused
 
 
-def compressed(body: bytes) -> bytes:
-    """An HTTP answer that says that this body is gzip."""
+def gzip_response(body: bytes) -> bytes:
+    """Return an HTTP response that declares `body` as gzip."""
     return b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
 
 
 def test_a_compressed_answer_is_unpacked_up_to_the_limit() -> None:
     """A few kilobytes from a member must not fill the memory."""
-    assert dialled(server(), compressed(gzip.compress(METRICS.encode())))[1] == METRICS
-    assert len(dialled(server(), compressed(gzip.compress(b"x" * 2 * LIMIT)))[1]) == LIMIT
+    assert request_version(server_context(), gzip_response(gzip.compress(METRICS.encode())))[1] == METRICS
+    assert len(request_version(server_context(), gzip_response(gzip.compress(b"x" * 2 * LIMIT)))[1]) == LIMIT
 
 
 def test_a_damaged_compressed_answer_is_an_error() -> None:
-    served, text = dialled(server(), compressed(b"this is not gzip"))
+    served, text = request_version(server_context(), gzip_response(b"this is not gzip"))
     assert (served.accepted, text) == (False, "")
 
 
@@ -98,14 +98,16 @@ def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> Non
     slot = ("n1", Kind.SERVER)
     longer = Credential(own.certificate_pem + behind, own.key_pem)
     serves = replace(OURS, credentials={**OURS.credentials, slot: longer})
-    served, _ = dialled(server(serves, version=version), http_response("hello"))
+    served, _ = request_version(server_context(serves, version=version), http_response("hello"))
     assert (served.carried, served.accepted) == (behind, True)
 
 
 @VERSIONS
 def test_refused_client_certificate_is_reported(version: ssl.TLSVersion) -> None:
     """With TLS 1.3, the served certificate is seen too. With 1.2, only the refusal is."""
-    served, text = dialled(server(version=version), http_response("hello"), OTHERS.client("n2"))
+    served, text = request_version(
+        server_context(version=version), http_response("hello"), OTHERS.client("n2")
+    )
     assert (served.accepted, text) == (False, "")
     assert "alert" in served.error
     assert served.refused
@@ -115,15 +117,15 @@ def test_refused_client_certificate_is_reported(version: ssl.TLSVersion) -> None
 
 def test_the_peer_port_refuses_the_client_certificate() -> None:
     own = OURS.credential("n2", Kind.PEER)
-    assert dialled(server(port="peer"), http_response("x"), own)[0].accepted
-    assert dialled(server(port="peer"), http_response("x"))[0].refused
+    assert request_version(server_context(port="peer"), http_response("x"), own)[0].accepted
+    assert request_version(server_context(port="peer"), http_response("x"))[0].refused
 
 
 def test_an_expired_server_certificate_is_seen() -> None:
-    old = issued(days_ago=100)
-    context = server(old)
+    old = issue_generation(days_ago=100)
+    context = server_context(old)
     context.verify_mode = ssl.CERT_NONE
-    served, _ = dialled(context, http_response("x"))
+    served, _ = request_version(context, http_response("x"))
     assert served.accepted
     leaf = old.leaf("n1", Kind.SERVER)
     assert served.fingerprint == leaf.fingerprint
@@ -131,14 +133,14 @@ def test_an_expired_server_certificate_is_seen() -> None:
 
 
 def test_a_certificate_of_ours_that_has_expired_is_refused() -> None:
-    old = issued(days_ago=100)
-    served, _ = dialled(server(old), http_response("x"), old.client("n2"))
+    old = issue_generation(days_ago=100)
+    served, _ = request_version(server_context(old), http_response("x"), old.client("n2"))
     assert served.refused
     assert "expired" in served.error
 
 
 def test_connection_reset_before_the_alert_counts_as_a_refusal() -> None:
-    with tls_server(server(), http_response("x"), abrupt=True) as port:
+    with tls_server(server_context(), http_response("x"), abrupt=True) as port:
         served, _ = request_port(LoopbackHost(), "127.0.0.1", port, OTHERS.client("n2"), "/version")  # type: ignore[arg-type]
     assert served.refused
     assert served.error
@@ -154,7 +156,7 @@ def test_closed_port_is_not_a_refusal_of_the_certificate() -> None:
 
 
 def test_dropped_packets_name_the_firewall():
-    """A host may block the way to its own port, while all members reach each other."""
+    """A host may block connections to its own port, while all members reach each other."""
 
     class Walled:
         name = "n1"
@@ -167,13 +169,13 @@ def test_dropped_packets_name_the_firewall():
 
 
 def test_close_without_a_response_is_not_accepted() -> None:
-    served, _ = dialled(server(), b"")
+    served, _ = request_version(server_context(), b"")
     assert (served.accepted, served.error) == (False, "it closed the connection")
     assert served.certificate
 
 
 def test_close_before_the_handshake_is_an_error_not_a_refusal() -> None:
-    served, _ = dialled(None, b"")
+    served, _ = request_version(None, b"")
     assert not served.accepted
     assert served.error
     assert not served.refused
@@ -181,21 +183,21 @@ def test_close_before_the_handshake_is_an_error_not_a_refusal() -> None:
 
 @pytest.mark.parametrize("answer", [b"SSH-2.0-OpenSSH_9.2\r\n", b"HTTP/1.1 400 Bad Request\r\n\r\n"])
 def test_port_without_tls_gives_an_error_and_no_certificate(answer: bytes) -> None:
-    served, _ = dialled(None, answer)
+    served, _ = request_version(None, answer)
     assert not served.accepted
     assert not served.certificate
     assert served.error
 
 
 def test_non_http_response_gives_an_error_and_the_certificate() -> None:
-    served, text = dialled(server(), b"220 mail ready\r\n")
+    served, text = request_version(server_context(), b"220 mail ready\r\n")
     assert (served.error, text) == ("it responds, but not with HTTP", "")
     assert served.certificate
 
 
 def test_silent_port_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(wire, "DIAL_SECONDS", 0.2)
-    served, _ = dialled(None, None)
+    served, _ = request_version(None, None)
     assert (served.accepted, served.error, served.certificate) == (False, "no response in 0.2 s", b"")
 
 
@@ -203,7 +205,7 @@ def test_port_that_is_silent_after_the_handshake_times_out_with_its_certificate(
     """Only the wait for the response is cut short: a busy machine may need long for the handshake."""
     monkeypatch.setattr(wire, "DIAL_SECONDS", 120.0)
     monkeypatch.setattr(Stream, "begin", lambda stream: stream._plain.tunnel.settimeout(0.01))
-    served, _ = dialled(server(), None)
+    served, _ = request_version(server_context(), None)
     assert (served.accepted, served.error) == (False, "no response in 120 s")
     assert served.certificate
 
@@ -213,31 +215,31 @@ def test_long_answers_are_read_whole(chunked: bool) -> None:
     """Metrics are larger than a TLS record, and etcd sends them in chunks."""
     body = "".join(f"metric_{number} {number}\n" for number in range(9000))
     assert len(body) > 1 << 17
-    served, text = dialled(server(), http_response(body, chunked=chunked))
+    served, text = request_version(server_context(), http_response(body, chunked=chunked))
     assert served.accepted
     assert text == body
 
 
 def test_member_is_probed_on_both_ports() -> None:
     with (
-        tls_server(server(), http_response(METRICS, chunked=True)) as client,
-        tls_server(server(port="peer"), http_response("{}")) as peer,
+        tls_server(server_context(), http_response(METRICS, chunked=True)) as client,
+        tls_server(server_context(port="peer"), http_response("{}")) as peer,
     ):
         host = LoopbackHost(ports={2379: client, 2380: peer})
-        seen = probe_ports(cluster(), OURS, host)  # type: ignore[arg-type]
-    assert (seen.client.accepted, seen.peer.accepted) == (True, True)
-    assert seen.client.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
-    assert seen.peer.fingerprint == OURS.leaf("n1", Kind.PEER).fingerprint
-    assert seen.links == frozenset((0x91BC3C398FB3C146,))
+        ports = probe_ports(cluster(), OURS, host)  # type: ignore[arg-type]
+    assert (ports.client.accepted, ports.peer.accepted) == (True, True)
+    assert ports.client.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
+    assert ports.peer.fingerprint == OURS.leaf("n1", Kind.PEER).fingerprint
+    assert ports.links == frozenset((0x91BC3C398FB3C146,))
     assert sorted(host.dialled) == [("10.226.82.11", 2379), ("10.226.82.11", 2380)]
 
 
 def test_a_member_that_is_down_raises_nothing() -> None:
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
-    seen = probe_ports(cluster(), OURS, LoopbackHost(ports={2379: port, 2380: port}))  # type: ignore[arg-type]
-    assert seen.client == seen.peer == Served(error="Connection refused")
-    assert seen.links is None
+    ports = probe_ports(cluster(), OURS, LoopbackHost(ports={2379: port, 2380: port}))  # type: ignore[arg-type]
+    assert ports.client == ports.peer == Served(error="Connection refused")
+    assert ports.links is None
 
 
 @pytest.mark.parametrize(
@@ -266,7 +268,7 @@ def test_a_failure_of_any_kind_closes_the_tunnel(monkeypatch: pytest.MonkeyPatch
         close(tunnel)
 
     monkeypatch.setattr(SshTunnel, "close", note)
-    dialled(server(), http_response("x"))
-    dialled(server(), http_response("x"), OTHERS.client("n2"))
-    dialled(None, b"")
+    request_version(server_context(), http_response("x"))
+    request_version(server_context(), http_response("x"), OTHERS.client("n2"))
+    request_version(None, b"")
     assert closed == [True] * 3

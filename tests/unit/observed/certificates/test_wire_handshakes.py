@@ -31,7 +31,7 @@ def generation() -> Generation:
 
 
 @dataclass
-class Serving(CannedHost):
+class ServingHost(CannedHost):
     """A host whose member serves both ports with its own certificates."""
 
     newest: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
@@ -49,11 +49,11 @@ class Serving(CannedHost):
         return ours
 
 
-def host(one: CannedHost) -> Host:
-    return fake_session(one).fleet.hosts["n1"]
+def as_host(canned: CannedHost) -> Host:
+    return fake_session(canned).fleet.hosts["n1"]
 
 
-def shown(kind: Kind) -> str:
+def stored_fingerprint(kind: Kind) -> str:
     return generation().leaf("n1", kind).fingerprint
 
 
@@ -61,18 +61,23 @@ def fingerprint(served: Served) -> str:
     return read_leaf(served.certificate).fingerprint
 
 
-def mismatched() -> Generation:
-    """A laptop whose client key belongs to another node's certificate."""
-    held = generation()
+def with_mismatched_key() -> Generation:
+    """Return a generation in which n1's client key belongs to another node's certificate."""
+    stored = generation()
     slot = ("n1", Kind.CLIENT)
-    pair = Credential(held.client("n1").certificate_pem, held.client("n2").key_pem)
+    pair = Credential(stored.client("n1").certificate_pem, stored.client("n2").key_pem)
     leaf = read_leaf(pair.certificate_pem, pair.key_pem)
-    return replace(held, credentials={**held.credentials, slot: pair}, leaves={**held.leaves, slot: leaf})
+    return replace(
+        stored, credentials={**stored.credentials, slot: pair}, leaves={**stored.leaves, slot: leaf}
+    )
 
 
 def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
-    wire = probe_ports(CLUSTER, generation(), host(Serving("n1")))
-    assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
+    wire = probe_ports(CLUSTER, generation(), as_host(ServingHost("n1")))
+    assert (fingerprint(wire.client), fingerprint(wire.peer)) == (
+        stored_fingerprint(Kind.SERVER),
+        stored_fingerprint(Kind.PEER),
+    )
     assert wire.client.accepted
     assert wire.peer.accepted
     assert wire.client.error == wire.peer.error == ""
@@ -80,23 +85,26 @@ def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
 
 def test_server_certificates_are_seen_without_a_client_certificate() -> None:
     """TLS 1.3 sends the server's certificate first, so we see both it and the refusal."""
-    wire = probe_ports(CLUSTER, None, host(Serving("n1")))
-    assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
+    wire = probe_ports(CLUSTER, None, as_host(ServingHost("n1")))
+    assert (fingerprint(wire.client), fingerprint(wire.peer)) == (
+        stored_fingerprint(Kind.SERVER),
+        stored_fingerprint(Kind.PEER),
+    )
     assert not wire.client.accepted
     assert "alert" in wire.client.error
 
 
 def test_mismatched_client_key_does_not_hide_the_server_certificate() -> None:
-    wire = probe_ports(CLUSTER, mismatched(), host(Serving("n1")))
-    assert fingerprint(wire.client) == shown(Kind.SERVER)
+    wire = probe_ports(CLUSTER, with_mismatched_key(), as_host(ServingHost("n1")))
+    assert fingerprint(wire.client) == stored_fingerprint(Kind.SERVER)
     assert (wire.client.accepted, wire.peer.accepted) == (False, True)
 
 
 def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
     """In TLS 1.2, the handshake does not complete until the server has accepted our certificate."""
-    wire = probe_ports(CLUSTER, None, host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2)))
+    wire = probe_ports(CLUSTER, None, as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2)))
     assert wire.client.certificate == b""
     assert wire.client.error
     assert probe_ports(
-        CLUSTER, generation(), host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2))
+        CLUSTER, generation(), as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2))
     ).client.accepted

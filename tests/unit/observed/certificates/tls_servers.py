@@ -40,13 +40,13 @@ def connect_tls(serve: ssl.SSLContext, dial: ssl.SSLContext, host: str) -> None:
         thread.join(PATIENCE)
 
 
-def issued(days_ago: int = 0) -> Generation:
-    wish = replace(cluster(), pki=PkiSpec(leaf_days=90, ca_days=3650))
-    return Store(Path("/nowhere")).prepare(wish, datetime.now(UTC) - timedelta(days=days_ago))
+def issue_generation(days_ago: int = 0) -> Generation:
+    desired = replace(cluster(), pki=PkiSpec(leaf_days=90, ca_days=3650))
+    return Store(Path("/nowhere")).prepare(desired, datetime.now(UTC) - timedelta(days=days_ago))
 
 
-OURS = issued()
-OTHERS = issued()
+OURS = issue_generation()
+OTHERS = issue_generation()
 
 
 def http_response(body: str, *, chunked: bool = False) -> bytes:
@@ -67,14 +67,14 @@ def tls_server(
 
     `abrupt` drops the connection without reading the request.
     """
-    over = threading.Event()
+    finished = threading.Event()
 
     def serve() -> None:
         with suppress(OSError):
             plain, _ = listener.accept()
             with plain:
                 if context is None:
-                    over.wait(PATIENCE) if answer is None else plain.sendall(answer)
+                    finished.wait(PATIENCE) if answer is None else plain.sendall(answer)
                     return
                 stream = Stream(SshTunnel(plain), context, None, PATIENCE)
                 try:
@@ -86,7 +86,7 @@ def tls_server(
                     return
                 stream.receive()
                 if answer is None:
-                    over.wait(PATIENCE)
+                    finished.wait(PATIENCE)
                 for at in range(0, len(answer or b""), 8192):
                     stream.send((answer or b"")[at : at + 8192])
 
@@ -94,7 +94,7 @@ def tls_server(
         thread = threading.Thread(target=serve, daemon=True)
         thread.start()
         yield listener.getsockname()[1]
-        over.set()
+        finished.set()
         thread.join(PATIENCE)
 
 

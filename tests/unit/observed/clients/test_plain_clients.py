@@ -10,12 +10,12 @@ SERVER = '0 0 [::ffff:10.0.0.1]:2379 [::ffff:10.0.0.9]:5000 users:(("etcd",pid=7
 LOCAL = '0 0 127.0.0.1:2379 127.0.0.1:6000 users:(("etcd",pid=7,fd=9))\n0 0 127.0.0.1:6000 127.0.0.1:2379 users:(({}))'
 
 
-def judge(*arguments, **more):
-    return plain_clients({"n1": read(*arguments, **more)}).get("n1", [])
+def plain_clients_in(*arguments, **options):
+    return plain_clients({"n1": read(*arguments, **options)}).get("n1", [])
 
 
 @pytest.mark.parametrize(
-    ("packets", "sockets", "found"),
+    ("packets", "sockets", "expected"),
     [
         ("plain 10.0.0.1:2379 10.0.0.9:5000", SERVER, ["10.0.0.9"]),
         ("plain fd00::1:2379 fd00::9:5000", "", ["fd00::9"]),
@@ -37,22 +37,25 @@ def judge(*arguments, **more):
         "garbage",
     ],
 )
-def test_a_client_is_named_unless_it_is_seen_to_use_tls(packets, sockets, found):
-    assert judge(f"@@before\n{sockets}\n@@packets\n{packets}\n@@after\n{sockets}\n", 2379, 7) == found
+def test_a_client_is_named_unless_it_is_seen_to_use_tls(packets, sockets, expected):
+    assert (
+        plain_clients_in(f"@@before\n{sockets}\n@@packets\n{packets}\n@@after\n{sockets}\n", 2379, 7)
+        == expected
+    )
 
 
 @pytest.mark.parametrize("edge", ["before", "after"])
 def test_a_connection_at_the_edge_of_the_watch_is_not_called_silent(edge):
-    assert judge(f"@@{edge}\n{LOCAL.format('')}\n", 2379, 7) == []
+    assert plain_clients_in(f"@@{edge}\n{LOCAL.format('')}\n", 2379, 7) == []
 
 
 def test_a_listener_that_stays_plain_is_not_watched():
     output = f"@@packets\nplain 127.0.0.1:2379 127.0.0.1:6000\n@@after\n{LOCAL.format('')}\n"
-    assert judge(output, 2379, 7, kept={"127.0.0.1"}) == []
+    assert plain_clients_in(output, 2379, 7, kept={"127.0.0.1"}) == []
 
 
 def test_a_watch_is_taken_to_use_tls_if_its_address_does_so_on_any_member():
     """Patroni's watch sends nothing after its request."""
-    seen = {"n1": {("10.0.0.9", "silent")}, "n2": {("10.0.0.9", "tls")}}
-    assert plain_clients(seen) == {}
-    assert plain_clients(seen | {"n3": {("10.0.0.9", "plain")}}) == {"n3": ["10.0.0.9"]}
+    clients = {"n1": {("10.0.0.9", "silent")}, "n2": {("10.0.0.9", "tls")}}
+    assert plain_clients(clients) == {}
+    assert plain_clients(clients | {"n3": {("10.0.0.9", "plain")}}) == {"n3": ["10.0.0.9"]}

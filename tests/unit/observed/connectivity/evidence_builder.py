@@ -1,4 +1,4 @@
-"""The evidence of a hand-made TLS cluster of three that works, and ways to spoil it."""
+"""Build the connection evidence of a working three-member TLS cluster, with methods that break it."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def _member(node):
 
 
 class Cluster:
-    """The members, which a test changes, and the replies that differ from what their listeners would give."""
+    """Three members that a test can change. `replies` overrides the outcome of single connection attempts."""
 
     def __init__(self):
         self.members = {node: _member(node) for node in NAMES}
@@ -90,11 +90,13 @@ class Cluster:
         self.members[node] = replace(self.members[node], **fields)
 
     def set(self, node, flag, value):
+        """Set a flag of etcd. None removes the flag."""
         setup = self.members[node].setup
         flags = {name: text for name, text in {**setup.flags, flag: value}.items() if text is not None}
         self.change(node, setup=replace(setup, flags=flags))
 
     def put(self, node, path, *issued):
+        """Replace the certificates in a node's file."""
         self.change(node, bundles={**self.members[node].bundles, path: tuple(leaf for leaf, _ in issued)})
 
     def on_host(self, node, **facts):
@@ -104,6 +106,7 @@ class Cluster:
         self.change(node, observed=replace(self.members[node].observed, **state))
 
     def stall(self, *nodes):
+        """Make these members stop answering, while their processes keep running."""
         for node in nodes:
             self.observe(node, endpoint=None, members=None)
 
@@ -116,22 +119,24 @@ class Cluster:
         )
 
     def evidence(self):
-        members = {node: self._listening(member) for node, member in self.members.items()}
+        members = {node: self._with_listeners(member) for node, member in self.members.items()}
         evidence = ConnectionEvidence(members, rules=self.rules)
         return replace(evidence, attempts=tuple(self._attempt(members, path) for path in evidence.paths()))
 
     def advice(self):
         evidence = self.evidence()
         hosts = tuple(member.observed for member in evidence.members.values())
-        found = wording.findings(evidence, find_causes(evidence), AttachedWording(hosts), Layer.CONNECTION)
-        return [finding.advice for finding in found]
+        findings = wording.findings(evidence, find_causes(evidence), AttachedWording(hosts), Layer.CONNECTION)
+        return [finding.advice for finding in findings]
 
-    def _listening(self, member):
+    def _with_listeners(self, member):
         urls = [url for side in Port for url in member.setup.urls(side.listen)] if member.runs else []
-        own = (
+        listeners = (
             ListeningSocket(as_address(url.host) or as_address("127.0.0.1"), url.port, "etcd") for url in urls
         )
-        return replace(member, host=replace(member.host, listeners=(*own, *(member.host.listeners or ()))))
+        return replace(
+            member, host=replace(member.host, listeners=(*listeners, *(member.host.listeners or ())))
+        )
 
     def _attempt(self, members, path):
         direct = IpRoute(as_address(path.url.host), as_address(address_of(path.source)))
@@ -144,5 +149,7 @@ class Cluster:
         listens = any(listener.takes(route.address, path.url.port) for listener in target.host.listeners)
         outcome = Reach.OK if listens else Reach.REFUSED
         outcome = self.replies.get((path.source, path.target, path.side), outcome)
-        shown = target.certificates(path.side.flag("cert-file")) if outcome is Reach.OK else ()
-        return Attempt(path, route, Reply(outcome, certificate=chain.pem(leaf.certificate for leaf in shown)))
+        served = target.certificates(path.side.flag("cert-file")) if outcome is Reach.OK else ()
+        return Attempt(
+            path, route, Reply(outcome, certificate=chain.pem(leaf.certificate for leaf in served))
+        )

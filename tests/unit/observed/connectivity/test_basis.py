@@ -1,4 +1,7 @@
-"""What may refuse: a failed attempt or a decisive fact, and nothing that running members have disproved."""
+"""The `Basis` of each cause. Only a failed attempt or a certain fact may refuse a task.
+
+An objection to a file is dropped if linked members have started with that file.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ def cluster():
     return cluster
 
 
-def bases(cluster):
+def peer_cause_bases(cluster):
     return {cause.basis for cause in find_causes(cluster.evidence()) if cause.side is Port.PEER}
 
 
@@ -72,26 +75,26 @@ def test_an_objection_is_dropped_only_while_both_sides_are_linked_with_the_same_
     cluster, objection, doubt
 ):
     OBJECTIONS[objection](cluster)
-    assert bases(cluster) == set()
+    assert peer_cause_bases(cluster) == set()
     DOUBTS[doubt](cluster)
-    assert bases(cluster) == {Basis.CERTAIN}
+    assert peer_cause_bases(cluster) == {Basis.CERTAIN}
 
 
 def test_a_key_that_we_cannot_read_counts_only_if_it_has_changed(cluster):
     cluster.change("n2", key_fits={"peer-key-file": None})
-    assert bases(cluster) == set()
+    assert peer_cause_bases(cluster) == set()
     touch(cluster, "n2", "/peer.key")
-    assert bases(cluster) == {Basis.CERTAIN}
+    assert peer_cause_bases(cluster) == {Basis.CERTAIN}
 
 
 def test_a_certificate_that_has_expired_since_is_still_judged(cluster):
     cluster.put("n2", "/peer.pem", issue("n2", [address_of("n2")], CA, days=-1))
-    assert bases(cluster) == {Basis.CERTAIN}
+    assert peer_cause_bases(cluster) == {Basis.CERTAIN}
 
 
 def test_a_failed_attempt_counts_although_the_members_are_linked(cluster):
     cluster.replies["n1", "n2", Port.PEER] = Reach.TIMEOUT
-    assert bases(cluster) == {Basis.SEEN}
+    assert peer_cause_bases(cluster) == {Basis.SEEN}
 
 
 def test_a_changed_file_that_we_cannot_parse_is_not_judged(cluster):
@@ -105,28 +108,28 @@ def test_a_missing_setting_for_the_ca_is_an_inference_until_a_connection_is_reje
     cluster.set("n2", "peer-trusted-ca-file", None)
     cluster.set("n2", "peer-client-cert-auth", "true")
     cluster.put("n2", "/etc/ssl/certs/ca-certificates.crt", issue("a public CA"))
-    assert bases(cluster) == set()
+    assert peer_cause_bases(cluster) == set()
     touch(cluster, "n2", "/etc/ssl/certs/ca-certificates.crt")
-    assert bases(cluster) == {Basis.INFERRED}
+    assert peer_cause_bases(cluster) == {Basis.INFERRED}
     cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
-    assert bases(cluster) == {Basis.SEEN}
+    assert peer_cause_bases(cluster) == {Basis.SEEN}
 
 
 def test_a_renewed_certificate_for_one_of_two_peer_urls_is_an_inference(cluster):
     list_n2_at(cluster, "https://10.0.0.12:2380", "https://two.test:2380")
     cluster.routes |= {(node, "two.test"): IpRoute(as_address("10.0.0.12")) for node in NAMES}
     touch(cluster, "n2", "/peer.pem")
-    assert bases(cluster) == {Basis.INFERRED}
+    assert peer_cause_bases(cluster) == {Basis.INFERRED}
 
 
 def test_an_address_that_is_not_tried_is_judged_by_the_members_links(cluster):
     list_n2_at(cluster, "http://two.test:2380")
     cluster.routes |= {(node, "two.test"): IpRoute(as_address("10.9.9.9")) for node in NAMES}
-    assert bases(cluster) == set()
+    assert peer_cause_bases(cluster) == set()
     lose_links(cluster, "n2")
-    assert bases(cluster) == {Basis.SEEN}
+    assert peer_cause_bases(cluster) == {Basis.SEEN}
     cluster.stall("n2")
-    assert bases(cluster) == {Basis.INFERRED}
+    assert peer_cause_bases(cluster) == {Basis.INFERRED}
 
 
 def test_auto_tls_ignores_a_leftover_ca(cluster):

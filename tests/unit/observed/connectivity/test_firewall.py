@@ -1,4 +1,4 @@
-"""Which chain closes a port, and the line that opens it there."""
+"""Find the firewall chain that blocks a port, and the command that opens the port in that chain."""
 
 from dataclasses import replace
 
@@ -20,12 +20,12 @@ BACK_IN = f"sudo iptables -I INPUT -s {N3} -d {N2} -p tcp --sport 2380 -j ACCEPT
 ESTABLISHED = "-A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"
 
 
-def said(*rules):
+def iptables_rules(*rules):
     return read(f"iptables {rule}" for rule in rules)
 
 
 @pytest.mark.parametrize(
-    ("there", "here", "found"),
+    ("target_rules", "source_rules", "expected"),
     [
         ([], [], []),
         ([":INPUT ACCEPT [0:0]", "-A INPUT -p tcp -m tcp --dport 2380 -j DROP"], [], [("n3", IN)]),
@@ -42,23 +42,20 @@ def said(*rules):
         (["-A INPUT -p tcp --tcp-flags FIN,SYN,RST,ACK SYN -j REJECT"], [], [("n3", IN)]),
     ],
 )  # fmt: skip
-def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(there, here, found):
-    assert (
-        list(
-            opening_commands(
-                HostRules("n2", N2, rules=said(*here)), HostRules("n3", N3, rules=said(*there)), 2380
-            )
-        )
-        == found
-    )
+def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(target_rules, source_rules, expected):
+    source = HostRules("n2", N2, rules=iptables_rules(*source_rules))
+    target = HostRules("n3", N3, rules=iptables_rules(*target_rules))
+    assert list(opening_commands(source, target, 2380)) == expected
 
 
 def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
     source = HostRules("n2", N2)
     chains = (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
-    behind = HostRules("n3", N3, replace(said(*chains), services=frozenset({"ufw"})))
+    behind = HostRules("n3", N3, replace(iptables_rules(*chains), services=frozenset({"ufw"})))
     before = HostRules(
-        "n3", N3, replace(said("-A INPUT -p tcp --dport 2380 -j DROP", *chains), services=frozenset({"ufw"}))
+        "n3",
+        N3,
+        replace(iptables_rules("-A INPUT -p tcp --dport 2380 -j DROP", *chains), services=frozenset({"ufw"})),
     )
     assert list(opening_commands(source, behind, 2380)) == []
     assert list(opening_commands(source, before, 2380)) == [("n3", IN)]

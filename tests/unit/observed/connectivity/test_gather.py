@@ -1,4 +1,4 @@
-"""The scripts of the test and their readers, and where a connection may go."""
+"""The scripts that gather evidence on connections, the parsers of their output, and proxies and routes."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ def host(tmp_path):
 
 
 @contextmanager
-def started_later():
-    """Start a process well after what was written before, and well before what is written next."""
+def process_between_pauses():
+    """Start a process, with pauses so that its start time differs clearly from the times of files."""
     time.sleep(0.5)
     with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE) as process:
         time.sleep(0.05)
@@ -93,21 +93,21 @@ CHANGES = {
 @runs("connectivity/host")
 @pytest.mark.slow
 @pytest.mark.parametrize("what", CHANGES)
-def test_host_script_tells_whether_a_file_is_as_at_the_start(host, tmp_path, what):
+def test_host_script_tells_whether_a_file_is_unchanged_since_etcd_started(host, tmp_path, what):
     change, is_same = CHANGES[what]
     for folder in ("1", "2"):
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "ca.pem").write_text(folder)
     (tmp_path / "current").symlink_to("1")
     file = tmp_path / "current/ca.pem"
-    with started_later() as process:
+    with process_between_pauses() as process:
         change(file)
         _, output, _ = host.run("connectivity/host", os.getuid(), process.pid, "", tmp_path, "", file)
     assert host_facts.parse(output, [str(file)]).files[str(file)].as_at_start == is_same
 
 
 @runs("connectivity/host")
-def test_no_file_is_as_at_the_start_of_a_stopped_member(host, tmp_path):
+def test_no_file_of_a_stopped_member_counts_as_unchanged_since_its_start(host, tmp_path):
     _, output, _ = host.run("connectivity/host", os.getuid(), 0, "", tmp_path, "", "/etc/passwd")
     assert not host_facts.parse(output, ["/etc/passwd"]).files["/etc/passwd"].as_at_start
 
@@ -129,11 +129,13 @@ def test_a_blocked_connection_to_a_peer_is_repeated_as_etcd(monkeypatch, opens, 
     cluster.replies |= {("n1", "n2", side): Reach.REFUSED for side in Port}
     evidence = cluster.evidence()
     monkeypatch.setattr(gather, "opens_for_etcd", lambda *_: opens)
-    attempts = [gather._repeat_if_blocked(Fleet({"n1": None}), evidence, each) for each in evidence.attempts]
+    attempts = [
+        gather._repeat_if_blocked(Fleet({"n1": None}), evidence, attempt) for attempt in evidence.attempts
+    ]
     tried = {
-        each.path.side: each.outcome
-        for each in attempts
-        if (each.path.source, each.path.target) == ("n1", "n2")
+        attempt.path.side: attempt.outcome
+        for attempt in attempts
+        if (attempt.path.source, attempt.path.target) == ("n1", "n2")
     }
     assert tried == {Port.PEER: outcome, Port.CLIENT: Reach.REFUSED}
 
@@ -164,7 +166,7 @@ def test_routes_script_shows_addresses_sources_and_missing_routes(host):
 
 
 @pytest.mark.parametrize(
-    ("host_name", "exceptions", "straight"),
+    ("host_name", "exceptions", "is_direct"),
     [
         ("a.corp.test", "corp.test", True),
         ("a.corp.test", "x, .corp.test", True),
@@ -176,10 +178,10 @@ def test_routes_script_shows_addresses_sources_and_missing_routes(host):
         ("127.0.0.1", "", True),
     ],
 )
-def test_no_proxy_is_read_as_go_reads_it(host_name, exceptions, straight):
+def test_no_proxy_is_read_as_go_reads_it(host_name, exceptions, is_direct):
     environment = {"HTTPS_PROXY": "proxy.test", "no_proxy": exceptions}
     variable = routes.proxy_variable(environment, Url("https", host_name, 2380))
-    assert variable == ("" if straight else "HTTPS_PROXY")
+    assert variable == ("" if is_direct else "HTTPS_PROXY")
 
 
 @pytest.mark.parametrize(("pid_afterwards", "outcome"), [(7, Reach.REFUSED), (8, Reach.UNTRIED)])

@@ -1,4 +1,4 @@
-"""The kernel's tables, and who is seen as whom."""
+"""Parse the kernel's socket tables, and find the source address that a peer sees."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_lines_of_both_tables_are_read() -> None:
 
 
 def test_the_pattern_finds_either_end_of_a_port() -> None:
-    """The dialler's table has the port at the far end, the acceptor's at its own."""
+    """The port is the remote one in the connecting host's table, and the local one in the accepting host's."""
     dialled = TCP.replace("0B52E20A:094C 0C52E20A:B2F4", "0C52E20A:B2F4 0B52E20A:094C")
     listening = "   1: 0100007F:094C 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 5"
     assert all(re.search(grep([2380]), line) for line in (TCP, dialled, TCP6))
@@ -76,17 +76,16 @@ def test_endpoint_in_both_tables_is_the_certain_source() -> None:
 def test_unmatched_endpoint_is_taken_as_the_nat_source() -> None:
     mine = end("10.0.0.1", 5000)
     other = end("10.0.0.3", 6000)
-    seen = end("192.0.2.1", 44444)
-    assert source_of([mine], [seen, other], [mine, other]) == Source(frozenset({seen.address}))
+    translated = end("192.0.2.1", 44444)
+    assert source_of([mine], [translated, other], [mine, other]) == Source(frozenset({translated.address}))
 
 
-def test_without_nat_no_dialler_gets_anothers_address_whatever_the_tables_miss():
+def test_incomplete_tables_without_nat_never_give_another_hosts_address_as_the_source():
     mine = end("10.0.0.4", 5000)
     others = end("10.0.0.2", 6000)
     others_to_a_third = end("10.0.0.2", 7000)
-    for dialled, also_dialled, first, second in product(
-        *(([], [each]) for each in (mine, others, mine, others))
-    ):
+    absent_or_present = [([], [each]) for each in (mine, others, mine, others)]
+    for dialled, also_dialled, first, second in product(*absent_or_present):
         source = source_of(dialled, [*first, *second], [*dialled, *also_dialled, others_to_a_third])
         assert source.addresses <= {mine.address}
 
@@ -94,12 +93,12 @@ def test_without_nat_no_dialler_gets_anothers_address_whatever_the_tables_miss()
 def test_a_node_that_does_nat_for_the_dialler_is_found_by_the_port():
     mine = end("10.0.0.4", 5000)
     gateway = end("10.0.0.2", 6000)
-    seen = end("10.0.0.2", 5000)
-    assert source_of([mine], [seen, gateway], [mine, gateway]) == Source(frozenset({gateway.address}))
+    translated = end("10.0.0.2", 5000)
+    assert source_of([mine], [translated, gateway], [mine, gateway]) == Source(frozenset({gateway.address}))
 
 
 def test_preserved_port_picks_between_two_nat_sources() -> None:
-    """NAT keeps the port where it can; where it cannot, both stay possible and none is certain."""
+    """NAT keeps the source port if it can. Otherwise both sources remain possible, and neither is certain."""
     mine = end("10.0.0.1", 5000)
     one = end("192.0.2.1", 5000)
     two = end("192.0.2.2", 7000)
@@ -122,7 +121,7 @@ def test_preserved_port_picks_between_two_nat_sources() -> None:
     ],
 )
 def test_a_peer_is_admitted_by_etcds_own_rule(names: list[str], resolved: list[str], expected: bool) -> None:
-    """No name at all, an IP name, or a DNS name that resolves to the source on the acceptor."""
+    """The certificate must have no name at all, the source's IP, or a DNS name that the acceptor resolves to it."""
     assert admitted(ip_address("10.0.0.1"), names, [ip_address(one) for one in resolved]) is expected
 
 

@@ -35,7 +35,8 @@ def cluster():
     return Cluster()
 
 
-def only(cluster, *words):
+def assert_one_advice(cluster, *words):
+    """Assert that there is exactly one line of advice, with all these words, and return it."""
     (line,) = cluster.advice()
     assert [word for word in words if word not in line] == [], line
     return line
@@ -55,11 +56,13 @@ def test_the_same_wrong_listener_on_all_members_is_one_cause_and_no_firewall(clu
     ]
 
 
-def test_a_firewall_is_blamed_where_its_rule_is_if_something_listens(cluster):
+def test_blocked_listening_port_is_blamed_on_the_host_that_has_the_firewall_rule(cluster):
     cluster.rules["n2"] = firewall.read(["iptables -A OUTPUT -p tcp --dport 2380 -j DROP"])
     cluster.replies["n2", "n1", Port.PEER] = Reach.TIMEOUT
     command = "`sudo iptables -I OUTPUT -s 10.0.0.12 -d 10.0.0.11 -p tcp --dport 2380 -j ACCEPT`"
-    assert only(cluster, "port 2380 of n1 cannot be reached from n2", "drops", command).startswith("n2: ")
+    assert assert_one_advice(
+        cluster, "port 2380 of n1 cannot be reached from n2", "drops", command
+    ).startswith("n2: ")
 
 
 def test_a_client_port_is_closed_only_if_no_other_host_gets_in(cluster):
@@ -89,7 +92,7 @@ def test_a_stopped_member_is_no_cause_of_the_connections_to_it(cluster):
 def test_a_wrong_client_url_is_blamed_and_not_the_certificate(cluster, url, words):
     cluster.set("n2", "advertise-client-urls", url)
     cluster.change("n2", stored=())
-    only(cluster, "n2 advertises", "--advertise-client-urls", words)
+    assert_one_advice(cluster, "n2 advertises", "--advertise-client-urls", words)
 
 
 @pytest.mark.parametrize(
@@ -102,13 +105,13 @@ def test_a_wrong_client_url_is_blamed_and_not_the_certificate(cluster, url, word
         ),
     ],
 )
-def test_a_name_is_blamed_on_the_host_where_it_leads_astray(cluster, route, words):
+def test_a_name_is_blamed_on_the_host_where_it_resolves_wrongly(cluster, route, words):
     named = tuple(
         replace(each, peer_urls=("http://two.test:2380",)) if each.name == "n2" else each for each in LIST
     )
     cluster.change("n1", stored=named)
     cluster.routes["n1", "two.test"] = route
-    only(cluster, words)
+    assert_one_advice(cluster, words)
 
 
 @pytest.mark.parametrize(
@@ -128,7 +131,7 @@ def test_a_wrong_certificate_explains_its_failed_handshakes(cluster, path, flag,
     cluster.put("n2", path, issue("n2", addresses, **options))
     if path == "/peer.pem":
         cluster.replies |= {("n2", other, Port.PEER): Reach.CLOSED for other in ("n1", "n3")}
-    only(cluster, f"n2: {path} ({flag} in the unit)", words)
+    assert_one_advice(cluster, f"n2: {path} ({flag} in the unit)", words)
 
 
 def test_a_rebuilt_host_with_a_new_ca_of_the_old_name_is_one_cause(cluster):
@@ -137,7 +140,7 @@ def test_a_rebuilt_host_with_a_new_ca_of_the_old_name_is_one_cause(cluster):
     for path in ("/peer.pem", "/server.pem"):
         cluster.put("n3", path, issue("n3", [address_of("n3")], namesake))
     cluster.replies |= {(*pair, Port.PEER): Reach.REJECTED for pair in permutations(NAMES, 2) if "n3" in pair}
-    only(cluster, "n3 has another CA", "/ca.pem", "same name", "replace n3's certificates")
+    assert_one_advice(cluster, "n3 has another CA", "/ca.pem", "same name", "replace n3's certificates")
 
 
 def test_a_second_ca_beside_the_usual_one_is_no_fault(cluster):
@@ -145,19 +148,21 @@ def test_a_second_ca_beside_the_usual_one_is_no_fault(cluster):
     assert cluster.advice() == []
 
 
-def test_a_peer_that_connects_from_another_address_is_closed_out(cluster):
+def test_a_source_address_that_the_peer_certificate_lacks_is_named(cluster):
     for other in ("n1", "n3"):
         cluster.routes["n2", address_of(other)] = IpRoute(
             as_address(address_of(other)), as_address("10.9.0.2")
         )
         cluster.replies["n2", other, Port.PEER] = Reach.CLOSED
-    only(cluster, "n2: /peer.pem", "lacks 10.9.0.2")
+    assert_one_advice(cluster, "n2: /peer.pem", "lacks 10.9.0.2")
 
 
 def test_a_rejection_of_good_certificates_names_the_restriction(cluster):
     cluster.set("n2", "peer-cert-allowed-cn", "etcd")
     cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
-    only(cluster, "n2 rejects", "--peer-cert-allowed-cn in the unit is etcd on n2, but not set on n1")
+    assert_one_advice(
+        cluster, "n2 rejects", "--peer-cert-allowed-cn in the unit is etcd on n2, but not set on n1"
+    )
 
 
 @pytest.mark.parametrize(("exceptions", "blamed"), [("", True), ("10.0.0.0/24", False), ("10.0.0.11", True)])
@@ -175,15 +180,17 @@ def test_leaked_connections_name_the_limit_and_who_holds_them(cluster):
     assert cluster.advice() == []
     cluster.on_host("n1", connections={2379: Counter({"10.0.0.7": 1000})})
     cluster.replies |= {(source, "n1", Port.CLIENT): Reach.SILENT for source in NAMES}
-    only(cluster, "LimitNOFILE=1024 in /etc/x.conf", "10.0.0.7 holds 1000")
+    assert_one_advice(cluster, "LimitNOFILE=1024 in /etc/x.conf", "10.0.0.7 holds 1000")
 
 
 def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
     cluster.crash("n2", "fatal: discovery failed: tls: private key does not match public key")
     cluster.change("n2", key_fits={"peer-key-file": False})
-    only(cluster, "/peer.key (--peer-key-file in the unit) is not the key of /peer.pem", "run `start`")
+    assert_one_advice(
+        cluster, "/peer.key (--peer-key-file in the unit) is not the key of /peer.pem", "run `start`"
+    )
     cluster.on_host("n2", files={"/peer.key": FileState("denied")})
-    only(cluster, "cannot be read by etcd's user")
+    assert_one_advice(cluster, "cannot be read by etcd's user")
 
 
 @pytest.mark.parametrize(
@@ -205,7 +212,7 @@ def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
 def test_an_exit_names_the_setting_that_the_log_mentions(cluster, flag, value, line):
     cluster.set("n2", flag, value)
     cluster.crash("n2", line)
-    only(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
+    assert_one_advice(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
 
 
 @pytest.mark.parametrize("kind", [Topic.DATA, Topic.OWN])
@@ -224,14 +231,14 @@ def test_a_difference_that_the_log_does_not_mention_is_left_to_the_evidence(clus
 def test_a_taken_port_names_the_process(cluster):
     cluster.crash("n2", "bind: address already in use")
     cluster.on_host("n2", listeners=(ListeningSocket(None, 2380, "nginx"),))
-    only(cluster, "the process nginx listens on port 2380")
+    assert_one_advice(cluster, "the process nginx listens on port 2380")
 
 
 def test_another_members_name_at_the_first_start_blames_the_name(cluster):
     cluster.set("n2", "name", "n1")
     cluster.crash("n2", "--initial-cluster has n1=https://10.0.0.11:2380 but missing from", Topic.SETUP)
     cluster.observe("n2", data=Data.EMPTY, written_by=None)
-    only(cluster, "Correct --name in the unit, then")
+    assert_one_advice(cluster, "Correct --name in the unit, then")
 
 
 @pytest.mark.parametrize(("own_list", "has_command"), [(UNSTARTED, True), (LIST, False), ((), False)])
@@ -243,7 +250,7 @@ def test_data_of_another_cluster_is_moved_aside_by_a_command_only_if_it_never_se
     cluster.set("n3", "initial-cluster-token", "other")
     cluster.observe("n3", written_by=(0xC2, 1))
     cluster.change("n3", stored=own_list)
-    line = only(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
+    line = assert_one_advice(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
     assert ("`sudo sh -c" in line) == has_command
 
 
@@ -255,9 +262,9 @@ def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
 def test_without_a_cause_the_tests_are_listed(cluster):
     cluster.stall("n2")
     assert cluster.advice() == []
-    said = wording.without_cause(replace(cluster.evidence(), untested={"n4": "it is unreachable"}), ["n2"])
-    assert "6 of 6 new peer connections and 9 of 9 new client connections work" in said
-    assert "Not tested: n4, because it is unreachable" in said
+    summary = wording.without_cause(replace(cluster.evidence(), untested={"n4": "it is unreachable"}), ["n2"])
+    assert "6 of 6 new peer connections and 9 of 9 new client connections work" in summary
+    assert "Not tested: n4, because it is unreachable" in summary
 
 
 @pytest.mark.parametrize(
@@ -274,7 +281,7 @@ def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(clust
         cluster.on_host(node, has_snapshot=restored)
         founders = cluster.members[node].setup.flags["initial-cluster"]
         cluster.set(node, "initial-cluster", founders.replace("10.0.0.12", "10.0.0.99"))
-    assert ("not enough" in only(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
+    assert ("not enough" in assert_one_advice(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
 
     for node in NAMES:
         cluster.set(node, "initial-cluster", founders)
@@ -287,14 +294,14 @@ def test_tokens_that_hold_each_members_name_differ(cluster):
         cluster.change(node, stored=UNSTARTED)
         cluster.set(node, "initial-cluster-token", "token-n3" if node == "n3" else "token-n1")
     cluster.observe("n3", written_by=(0xC2, 1))
-    only(cluster, "is token-n3 on n3, but token-n1 on n1", "not enough")
+    assert_one_advice(cluster, "is token-n3 on n3, but token-n1 on n1", "not enough")
 
 
-def test_last_words_do_not_blame_settings_that_were_edited_since(cluster):
+def test_an_exit_is_not_blamed_on_settings_that_were_edited_after_it(cluster):
     cluster.set("n2", "initial-cluster-state", "new")
     cluster.crash("n2", "cannot fetch cluster info from peer urls")
     cluster.change("n2", setup=replace(cluster.members["n2"].setup, runner=Unit("etcd.service", edited=True)))
-    assert "is new" not in only(cluster, "has not loaded the edited etcd.service", "`start")
+    assert "is new" not in assert_one_advice(cluster, "has not loaded the edited etcd.service", "`start")
 
 
 def test_a_member_does_not_start_empty_beside_restored_ones(cluster):
@@ -302,7 +309,7 @@ def test_a_member_does_not_start_empty_beside_restored_ones(cluster):
         cluster.change(node, stored=UNSTARTED)
     cluster.on_host("n1", has_snapshot=True)
     cluster.observe("n3", written_by=(0xC2, 1))
-    assert "`sudo" not in only(cluster, "`replace-node --name n3`")
+    assert "`sudo" not in assert_one_advice(cluster, "`replace-node --name n3`")
 
 
 def test_a_dead_peer_url_beside_one_that_works_is_no_fault(cluster):
@@ -313,14 +320,14 @@ def test_a_dead_peer_url_beside_one_that_works_is_no_fault(cluster):
 
 def test_a_rejection_that_no_rule_explains_is_still_reported(cluster):
     cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
-    only(cluster, "n2 rejects a connection with n1's peer certificate", "`logs --node n2")
+    assert_one_advice(cluster, "n2 rejects a connection with n1's peer certificate", "`logs --node n2")
 
 
 def test_a_server_certificate_that_the_system_trusts_is_no_fault(cluster):
     public = issue("a public CA")
     for node in NAMES:
         cluster.put(node, "/server.pem", issue(node, [address_of(node)], public))
-    assert "eplace" not in only(cluster, "a public CA", UNCONFIRMED)
+    assert "eplace" not in assert_one_advice(cluster, "a public CA", UNCONFIRMED)
     for node in NAMES:
         cluster.put(node, SYSTEM_CAS[0], public)
     assert cluster.advice() == []

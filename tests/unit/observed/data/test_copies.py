@@ -55,19 +55,19 @@ def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
         assert "`restore --from since`" in advise_rebuild(ranking)
 
 
-def test_an_accepted_fall_ends_the_backups_before_it():
+def test_an_accepted_drop_of_the_revision_begins_a_new_history():
     ranking = rank(
         [backup("before", 900, hour=1), timers("n1:before", 950, hour=2), backup("accepted", 9, hour=3)]
     )
     assert (names(ranking), ranking.best.name) == ([["accepted"], ["n1:before", "before"]], "accepted")
 
 
-def test_a_fall_that_nobody_has_accepted_ends_nothing():
+def test_an_unaccepted_drop_of_the_revision_leaves_the_older_backup_best():
     fallen = backup("fallen", 9, hour=3, side=ANEW, usable=False)
     assert rank([backup("before", 900, hour=1), fallen]).best.name == "before"
 
 
-def test_a_timers_backup_is_not_ended_because_its_hosts_clock_is_a_little_late():
+def test_a_timer_backup_stays_best_although_its_hosts_clock_is_slightly_behind():
     assert rank([timers("n1:b", 51, hour=0.99), backup("b", 50, hour=1)]).best.name == "n1:b"
 
 

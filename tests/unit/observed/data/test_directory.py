@@ -24,26 +24,26 @@ SECOND = "0000000000000001-0000000000000040.wal"
 HEAD = log(4, 1, 5, size=64 << 10)
 
 
-ORDINARY: dict[str, Any] = {} if os.geteuid() else {"user": "nobody"}
+AS_ORDINARY_USER: dict[str, Any] = {} if os.geteuid() else {"user": "nobody"}
 """A user to whom file modes apply, because root can read everything."""
 
 
-def holds(data: Path, wal: Path | None = None, **who: Any) -> tuple[Data, Data]:
+def classify(data: Path, wal: Path | None = None, **run_options: Any) -> tuple[Data, Data]:
     words = sh(scripts.load("data/holds"), data, wal or "")
-    done = subprocess.run(words, capture_output=True, text=True, check=True, **who)
-    assert done.stderr == ""
-    return read_contents(done.stdout.splitlines())
+    process = subprocess.run(words, capture_output=True, text=True, check=True, **run_options)
+    assert process.stderr == ""
+    return read_contents(process.stdout.splitlines())
 
 
 @pytest.fixture
-def open_folder() -> Iterator[Path]:
-    """A folder that everybody may look into, unlike those that pytest makes."""
+def readable_folder() -> Iterator[Path]:
+    """Yield a folder that every user can read, unlike pytest's `tmp_path`."""
     with tempfile.TemporaryDirectory() as name:
         Path(name).chmod(0o755)
         yield Path(name)
 
 
-def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
+def create_files(folder: Path, files: dict[str, bytes | None]) -> Path:
     """Create these files. An entry without content becomes a directory."""
     folder.mkdir(exist_ok=True)
     for name, content in files.items():
@@ -55,7 +55,7 @@ def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
 
 
 @pytest.mark.parametrize(
-    ("files", "found"),
+    ("files", "expected"),
     [
         ({".touch": b""}, Data.EMPTY),
         ({"member/.touch": b""}, Data.EMPTY),
@@ -78,13 +78,13 @@ def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
     ],
 )
 def test_first_start_leftovers_are_distinguished_from_member_data(
-    tmp_path: Path, files: dict[str, bytes | None], found: Data
+    tmp_path: Path, files: dict[str, bytes | None], expected: Data
 ) -> None:
-    assert holds(lay(tmp_path / "data", files)) == (found, Data.ABSENT)
+    assert classify(create_files(tmp_path / "data", files)) == (expected, Data.ABSENT)
 
 
 @pytest.mark.parametrize(
-    ("data", "wal", "found"),
+    ("data", "wal", "expected"),
     [
         ({"member/snap/db": database()}, {}, (Data.NO_LOG, Data.EMPTY)),
         ({"member/snap/db": database()}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
@@ -95,9 +95,9 @@ def test_first_start_leftovers_are_distinguished_from_member_data(
     ],
 )
 def test_separate_wal_directory_is_classified_with_the_database(
-    tmp_path: Path, data: dict[str, bytes | None], wal: dict[str, bytes | None], found: tuple[Data, Data]
+    tmp_path: Path, data: dict[str, bytes | None], wal: dict[str, bytes | None], expected: tuple[Data, Data]
 ) -> None:
-    assert holds(lay(tmp_path / "data", data), lay(tmp_path / "wal", wal)) == found
+    assert classify(create_files(tmp_path / "data", data), create_files(tmp_path / "wal", wal)) == expected
 
 
 @pytest.mark.parametrize(
@@ -113,23 +113,23 @@ def test_separate_wal_directory_is_classified_with_the_database(
     ],
 )
 def test_unreadable_data_directory_is_unknown(
-    open_folder: Path, files: dict[str, bytes | None], closed: str, mode: int
+    readable_folder: Path, files: dict[str, bytes | None], closed: str, mode: int
 ) -> None:
-    data = lay(open_folder / "data", files)
-    assert holds(data, **ORDINARY)[0] is not Data.UNKNOWN
+    data = create_files(readable_folder / "data", files)
+    assert classify(data, **AS_ORDINARY_USER)[0] is not Data.UNKNOWN
     before = (data / closed).stat().st_mode
     (data / closed).chmod(mode)
-    assert holds(data, **ORDINARY) == (Data.UNKNOWN, Data.ABSENT)
+    assert classify(data, **AS_ORDINARY_USER) == (Data.UNKNOWN, Data.ABSENT)
     (data / closed).chmod(before)
 
 
 @runs("data/holds")
-def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(open_folder: Path) -> None:
-    data = lay(open_folder / "data", {"member/snap/db": database()})
-    wal = lay(open_folder / "log", {f"wal/{FIRST}": HEAD})
-    assert holds(data, wal, **ORDINARY) == (Data.NO_LOG, Data.NO_LOG)
+def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(readable_folder: Path) -> None:
+    data = create_files(readable_folder / "data", {"member/snap/db": database()})
+    wal = create_files(readable_folder / "log", {f"wal/{FIRST}": HEAD})
+    assert classify(data, wal, **AS_ORDINARY_USER) == (Data.NO_LOG, Data.NO_LOG)
     (wal / "wal").chmod(0o000)
-    assert holds(data, wal, **ORDINARY) == (Data.UNKNOWN, Data.UNKNOWN)
+    assert classify(data, wal, **AS_ORDINARY_USER) == (Data.UNKNOWN, Data.UNKNOWN)
     (wal / "wal").chmod(0o755)
 
 

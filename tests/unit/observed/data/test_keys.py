@@ -1,4 +1,4 @@
-"""Pages of keys follow the size of the values."""
+"""The number of keys per page adapts to the size of the values."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ MINE = (0xC1, 0xA1)
 OTHERS = (0xC2, 0xA1)
 
 
-def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
+def create_member_data(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
     """Create a member's data, optionally with its log in another directory."""
     (place / "member" / "snap").mkdir(parents=True)
     (place / "member" / "snap" / "db").write_bytes(b"something")
@@ -36,16 +36,16 @@ def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
     (log / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
 
 
-def look(
+def observe_host(
     tmp_path: Path,
-    sent: str,
+    unit_data_dir: str,
     log: str = "",
     dropin: str = "",
     guard: str = "",
     inventory: str = "",
     certificates: str = "",
 ) -> HostState:
-    """Observe a host whose data belongs in `data`, and whose unit names `sent`."""
+    """Observe a host whose data belongs in `data`, and whose unit names `unit_data_dir`."""
     (tmp_path / "bin").mkdir()
     stub = tmp_path / "bin" / "systemctl"
     stub.write_text(SYSTEMCTL)
@@ -61,7 +61,7 @@ def look(
         "ExecStart=/usr/local/bin/etcd \\",
         f"  --cert-file={certificates or config}/pki/current/server.crt \\",
         *([f"  --wal-dir={log}/wal \\"] if log else []),
-        f"  --data-dir={sent}",
+        f"  --data-dir={unit_data_dir}",
     ]
     (tmp_path / "etcd.service").write_text("\n".join(lines) + "\n")
     if dropin:
@@ -70,82 +70,87 @@ def look(
         )
     paths = Layout(config=str(config), data=inventory or f"{tmp_path}/data", wal=None, bin="/nowhere")
     cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths)
-    asked = command(cluster, Question(NODE, ()))
+    observation = command(cluster, Question(NODE, ()))
     path = f"{tmp_path}/bin:/usr/bin:/bin"
-    done = subprocess.run(
-        sh(asked.script, *(tmp_path / "etcd.service" if arg == Layout.UNIT else arg for arg in asked.args)),
+    process = subprocess.run(
+        sh(
+            observation.script,
+            *(tmp_path / "etcd.service" if arg == Layout.UNIT else arg for arg in observation.args),
+        ),
         env={"PATH": path, "LC_ALL": "C"},
         capture_output=True,
         text=True,
         check=True,
     )
-    assert done.stderr == ""
-    return parse("n1", done.stdout)
+    assert process.stderr == ""
+    return parse("n1", process.stdout)
 
 
-@pytest.mark.parametrize("there", ["nothing", "an empty directory", "another's member", "a log of its own"])
-def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path, there: str) -> None:
-    member(tmp_path / "data", MINE)
-    if there == "another's member":
-        member(tmp_path / "wrong", OTHERS)
-    elif there == "an empty directory":
+@pytest.mark.parametrize(
+    "wrong_place", ["nothing", "an empty directory", "another's member", "a log of its own"]
+)
+def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path, wrong_place: str) -> None:
+    create_member_data(tmp_path / "data", MINE)
+    if wrong_place == "another's member":
+        create_member_data(tmp_path / "wrong", OTHERS)
+    elif wrong_place == "an empty directory":
         (tmp_path / "wrong").mkdir()
-    log = f"{tmp_path}/log" if there == "a log of its own" else ""
-    seen = look(tmp_path, f"{tmp_path}/{'data' if log else 'wrong'}", log)
-    assert seen.installed is not None
-    assert (seen.installed.data, seen.installed.wal, seen.data, seen.former_directories) == (
+    log = f"{tmp_path}/log" if wrong_place == "a log of its own" else ""
+    host = observe_host(tmp_path, f"{tmp_path}/{'data' if log else 'wrong'}", log)
+    assert host.installed is not None
+    assert (host.installed.data, host.installed.wal, host.data, host.former_directories) == (
         f"{tmp_path}/data",
         "",
         Data.MEMBER,
         (),
     )
-    assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
-    assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
-    assert str(missing_files(seen)).endswith(
+    assert host.wrong_dir == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
+    assert host.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
+    assert str(missing_files(host)).endswith(
         f"but its data is in {tmp_path}/data; run `deploy` to fix the unit"
     )
 
 
 def test_drop_in_with_a_wrong_data_directory_gets_advice_to_remove_it(tmp_path: Path) -> None:
-    member(tmp_path / "data", MINE)
-    seen = look(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
-    assert seen.installed is not None
-    assert (seen.installed.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
-    assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
+    create_member_data(tmp_path / "data", MINE)
+    host = observe_host(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
+    assert host.installed is not None
+    assert (host.installed.data, host.data) == (f"{tmp_path}/data", Data.MEMBER)
+    assert host.wrong_dir == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
     assert (
         f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`"
-        in missing_files(seen).fix
+        in missing_files(host).fix
     )
 
 
 def test_data_is_found_although_unit_and_inventory_both_changed(tmp_path: Path) -> None:
-    member(tmp_path / "data", MINE)
-    seen = look(tmp_path, f"{tmp_path}/new", inventory=f"{tmp_path}/new")
-    assert seen.installed is not None
-    assert (seen.installed.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
+    create_member_data(tmp_path / "data", MINE)
+    host = observe_host(tmp_path, f"{tmp_path}/new", inventory=f"{tmp_path}/new")
+    assert host.installed is not None
+    assert (host.installed.data, host.data) == (f"{tmp_path}/data", Data.MEMBER)
 
 
 def test_member_data_in_the_new_directory_wins_over_the_old_copy(tmp_path: Path) -> None:
-    member(tmp_path / "data", MINE)
-    member(tmp_path / "wrong", MINE)
-    seen = look(tmp_path, f"{tmp_path}/wrong")
-    assert seen.installed is not None
-    assert (seen.installed.data, seen.data, seen.wrong_dir) == (f"{tmp_path}/wrong", Data.MEMBER, None)
-    assert seen.former_directories == (f"{tmp_path}/data",)
+    create_member_data(tmp_path / "data", MINE)
+    create_member_data(tmp_path / "wrong", MINE)
+    host = observe_host(tmp_path, f"{tmp_path}/wrong")
+    assert host.installed is not None
+    assert (host.installed.data, host.data, host.wrong_dir) == (f"{tmp_path}/wrong", Data.MEMBER, None)
+    assert host.former_directories == (f"{tmp_path}/data",)
 
 
 def test_marker_is_found_although_the_unit_names_other_certificates(tmp_path: Path) -> None:
-    member(tmp_path / "data", MINE)
-    seen = look(tmp_path, f"{tmp_path}/data", certificates="/wrong")
-    assert seen.installed is not None
-    assert (seen.installed.config, seen.marker is not None) == (f"{tmp_path}/config", True)
+    create_member_data(tmp_path / "data", MINE)
+    host = observe_host(tmp_path, f"{tmp_path}/data", certificates="/wrong")
+    assert host.installed is not None
+    assert (host.installed.config, host.marker is not None) == (f"{tmp_path}/config", True)
 
 
 def test_another_members_data_is_not_taken_for_the_missing_data(tmp_path: Path) -> None:
-    member(tmp_path / "data", OTHERS)
-    seen = look(tmp_path, f"{tmp_path}/wrong")
-    assert seen.installed is not None
-    assert (seen.installed.data, seen.data, seen.wrong_dir, seen.former_directories) == (
+    create_member_data(tmp_path / "data", OTHERS)
+    host = observe_host(tmp_path, f"{tmp_path}/wrong")
+    assert host.installed is not None
+    assert (host.installed.data, host.data, host.wrong_dir, host.former_directories) == (
         f"{tmp_path}/wrong",
         Data.ABSENT,
         None,

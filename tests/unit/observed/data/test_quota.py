@@ -33,11 +33,11 @@ def test_quota_setting_maps_to_default_value_or_no_limit() -> None:
 
 
 def test_quota_of_the_running_process_wins_over_the_inventory() -> None:
-    seen = serving_host("n1")
-    assert running_quota(NODE, seen) == 4 * GIB
-    runs = replace(seen, unit=UnitState(flags=("--name=n1", f"--quota-backend-bytes={GIB}")))
-    assert running_quota(NODE, runs) == GIB
-    assert running_quota(NODE, replace(seen, unit=UnitState(flags=("--name=n1",)))) == 2 * GIB
+    host = serving_host("n1")
+    assert running_quota(NODE, host) == 4 * GIB
+    with_flag = replace(host, unit=UnitState(flags=("--name=n1", f"--quota-backend-bytes={GIB}")))
+    assert running_quota(NODE, with_flag) == GIB
+    assert running_quota(NODE, replace(host, unit=UnitState(flags=("--name=n1",)))) == 2 * GIB
 
 
 @pytest.mark.parametrize(
@@ -45,8 +45,8 @@ def test_quota_of_the_running_process_wins_over_the_inventory() -> None:
     [(4, 3, 1.0, True), (3, 1, 0.75, False), (4, 4, 1.0, False), (5, 1, 1.25, True)],
 )
 def test_free_pages_count_towards_the_quota(size: int, used: int, share: float, free: bool) -> None:
-    seen = serving_host("n1", db_size=size * GIB, db_in_use=used * GIB)
-    assert (used_share(NODE, seen), is_filled_by_free_pages(NODE, seen)) == (share, free)
+    host = serving_host("n1", db_size=size * GIB, db_in_use=used * GIB)
+    assert (used_share(NODE, host), is_filled_by_free_pages(NODE, host)) == (share, free)
 
 
 def test_database_is_full_if_the_largest_request_does_not_fit() -> None:

@@ -22,8 +22,8 @@ def test_a_running_copy_is_named_first_and_counts_for_no_member(unreachable):
         for name, runs in {"n1": "n1", "n2": "n3", "n3": "n3"}.items()
         if name not in unreachable
     }
-    now = without_copies(cluster_spec(), ClusterState(hosts, unreachable))
-    found = status(cluster_spec(), now, {})
-    assert found.advice[0].startswith("n2 runs a copy of n3's data")
-    assert [row.node for row in found.members] == ["n1", "n2", "n3"]
-    assert not quorum_view(now).find("n2").counts_for_quorum
+    state = without_copies(cluster_spec(), ClusterState(hosts, unreachable))
+    report = status(cluster_spec(), state, {})
+    assert report.advice[0].startswith("n2 runs a copy of n3's data")
+    assert [row.node for row in report.members] == ["n1", "n2", "n3"]
+    assert not quorum_view(state).find("n2").counts_for_quorum

@@ -10,27 +10,30 @@ from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
 
-GONE = ("/usr/local/bin/etcd", "/usr/local/bin/etcdctl", "/etc/etcd/pki/current/ca.crt")
-PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
+MISSING_FILES = ("/usr/local/bin/etcd", "/usr/local/bin/etcdctl", "/etc/etcd/pki/current/ca.crt")
+MISSING_TEXT = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
 
 
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
-    now = ClusterState({**healthy_hosts(), "n3": replace(HANGING_HOST, missing=GONE)})
-    message = describe_unhealthy(cluster_spec(), now, "n3")
+    state = ClusterState({**healthy_hosts(), "n3": replace(HANGING_HOST, missing=MISSING_FILES)})
+    message = describe_unhealthy(cluster_spec(), state, "n3")
     assert message == (
-        f"is running but would not start again: {PUT_BACK}. Do not restart it; "
+        f"is running but would not start again: {MISSING_TEXT}. Do not restart it; "
         "run `deploy` to put back what is missing"
     )
-    assert f"n3 {message}" in status(cluster_spec(), now, {}).advice
+    assert f"n3 {message}" in status(cluster_spec(), state, {}).advice
     alone = ClusterState(
-        {**{name: stopped_host(name) for name in ("n1", "n2")}, "n3": replace(HANGING_HOST, missing=GONE)}
+        {
+            **{name: stopped_host(name) for name in ("n1", "n2")},
+            "n3": replace(HANGING_HOST, missing=MISSING_FILES),
+        }
     )
     assert f"n3 {describe_unhealthy(cluster_spec(), alone, 'n3')}" in status(cluster_spec(), alone, {}).advice
 
 
 def test_stopped_member_without_its_binary_gets_advice_to_deploy() -> None:
-    now = ClusterState({**healthy_hosts(), "n3": stopped_host("n3", missing=GONE[:1])})
-    assert status(cluster_spec(), now, {}).advice == (
+    state = ClusterState({**healthy_hosts(), "n3": stopped_host("n3", missing=MISSING_FILES[:1])})
+    assert status(cluster_spec(), state, {}).advice == (
         "n3 is down and cannot start: /usr/local/bin/etcd is missing; run `deploy` to put back what is missing",
     )
 
@@ -49,6 +52,8 @@ def test_member_that_is_still_starting_must_not_be_restarted() -> None:
 
 def test_crash_looping_member_is_not_reported_as_starting() -> None:
     """systemd counts how often it had to start it again."""
-    falls = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error="")
-    message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": falls}), "n3")
+    crashing = replace(
+        HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error=""
+    )
+    message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashing}), "n3")
     assert message == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"

@@ -16,7 +16,7 @@ def finding(code, layer, *nodes, evidence=()):
 NOT_RUN = finding("unhealthy", Layer.SYSTEMD, "n3")
 
 
-def test_what_follows_from_a_start_that_systemd_could_not_make_is_left_out():
+def test_consequences_of_a_start_that_failed_in_systemd_are_left_out():
     consequences = [
         finding("needs-repair", Layer.CONNECTION, "n3"),
         finding("told-to-stop", Layer.WRITES, "n3"),

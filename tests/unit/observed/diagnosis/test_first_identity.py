@@ -1,4 +1,4 @@
-"""An etcd that first started alone, and when it may be told to start without that data."""
+"""Detect an etcd that first started as a cluster of one, and decide whether its data may be moved aside."""
 
 from __future__ import annotations
 
@@ -11,41 +11,41 @@ from etcdctl_remote.remote.runners import OUR_UNIT
 from tests.unit.observed.host_states import healthy_hosts
 
 DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)
-FOUND = FirstIdentity("n3", "n3", OUR_UNIT, "/data", "", v3_keys=0)
+IDENTITY = FirstIdentity("n3", "n3", OUR_UNIT, "/data", "", v3_keys=0)
 
 
 def host(listed, ids=DEFAULT_IDS):
     return HostState("n3", unit=UnitState(flags=(f"--initial-cluster={listed}",)), written_by=ids)
 
 
-def test_it_needs_the_ids_of_a_cluster_of_one_and_settings_for_several():
+def test_started_alone_means_the_ids_of_a_cluster_of_one_and_settings_for_several():
     assert started_alone(host("a=http://a:1,b=http://b:1"))
     assert not started_alone(host("a=http://a:1,a=http://b:1"))
     assert not started_alone(host("a=http://a:1,b=http://b:1", ids=(1, 2)))
 
 
 def test_a_member_that_has_run_in_the_cluster_is_not_told_to_start_empty():
-    advice = FOUND.advice(ClusterState(healthy_hosts()))
+    advice = IDENTITY.advice(ClusterState(healthy_hosts()))
     assert "Do not start it empty" in advice
     assert "mv " not in advice
 
 
 def test_uncounted_keys_are_not_moved():
-    assert "mv " in FOUND.advice(ClusterState({}))
-    assert "mv " not in replace(FOUND, v3_keys=None).advice(ClusterState({}))
+    assert "mv " in IDENTITY.advice(ClusterState({}))
+    assert "mv " not in replace(IDENTITY, v3_keys=None).advice(ClusterState({}))
 
 
 def test_a_count_of_zero_is_not_taken_for_empty_data():
-    assert "holds" not in FOUND.symptom
-    for found in (FOUND, replace(FOUND, wal="/log")):
-        assert "no longer see any keys" in found.advice(ClusterState({}))
+    assert "holds" not in IDENTITY.symptom
+    for identity in (IDENTITY, replace(IDENTITY, wal="/log")):
+        assert "no longer see any keys" in identity.advice(ClusterState({}))
 
 
 def test_v2_keys_get_no_command_that_moves_them():
     for v3_keys in (0, 2):
-        found = replace(FOUND, v3_keys=v3_keys, shows_v2_use=True)
-        advice = found.advice(ClusterState({}))
-        assert "v2 API" in found.symptom
+        identity = replace(IDENTITY, v3_keys=v3_keys, shows_v2_use=True)
+        advice = identity.advice(ClusterState({}))
+        assert "v2 API" in identity.symptom
         assert "first copy the v2 keys" in advice
         assert "`sudo" not in advice
         assert ("`restore" in advice) == bool(v3_keys)

@@ -24,8 +24,8 @@ FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
 
 
 def explain_node(node, journal):
-    found = find_failure(node, journal)
-    return (found.symptom, found.fix) if found else ("", "")
+    failure = find_failure(node, journal)
+    return (failure.symptom, failure.fix) if failure else ("", "")
 
 
 def explain_lines(*lines: str) -> tuple[str, str]:
@@ -36,27 +36,27 @@ def explain_lines(*lines: str) -> tuple[str, str]:
 
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in ETCD])
 def test_known_etcd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
-    why, helps = explain_lines(*lines)
+    why, advice = explain_lines(*lines)
     assert means in why.splitlines()[0]
     assert len(why.splitlines()) > 1
-    assert fix in helps
-    assert "{" not in helps.replace("service: {", "")
+    assert fix in advice
+    assert "{" not in advice.replace("service: {", "")
 
 
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in SYSTEMD])
 def test_known_systemd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
-    why, helps = explain_lines(*(entry(line, systemd=True) for line in lines))
+    why, advice = explain_lines(*(entry(line, systemd=True) for line in lines))
     assert means in why.splitlines()[0]
-    assert fix in helps
+    assert fix in advice
 
 
 def test_oom_kill_advice_covers_memory_max_and_host_memory() -> None:
     """systemd logs the same line whether the host's memory or MemoryMax ran out."""
     line = "etcd.service: A process of this unit has been killed by the OOM killer."
-    why, helps = explain_lines(entry(line, systemd=True))
+    why, advice = explain_lines(entry(line, systemd=True))
     assert "its own MemoryMax" in why
-    assert "if `MemoryMax` is set, raise it under `service` in the inventory" in helps
-    assert "give n1 more memory" in helps
+    assert "if `MemoryMax` is set, raise it under `service` in the inventory" in advice
+    assert "give n1 more memory" in advice
 
 
 DAMAGED_FILES = {
@@ -125,10 +125,10 @@ def test_a_running_member_has_no_complaints_from_its_earlier_starts() -> None:
 
 def test_a_start_that_systemd_declines_is_not_explained_by_the_one_before() -> None:
     skipped = "etcd.service was skipped because of an unmet condition check (ConditionPathExists=/gone)."
-    found = find_failure(
+    failure = find_failure(
         "n1", [entry("flag provided but not defined: -x"), FAILED, entry(skipped, systemd=True)]
     )
-    assert (found.means, found.lines) == ("systemd cannot run etcd", (skipped,))
+    assert (failure.means, failure.lines) == ("systemd cannot run etcd", (skipped,))
 
 
 def test_lines_without_an_invocation_id_are_used_too() -> None:
@@ -190,7 +190,7 @@ def test_lines_that_are_no_entries_are_left_out() -> None:
 
 def test_the_error_names_each_node_with_cause_and_fix() -> None:
     taken = zap("fatal", "discovery failed", "listen tcp 10.0.0.1:2380: bind: address already in use")
-    now = ClusterState(
+    state = ClusterState(
         {
             "n1": HostState(
                 "n1", unit=UnitState(active="failed"), failure=find_failure("n1", [taken, FAILED])
@@ -200,7 +200,7 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
         },
         unreachable={"n4": "no route to host"},
     )
-    problem = explain(cluster_spec(), now, "Start all members together: n1: etcd is failed")
+    problem = explain(cluster_spec(), state, "Start all members together: n1: etcd is failed")
     assert isinstance(problem, Failed)
     assert problem.message.startswith("Start all members together")
     assert "another process listens" in problem.hosts["n1"]
@@ -219,8 +219,8 @@ def test_a_deadline_is_a_timeout() -> None:
 
 def test_a_warning_beside_an_unknown_fatal_line_is_not_taken_for_the_cause():
     warning = zap("warn", "failed to apply request", "auth: permission denied")
-    found = find_failure("n1", [warning, zap("fatal", "something new"), FAILED])
-    assert (found.means, found.lines, found.ended) == ("", ("fatal: something new",), True)
+    failure = find_failure("n1", [warning, zap("fatal", "something new"), FAILED])
+    assert (failure.means, failure.lines, failure.ended) == ("", ("fatal: something new",), True)
 
 
 def test_old_warnings_of_a_running_member_explain_nothing():
@@ -235,8 +235,8 @@ def test_a_read_only_file_system_is_blamed_on_neither_the_disk_nor_the_data():
         "open /var/lib/etcd/.touch: read-only file system",
         "failed to open WAL: read-only file system",
     ):
-        found = find_failure("n1", [zap("fatal", "discovery failed", error)])
-        assert (found.means, found.lines) == ("", (f"fatal: discovery failed: {error}",))
+        failure = find_failure("n1", [zap("fatal", "discovery failed", error)])
+        assert (failure.means, failure.lines) == ("", (f"fatal: discovery failed: {error}",))
 
 
 def test_a_command_in_the_log_does_not_look_like_advice():
@@ -261,15 +261,15 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     (tmp_path / "journalctl").chmod(0o755)
     host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
     assert read_failure(HostState("n1"), host).means.startswith("its data directory is damaged: the database")
-    (asked,) = host.asked
-    assert (asked.writes, asked.args, asked.timeout) == (False, ("400",), 20)
-    assert host.run(asked).text.splitlines() == [compact[1], compact[-1]]
+    (command,) = host.asked
+    assert (command.writes, command.args, command.timeout) == (False, ("400",), 20)
+    assert host.run(command).text.splitlines() == [compact[1], compact[-1]]
 
 
 @pytest.mark.parametrize(
     "error", ["permission denied", "fileutil: file already locked", "too many open files"]
 )
 def test_a_log_that_cannot_be_opened_is_not_called_damaged(error):
-    found = find_failure("n1", [zap("fatal", "failed to open WAL", error), FAILED])
-    assert found.means
-    assert "damaged" not in found.means
+    failure = find_failure("n1", [zap("fatal", "failed to open WAL", error), FAILED])
+    assert failure.means
+    assert "damaged" not in failure.means

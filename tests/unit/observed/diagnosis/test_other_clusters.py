@@ -19,7 +19,7 @@ from tests.unit.observed.host_states import cluster_spec, healthy_hosts, stopped
 OTHER = 0xBAD
 
 
-def apart(*names: str, serving: bool = True) -> ClusterState:
+def with_other_cluster(*names: str, serving: bool = True) -> ClusterState:
     """Return a state in which these nodes belong to another cluster. `serving` says whether any member has a leader."""
     hosts = {
         name: replace(
@@ -36,55 +36,63 @@ def apart(*names: str, serving: bool = True) -> ClusterState:
     return ClusterState(hosts)
 
 
-OWN = apart().hosts["n1"].cluster_id
+OWN = with_other_cluster().hosts["n1"].cluster_id
 
 
-def marked(now: ClusterState, **ids: int | None) -> ClusterState:
+def with_markers(state: ClusterState, **ids: int | None) -> ClusterState:
     """Return the state with these cluster IDs in the hosts' markers."""
     hosts = {
-        name: replace(now.hosts[name], marker=Marker("demo", id or 0, 1, name)) for name, id in ids.items()
+        name: replace(state.hosts[name], marker=Marker("demo", id or 0, 1, name)) for name, id in ids.items()
     }
-    return ClusterState({**now.hosts, **hosts})
+    return ClusterState({**state.hosts, **hosts})
 
 
 @pytest.mark.parametrize(
-    ("now", "own"),
+    ("state", "expected"),
     [
-        (apart("n3"), OWN),  # in use by most of them
-        (apart("n3", serving=False), None),
-        (marked(apart("n3", serving=False), n1=OWN, n2=OWN, n3=OWN), OWN),  # n3 began another by mistake
+        (with_other_cluster("n3"), OWN),  # most members serve it
+        (with_other_cluster("n3", serving=False), None),
         (
-            marked(apart("n1", "n2"), n1=OWN, n2=OWN, n3=OWN),
+            with_markers(with_other_cluster("n3", serving=False), n1=OWN, n2=OWN, n3=OWN),
+            OWN,
+        ),  # n3 began another by mistake
+        # Most members began another cluster, so their keys must decide.
+        (with_markers(with_other_cluster("n1", "n2"), n1=OWN, n2=OWN, n3=OWN), None),
+        (
+            with_markers(with_other_cluster("n1"), n1=OTHER, n2=OWN, n3=OWN),
             None,
-        ),  # most of them did, so their keys must decide
-        (marked(apart("n1"), n1=OTHER, n2=OWN, n3=OWN), None),  # recovered on n1, and the lost ones came back
-        (marked(apart("n1", serving=False), n1=OTHER, n2=OWN, n3=OWN), None),
-        (apart(), None),
+        ),  # recovered on n1, and the lost ones came back
+        (with_markers(with_other_cluster("n1", serving=False), n1=OTHER, n2=OWN, n3=OWN), None),
+        (with_other_cluster(), None),
     ],
 )
-def test_inventorys_cluster_is_identified_only_when_certain(now: ClusterState, own: int | None) -> None:
-    assert inventory_cluster_id(now, 3) == own
+def test_inventorys_cluster_is_identified_only_when_certain(
+    state: ClusterState, expected: int | None
+) -> None:
+    assert inventory_cluster_id(state, 3) == expected
 
 
 def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
-    now = replace(apart("n3"), inventory_cluster_id=OWN)
-    assert set(advise_other_clusters(now)) == {"n3"}
-    advice = status(cluster_spec(), now, {}).advice[1]
+    state = replace(with_other_cluster("n3"), inventory_cluster_id=OWN)
+    assert set(advise_other_clusters(state)) == {"n3"}
+    advice = status(cluster_spec(), state, {}).advice[1]
     assert advice.startswith("n3 is a member of cluster bad, but the inventory's cluster is")
     assert "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`" in advice
 
 
 def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
-    now = apart()
+    state = with_other_cluster()
     host = stopped_host("n3", written_by=(OTHER, 3))
-    now = ClusterState({**now.hosts, "n3": host})
-    assert "`replace-node --name n3`" in describe_other_data(now, host)
+    state = ClusterState({**state.hosts, "n3": host})
+    assert "`replace-node --name n3`" in describe_other_data(state, host)
     waiting = replace(host, unit=replace(host.unit, active="activating", pid=7))
-    assert describe_other_data(now, waiting) == describe_other_data(now, host)
-    assert not describe_other_data(now, replace(host, written_by=(OWN or 0, 3)))
-    alone = ClusterState({"n1": now.hosts["n1"], "n2": stopped_host("n2", written_by=(OTHER, 2)), "n3": host})
+    assert describe_other_data(state, waiting) == describe_other_data(state, host)
+    assert not describe_other_data(state, replace(host, written_by=(OWN or 0, 3)))
+    alone = ClusterState(
+        {"n1": state.hosts["n1"], "n2": stopped_host("n2", written_by=(OTHER, 2)), "n3": host}
+    )
     assert (
         "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1"
         in describe_other_data(alone, host)
     )
-    assert [line for line in status(cluster_spec(), now, {}).advice if "has data of cluster bad" in line]
+    assert [line for line in status(cluster_spec(), state, {}).advice if "has data of cluster bad" in line]

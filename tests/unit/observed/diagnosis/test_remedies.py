@@ -31,37 +31,37 @@ RUNNERS = {
 VALUES = dict.fromkeys(("pid", "fix", "task", "version", "settings", "flag", "file", "keys"), "x")
 
 
-def silent(host, **unit):
+def as_silent(host, **unit):
     return replace(host, endpoint=None, members=None, unit=replace(host.unit, **unit))
 
 
-def stopped(host, **unit):
-    return replace(silent(host), unit=UnitState(**unit))
+def as_stopped(host, **unit):
+    return replace(as_silent(host), unit=UnitState(**unit))
 
 
-def crashed(host, line):
+def as_crashed(host, line):
     lines = [line, "Failed with result"] if isinstance(host.installed.runner, Unit) else [line]
     journal = [json.dumps({"MESSAGE": each}) for each in lines]
-    return replace(stopped(host), failure=failure_in(stopped(host), journal))
+    return replace(as_stopped(host), failure=failure_in(as_stopped(host), journal))
 
 
 FAULTS = {
     "none": lambda host: host,
     "unreachable": lambda host: None,
-    "stopped": stopped,
-    "silent": silent,
-    "starting": lambda host: silent(host, active="activating"),
-    "frozen": lambda host: silent(host, frozen="signal"),
-    "masked": lambda host: stopped(host, enabled="masked"),
+    "stopped": as_stopped,
+    "silent": as_silent,
+    "starting": lambda host: as_silent(host, active="activating"),
+    "frozen": lambda host: as_silent(host, frozen="signal"),
+    "masked": lambda host: as_stopped(host, enabled="masked"),
     "disabled": lambda host: replace(host, unit=replace(host.unit, enabled="disabled")),
-    "full": lambda host: replace(stopped(host), disk=Disk("/", 1 << 30, 0)),
-    "emptied": lambda host: replace(stopped(host), data=Data.EMPTY, marker=None, written_by=None),
+    "full": lambda host: replace(as_stopped(host), disk=Disk("/", 1 << 30, 0)),
+    "emptied": lambda host: replace(as_stopped(host), data=Data.EMPTY, marker=None, written_by=None),
     "runs emptied": lambda host: replace(host, data=Data.EMPTY, marker=None, written_by=None),
-    "damaged": lambda host: crashed(host, "panic: walpb: crc mismatch"),
-    "wrong flag": lambda host: crashed(host, "flag provided but not defined: -nope"),
+    "damaged": lambda host: as_crashed(host, "panic: walpb: crc mismatch"),
+    "wrong flag": lambda host: as_crashed(host, "flag provided but not defined: -nope"),
     "older": lambda host: replace(host, endpoint=replace(host.endpoint, version="3.5.1")),
 }
-LISTS = {
+MEMBER_LIST_CHANGES = {
     "learner": lambda last: [replace(last, learner=True)],
     "unstarted": lambda last: [replace(last, name="", client_urls=())],
     "removed": lambda last: [],
@@ -75,18 +75,18 @@ def healthy(tmp_path_factory):
     return replace(desired.cluster, managed=False), deployed_world(desired).observe()
 
 
-def faulty(state, kind, *faults):
+def with_faults(state, kind, *faults):
     """Give each host its fault, as the observer of attached clusters would see it."""
     runner, data = RUNNERS[kind]
     config = UnitConfig(data, "", "", "", "", runner=runner, connect=print, by_hand=kind == "k3s")
-    seen = {
+    observed = {
         name: FAULTS[fault](replace(host, installed=config))
         for (name, host), fault in zip(state.hosts.items(), faults, strict=True)
     }
-    hosts = {name: host for name, host in seen.items() if host}
+    hosts = {name: host for name, host in observed.items() if host}
     if sum(bool(host.endpoint) for host in hosts.values()) < 2:
         hosts = {name: without_leader(host) for name, host in hosts.items()}
-    return ClusterState(hosts, dict.fromkeys(seen.keys() - hosts.keys(), "no answer"))
+    return ClusterState(hosts, dict.fromkeys(observed.keys() - hosts.keys(), "no answer"))
 
 
 def without_leader(host):
@@ -116,7 +116,7 @@ def assert_allowed(kind, lines):
             assert not re.search("`(start|restart|replace-node)", line), line
 
 
-def test_our_own_words_would_be_refused():
+def test_remedies_for_managed_clusters_would_be_refused_on_an_attached_one():
     for remedy in (Remedy.ENABLE, Remedy.STOP_ALL, Remedy.READ_KEYS, Remedy.UPGRADE):
         assert refused_commands(OURS.say(remedy, "n1", **VALUES))
 
@@ -124,7 +124,7 @@ def test_our_own_words_would_be_refused():
 @pytest.mark.parametrize("kind", RUNNERS)
 def test_every_remedy(healthy, kind):
     cluster, state = healthy
-    wording = wording_of(cluster, faulty(state, kind, "none", "none", "stopped"))
+    wording = wording_of(cluster, with_faults(state, kind, "none", "none", "stopped"))
     assert_allowed(kind, (wording.say(*each, **VALUES) for each in product(Remedy, ("", "n1", "n3"))))
 
 
@@ -133,24 +133,24 @@ def test_every_remedy(healthy, kind):
 def test_faults_of_hosts(healthy, kind):
     cluster, state = healthy
     for faults in product(("none", "stopped", "emptied"), FAULTS, FAULTS):
-        assert_allowed(kind, advice(cluster, faulty(state, kind, *faults)))
+        assert_allowed(kind, advice(cluster, with_faults(state, kind, *faults)))
 
 
 @pytest.mark.parametrize("kind", RUNNERS)
 def test_faults_of_the_member_list(healthy, kind):
     cluster, state = healthy
     *others, last = state.members
-    for fault, change in product(FAULTS, LISTS.values()):
-        seen = faulty(state, kind, "none", "none", fault)
-        assert_allowed(kind, advice(cluster, with_members(seen, (*others, *change(last)))))
-    assert_allowed(kind, advice(cluster, with_members(faulty(state, kind, *["none"] * 3), (last,))))
+    for fault, change in product(FAULTS, MEMBER_LIST_CHANGES.values()):
+        with_fault = with_faults(state, kind, "none", "none", fault)
+        assert_allowed(kind, advice(cluster, with_members(with_fault, (*others, *change(last)))))
+    assert_allowed(kind, advice(cluster, with_members(with_faults(state, kind, *["none"] * 3), (last,))))
 
 
 def test_the_notes_and_refusals_of_start(healthy):
     cluster, state = healthy
     for faults in product(("none", "emptied"), FAULTS, FAULTS):
         try:
-            lines = plan_start(cluster, faulty(state, "unit", *faults)).notes
+            lines = plan_start(cluster, with_faults(state, "unit", *faults)).notes
         except Refused as refusal:
             lines = (refusal.hint, *refusal.hosts.values())
         assert_allowed("unit", lines)
@@ -159,10 +159,10 @@ def test_the_notes_and_refusals_of_start(healthy):
 @pytest.mark.parametrize("kind", RUNNERS)
 def test_members_with_different_data(healthy, kind):
     cluster, state = healthy
-    wording = wording_of(cluster, faulty(state, kind, "none", "none", "none"))
+    wording = wording_of(cluster, with_faults(state, kind, "none", "none", "none"))
     for first, serving in product((("n1",), ("n1", "n2")), ({"n1", "n3"}, {"n1", "n2", "n3"})):
-        found = comparison.Comparison("demo", 3, groups=(first, ("n3",)), serving=serving, wording=wording)
-        assert_allowed(kind, [comparison.advise(found)])
+        compared = comparison.Comparison("demo", 3, groups=(first, ("n3",)), serving=serving, wording=wording)
+        assert_allowed(kind, [comparison.advise(compared)])
 
 
 @pytest.mark.parametrize(
@@ -182,20 +182,20 @@ def test_members_with_different_data(healthy, kind):
 )
 def test_one_fault_gets_one_line_with_its_released_code(healthy, kind, fault, code, command):
     cluster, state = healthy
-    (line,) = status(cluster, faulty(state, kind, "none", "none", fault), {}).advice
+    (line,) = status(cluster, with_faults(state, kind, "none", "none", fault), {}).advice
     assert line.code == code
     assert command in line
 
 
 def test_an_emptied_member_is_never_started_by_hand(healthy):
     cluster, state = healthy
-    said = " ".join(advice(cluster, faulty(state, "k3s", "stopped", "stopped", "emptied")))
-    assert set(re.findall(r"k3s.service` on (n\d)", said)) == {"n1", "n2"}
+    text = " ".join(advice(cluster, with_faults(state, "k3s", "stopped", "stopped", "emptied")))
+    assert set(re.findall(r"k3s.service` on (n\d)", text)) == {"n1", "n2"}
 
 
 def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
     cluster, before = healthy
-    state = faulty(before, "unit", "stopped", "emptied", "none")
+    state = with_faults(before, "unit", "stopped", "emptied", "none")
     assert "`start`" in status(cluster, state, {}).advice[0]
     survivor = replace(state.hosts["n3"], own_members=tuple(m for m in before.members if m.name != "n1"))
     state = replace(state, hosts={**state.hosts, "n3": survivor})
@@ -206,7 +206,7 @@ def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
 @pytest.mark.parametrize("fault", ["wrong flag", "full"])
 def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, kind, fault):
     cluster, before = healthy
-    state = faulty(before, kind, fault, fault, fault)
+    state = with_faults(before, kind, fault, fault, fault)
     blank = {"data": Data.ABSENT, "marker": None, "written_by": None}
     state = replace(state, hosts={name: replace(host, **blank) for name, host in state.hosts.items()})
 

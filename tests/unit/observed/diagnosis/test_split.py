@@ -12,14 +12,14 @@ from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import IDS, member, serving_host, status_of, stopped_host
 
 
-def alone(name, revision):
-    """A host after a plain restore: all such hosts have the same IDs."""
+def restored_alone(name, revision):
+    """Return a host that was restored by hand as a cluster of one. All such hosts have the same IDs."""
     host = serving_host(name, (member("n1"),), member_id=IDS["n1"], revision=revision)
     return replace(host, marker=stopped_host(name).marker)
 
 
 def test_each_row_shows_its_own_side():
-    state = without_split(ClusterState({"n1": alone("n1", 5), "n2": alone("n2", 9)}))
+    state = without_split(ClusterState({"n1": restored_alone("n1", 5), "n2": restored_alone("n2", 9)}))
     status = status_of(state.hosts)
     assert [row.error for row in status.members[:2]] == [
         "n1 serves at revision 5 in a cluster of 1",
@@ -31,13 +31,13 @@ def test_each_row_shows_its_own_side():
 
 
 def test_two_nodes_that_lead_to_one_machine_are_no_split():
-    host = alone("n1", 5)
+    host = restored_alone("n1", 5)
     assert not several_serve_alone(ClusterState({"n1": host, "n2": replace(host, node="n2")}))
 
 
 @pytest.mark.parametrize(("revision", "serving"), [(2, {"n2", "n3"}), (900, set())])
 def test_a_majority_outweighs_a_lone_member_only_if_that_is_not_ahead(revision, serving):
-    first = alone("n1", revision)
+    first = restored_alone("n1", revision)
     first = replace(
         first, own_members=first.members, unit=replace(first.unit, flags=("--initial-cluster=n1=x",))
     )

@@ -61,13 +61,13 @@ def leaderless(number, **changes):
     return replace(host, endpoint=replace(host.endpoint, leader=0))
 
 
-def seen(*hosts):
-    """The cluster with these hosts in place of healthy ones."""
+def state_with(*hosts):
+    """Return the state of a healthy cluster in which these hosts replace those of the same name."""
     return ClusterState({host.node: host for host in (member(1), member(2), member(3), *hosts)})
 
 
-def printed(now):
-    return unfolded(status_table(status(cluster_spec(), now, {})).text(plain))
+def status_text(state):
+    return unfolded(status_table(status(cluster_spec(), state, {})).text(plain))
 
 
 OBSTACLES = {
@@ -88,23 +88,23 @@ OBSTACLES = {
 
 @pytest.mark.parametrize("words", OBSTACLES)
 def test_an_obstacle_is_a_warning_in_status_and_refuses_a_restart(words):
-    now = seen(member(2, *OBSTACLES[words]))
-    assert len(obstacles(now.hosts["n2"])) == 1
-    first, *_, last = printed(now).splitlines()
+    state = state_with(member(2, *OBSTACLES[words]))
+    assert len(obstacles(state.hosts["n2"])) == 1
+    first, *_, last = status_text(state).splitlines()
     assert first == "demo is degraded: see n2 below"
     assert last.startswith("→ n2 is running but would not start again: ")
     assert words in last
     with pytest.raises(Refused, match="n2 would not start again") as refused:
-        restart_stages("n2", now, (), lambda _: None, lambda _: None)
+        restart_stages("n2", state, (), lambda _: None, lambda _: None)
     assert words in refused.value.hosts["n2"]
 
 
 def test_a_limit_that_may_be_enough_only_warns():
-    now = seen(member(2, "limit=/d/a.conf|MemoryMax=24M"))
-    first, *_, last = printed(now).splitlines()
+    state = state_with(member(2, "limit=/d/a.conf|MemoryMax=24M"))
+    first, *_, last = status_text(state).splitlines()
     assert first.startswith("demo is healthy")
     assert last.startswith("→ n2 may not start again: /d/a.conf sets MemoryMax=24M")
-    assert restart_stages("n2", now, (), lambda _: None, lambda _: None)[-1].gate(now) is None
+    assert restart_stages("n2", state, (), lambda _: None, lambda _: None)[-1].gate(state) is None
 
 
 @pytest.mark.parametrize(
@@ -117,13 +117,13 @@ def test_a_limit_with_which_the_member_has_started_is_no_obstacle(changed, needs
 
 
 def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
-    now = seen(member(2, "denied=/etc/etcd/pki/current/peer.key"))
+    state = state_with(member(2, "denied=/etc/etcd/pki/current/peer.key"))
     prepare, restart = restart_stages(
-        "n2", now, [CreateUser("n2", "etcd", "/")], lambda _: None, lambda _: None
+        "n2", state, [CreateUser("n2", "etcd", "/")], lambda _: None, lambda _: None
     )
-    assert prepare.gate(now) is None
-    assert "n2 would not start again" in restart.gate(now)
-    assert restart.gate(seen()) is None
+    assert prepare.gate(state) is None
+    assert "n2 would not start again" in restart.gate(state)
+    assert restart.gate(state_with()) is None
 
 
 @pytest.mark.parametrize(
@@ -142,58 +142,60 @@ def test_overridden_or_unknown_settings_are_no_obstacle(lines):
 
 def test_a_kill_for_memory_names_the_limit_and_its_file():
     killed = Failure(("oom-kill",), "the kernel killed etcd", "add more", Topic.MEMORY, ended=True)
-    said = printed(seen(down(2, "limit=/d/a.conf|MemoryMax=100M", failure=killed)))
-    assert "n2 keeps crashing: /d/a.conf sets MemoryMax=100M" in said
-    assert "add more" not in said
+    output = status_text(state_with(down(2, "limit=/d/a.conf|MemoryMax=100M", failure=killed)))
+    assert "n2 keeps crashing: /d/a.conf sets MemoryMax=100M" in output
+    assert "add more" not in output
 
 
 def test_low_inodes_are_a_warning_and_no_inodes_a_fault():
-    few, none = (printed(seen(member(2, inodes=Disk("/", 1000, free)))) for free in (30, 0))
+    few, none = (status_text(state_with(member(2, inodes=Disk("/", 1000, free)))) for free in (30, 0))
     assert few.startswith("demo is healthy\n")
     assert "only 30 of 1000 inodes left (`df -i /`)" in few
     assert "has no inodes left" in none
 
 
 def test_two_damaged_members_of_three_need_recover():
-    now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
-    said = printed(now)
-    assert said.startswith("demo is down\n")
-    assert "`recover`" in said
-    assert "`start`" not in said
-    assert "replace-node" not in said
-    refuse_startable(cluster_spec(), now)
+    state = state_with(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
+    output = status_text(state)
+    assert output.startswith("demo is down\n")
+    assert "`recover`" in output
+    assert "`start`" not in output
+    assert "replace-node" not in output
+    refuse_startable(cluster_spec(), state)
 
 
 def test_three_damaged_members_are_salvaged():
-    state = seen(*(down(number, "database=damaged") for number in (1, 2, 3)))
-    assert "`recover`, which salvages" in printed(state)
-    assert "`restore" not in printed(state)
+    state = state_with(*(down(number, "database=damaged") for number in (1, 2, 3)))
+    assert "`recover`, which salvages" in status_text(state)
+    assert "`restore" not in status_text(state)
 
 
 def test_a_voter_outside_the_inventory_counts_without_a_quorum():
     listed = (*MEMBERS, Member(4, "", ("https://10.0.0.4:2380",), ()))
     lost = down(3, data=Data.EMPTY, unit=UnitState())
-    said = printed(seen(leaderless(1, own_members=listed), leaderless(2), lost))
-    assert "https://10.0.0.4:2380 is not in the inventory, but it is one of 4 voters" in said
-    assert "`recover`" in said
+    output = status_text(state_with(leaderless(1, own_members=listed), leaderless(2), lost))
+    assert "https://10.0.0.4:2380 is not in the inventory, but it is one of 4 voters" in output
+    assert "`recover`" in output
 
 
 def test_running_members_that_cannot_be_asked_are_not_called_down():
     lacking = (member(n, endpoint=None, members=None, missing=("/usr/local/bin/etcdctl",)) for n in (1, 2, 3))
-    found = status(cluster_spec(), seen(*lacking), {})
-    assert (found.tolerates, status_document(found)["state"]) == (None, "unknown")
-    assert [line[:13] for line in found.advice] == ["n1 is running", "n2 is running", "n3 is running"]
+    report = status(cluster_spec(), state_with(*lacking), {})
+    assert (report.tolerates, status_document(report)["state"]) == (None, "unknown")
+    assert [line[:13] for line in report.advice] == ["n1 is running", "n2 is running", "n3 is running"]
     refusing = (
         member(n, endpoint=None, members=None, endpoint_error="certificate has expired") for n in (1, 2, 3)
     )
-    assert status(cluster_spec(), seen(*refusing), {}).state == "unknown"
+    assert status(cluster_spec(), state_with(*refusing), {}).state == "unknown"
 
 
 def test_a_member_list_may_be_out_of_date_while_a_member_with_data_is_stopped():
     old = (*MEMBERS, *(Member(n, f"n{n}", (f"https://10.0.0.{n}:2380",), ()) for n in (4, 5)))
-    said = printed(seen(leaderless(1, own_members=old), down(2, unit=UnitState()), down(3, data=Data.EMPTY)))
-    assert "`start`" in said
-    assert "recover" not in said
+    output = status_text(
+        state_with(leaderless(1, own_members=old), down(2, unit=UnitState()), down(3, data=Data.EMPTY))
+    )
+    assert "`start`" in output
+    assert "recover" not in output
 
 
 def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
@@ -201,7 +203,7 @@ def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
         ("panic",), "its data directory is damaged", "replace it", Topic.DATA, ended=True, at=1000.0
     )
     fresh, old = (
-        printed(seen(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
+        status_text(state_with(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
         for clock in (1004.0, 5000.0)
     )
     assert "`recover`" in fresh
@@ -212,36 +214,40 @@ def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
 def test_etcd_starts_without_etcdctl():
     host = member(2, missing=("/usr/local/bin/etcdctl",))
     assert obstacles(host) == ()
-    assert "n2 is running, but /usr/local/bin/etcdctl is missing run `deploy`" in printed(seen(host))
+    assert "n2 is running, but /usr/local/bin/etcdctl is missing run `deploy`" in status_text(
+        state_with(host)
+    )
 
 
-def log(number, index, cluster_id=9):
+def survivor(number, index, cluster_id=9):
     tail = Tail(2, index, HardState(2), 0, 0, number, cluster=cluster_id)
     return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
 
 
 def test_a_recovery_from_a_named_member_reports_the_entries_of_a_damaged_one():
-    now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
-    logs = {each.node: each for each in (log(1, 10), log(2, 15), log(3, 10))}
-    note = loss_note(now, 3, Choice(logs, logs["n1"]))
+    state = state_with(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
+    logs = {each.node: each for each in (survivor(1, 10), survivor(2, 15), survivor(3, 10))}
+    note = loss_note(state, 3, Choice(logs, logs["n1"]))
     assert "still on n2 (log entries: 5); its data is damaged, but `recover --node n2` may keep them" in note
 
 
 def test_under_an_alarm_no_tolerance_is_claimed():
     full = replace(member(2).endpoint, errors=("memberID:2 alarm:NOSPACE",))
-    said = printed(seen(member(2, endpoint=full)))
-    assert said.startswith("demo is degraded: writes are refused\n")
-    assert "tolerates" not in said
+    output = status_text(state_with(member(2, endpoint=full)))
+    assert output.startswith("demo is degraded: writes are refused\n")
+    assert "tolerates" not in output
 
 
 def test_cloned_host_is_called_a_copy_only_if_the_original_is_healthy():
     clone = replace(down(1), node="n4")
-    assert describe_clone(seen(clone), "n4").startswith("is a copy of n1")
-    assert describe_clone(seen(clone), "n1") == ""
-    assert describe_clone(seen(clone, down(1, data=Data.EMPTY)), "n4") == ""
-    assert describe_clone(seen(member(2, marker=member(1).marker)), "n2") == ""
-    assert describe_clone(seen(replace(member(1), node="n3")), "n3") == "", "both nodes lead to one machine"
-    swapped = seen(replace(member(1), node="n2"), replace(member(2), node="n1"))
+    assert describe_clone(state_with(clone), "n4").startswith("is a copy of n1")
+    assert describe_clone(state_with(clone), "n1") == ""
+    assert describe_clone(state_with(clone, down(1, data=Data.EMPTY)), "n4") == ""
+    assert describe_clone(state_with(member(2, marker=member(1).marker)), "n2") == ""
+    assert describe_clone(state_with(replace(member(1), node="n3")), "n3") == "", (
+        "both nodes lead to one machine"
+    )
+    swapped = state_with(replace(member(1), node="n2"), replace(member(2), node="n1"))
     assert describe_clone(swapped, "n2") == ""
 
 
@@ -264,5 +270,5 @@ def test_the_path_that_keeps_the_user_out_is_printed(tmp_path, closed):
             path.chmod(0o700 if closed and path == place / closed else 0o777)
         paths = (f"{place}/{name}" for name in ("bin/etcd", "pki", "data", "data/member"))
         command = sh(scripts.load("observe/denied.owner"), *paths)
-        done = subprocess.run(command, user=1, group=1, capture_output=True, text=True, check=True)
-        assert done.stdout == (f"{place}/{closed}\n" if closed else "")
+        process = subprocess.run(command, user=1, group=1, capture_output=True, text=True, check=True)
+        assert process.stdout == (f"{place}/{closed}\n" if closed else "")

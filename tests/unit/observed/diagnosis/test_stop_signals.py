@@ -22,47 +22,47 @@ def restarts(*times):
     return [*signals(*times), *(LogEvent(at + 0.1, EventKind.STOPPING) for at in times)]
 
 
-def exited(at, status):
+def exit_event(at, status):
     return LogEvent(at, EventKind.EXITED, f"Main process exited, code=exited, status={status}")
 
 
-def seen(events, runner=OUR_UNIT, pid=7, **more):
+def stop_symptom(events, runner=OUR_UNIT, pid=7, **fields):
     host = HostState("n1", unit=UnitState(pid=pid), clock=1000)
-    told = told_to_stop(StopEvidence(host, runner, Log(tuple(events)), **more))
-    return told.symptom if told else ""
+    finding = told_to_stop(StopEvidence(host, runner, Log(tuple(events)), **fields))
+    return finding.symptom if finding else ""
 
 
 @pytest.mark.parametrize(
     "events",
-    [signals(990), signals(900, 920, 940), restarts(900, 975, 990), [*signals(950, 970), exited(990, 1)]],
+    [signals(990), signals(900, 920, 940), restarts(900, 975, 990), [*signals(950, 970), exit_event(990, 1)]],
     ids=["one signal", "ended", "restarts by hand", "a crash since"],
 )
 def test_a_running_member_without_a_loop_is_no_finding(events):
-    assert seen(events) == ""
+    assert stop_symptom(events) == ""
 
 
 def test_a_task_of_ours_excuses_restarts_but_no_direct_signals():
-    assert "3 times in the last 50 s, through systemd" in seen(restarts(950, 970, 990))
-    assert seen(restarts(950, 970, 990), excused_until=995) == ""
-    assert "3 times" in seen(signals(950, 970, 990), excused_until=995)
+    assert "3 times in the last 50 s, through systemd" in stop_symptom(restarts(950, 970, 990))
+    assert stop_symptom(restarts(950, 970, 990), excused_until=995) == ""
+    assert "3 times" in stop_symptom(signals(950, 970, 990), excused_until=995)
 
 
 def test_one_direct_signal_explains_a_member_that_is_down():
-    assert "1 time" in seen([*signals(500), exited(501, 143)], pid=0)
-    assert seen(restarts(500), pid=0) == ""
+    assert "1 time" in stop_symptom([*signals(500), exit_event(501, 143)], pid=0)
+    assert stop_symptom(restarts(500), pid=0) == ""
 
 
 def test_a_container_needs_a_loop():
     container = Container("podman", "etcd")
-    assert "3 times" in seen(signals(950, 970, 990), container)
-    assert seen(signals(970, 990), container) == ""
+    assert "3 times" in stop_symptom(signals(950, 970, 990), container)
+    assert stop_symptom(signals(970, 990), container) == ""
 
 
 def test_a_pod_needs_a_short_run_and_earlier_restarts():
     run = [LogEvent(970, EventKind.SERVER_STARTS), *signals(990)]
     often = Kubelet(restarts=5)
-    assert "running for 20 s, and was restarted 5 times" in seen(run, KUBEADM_ETCD, kubelet=often)
-    assert seen(run, KUBEADM_ETCD, kubelet=Kubelet(restarts=1)) == ""
-    assert seen(signals(990), KUBEADM_ETCD, kubelet=often) == ""
-    assert seen(run, KUBEADM_ETCD, kubelet=often, excused_until=995) == ""
-    assert seen(run, replace(KUBEADM_ETCD, stopped=True), kubelet=often) == ""
+    assert "running for 20 s, and was restarted 5 times" in stop_symptom(run, KUBEADM_ETCD, kubelet=often)
+    assert stop_symptom(run, KUBEADM_ETCD, kubelet=Kubelet(restarts=1)) == ""
+    assert stop_symptom(signals(990), KUBEADM_ETCD, kubelet=often) == ""
+    assert stop_symptom(run, KUBEADM_ETCD, kubelet=often, excused_until=995) == ""
+    assert stop_symptom(run, replace(KUBEADM_ETCD, stopped=True), kubelet=often) == ""

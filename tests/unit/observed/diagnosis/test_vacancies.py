@@ -15,15 +15,15 @@ from tests.unit.observed.host_states import (
     status_of,
 )
 
-WAY = "`replace-node --name n3 --with n4`"
+COMMAND = "`replace-node --name n3 --with n4`"
 
 
 @pytest.mark.parametrize("names", [("n1", "n2", "n3", "n4"), ("n1", "n2", "n4")])
 def test_status_advises_replacing_a_lost_member_with_the_new_node(names: tuple[str, ...]) -> None:
     lost = {"n3": "timed out"} if "n3" in names else {}
-    advice = status_of(hosts_without("n3", n4=BLANK_HOST), want=inventory_of(*names), **lost).advice
+    advice = status_of(hosts_without("n3", n4=BLANK_HOST), cluster=inventory_of(*names), **lost).advice
     (line,) = (line for line in advice if "`" in line)
-    assert WAY in line
+    assert COMMAND in line
     assert line.startswith("n4 is in the inventory but is not a member, and n3 ")
     assert not any("add-node" in line for line in advice)
 
@@ -41,6 +41,5 @@ def test_status_advises_replacing_a_lost_member_with_the_new_node(names: tuple[s
 def test_no_replacement_is_advised_without_a_lost_member_and_a_new_node(
     names: tuple[str, ...], hosts: dict[str, HostState], lost: str
 ) -> None:
-    assert (
-        vacancies(inventory_of(*names), ClusterState(hosts, dict.fromkeys(lost.split(), "timed out"))) == ()
-    )
+    state = ClusterState(hosts, dict.fromkeys(lost.split(), "timed out"))
+    assert vacancies(inventory_of(*names), state) == ()

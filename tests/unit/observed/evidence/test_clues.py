@@ -23,14 +23,14 @@ READ_ONLY = Excerpt(etcd=("open /var/lib/etcd/.touch: read-only file system",))
 TOUCH = NamedPath("/var/lib/etcd/.touch", "/var/lib/etcd", "etcd:etcd", "700")
 
 
-def member(node, *lines, **more):
+def member(node, *lines, **fields):
     options = (UnitOption(*line.split("=", 1), DROP_IN, number) for number, line in enumerate(lines, 1))
     observed = HostState(node, installed=CONFIG, failure=Failure((), ended=True))
-    return HostEvidence(observed, None, in_force(options), **more)
+    return HostEvidence(observed, None, in_force(options), **fields)
 
 
-def texts(found, label):
-    return [clue.text for clue in found if clue.label == label]
+def texts(all_clues, label):
+    return [clue.text for clue in all_clues if clue.label == label]
 
 
 def test_an_option_differs_only_where_the_working_members_agree():
@@ -38,16 +38,16 @@ def test_an_option_differs_only_where_the_working_members_agree():
         member("n1", "User=etcd", "Nice=1", "UMask=077"),
         member("n2", "User=etcd", "Nice=2", "UMask=077"),
     ]
-    found = clues(member("n3", "User=etcd", "User=other", "Nice=3", "Description=n3"), working)
-    assert texts(found, "differs") == [
+    all_clues = clues(member("n3", "User=etcd", "User=other", "Nice=3", "Description=n3"), working)
+    assert texts(all_clues, "differs") == [
         f"User=other   ({DROP_IN}:2; etcd on n1, n2)",
         "no UMask=077   (set on n1, n2)",
     ]
 
 
 def test_without_a_working_member_the_options_that_confine_etcd_are_shown():
-    found = clues(member("n3", "Restart=always", "PrivateNetwork=yes"), [])
-    assert texts(found, "unit sets") == [f"PrivateNetwork=yes   ({DROP_IN}:2)"]
+    all_clues = clues(member("n3", "Restart=always", "PrivateNetwork=yes"), [])
+    assert texts(all_clues, "unit sets") == [f"PrivateNetwork=yes   ({DROP_IN}:2)"]
 
 
 def test_the_sandbox_is_blamed_for_a_read_only_directory_unless_its_disk_is_mounted_so():
@@ -57,7 +57,7 @@ def test_the_sandbox_is_blamed_for_a_read_only_directory_unless_its_disk_is_moun
     assert cause_in(member("n3", "ProtectSystem=full", log=READ_ONLY, paths=(TOUCH,))) is None
 
 
-def test_the_most_frequent_errors_stand_for_a_member_without_a_fatal_line():
+def test_without_a_fatal_line_the_most_frequent_errors_are_shown():
     journal = [zap("warn", "rare"), *(zap("warn", f"dropped message {number}") for number in (1, 2, 3))]
     assert excerpt(journal, HostState("n3")).etcd == ('"warn: dropped message 3" (3 times)', "warn: rare")
 
@@ -101,8 +101,8 @@ def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
     (tmp_path / "systemctl").write_text(f'#!/bin/sh\ncase "$*" in *FragmentPath*) echo {unit} ;; esac\n')
     (tmp_path / "systemctl").chmod(0o755)
     host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
-    found = gather.read_working(host, HostState("n1", installed=CONFIG), None)
-    assert list(map(str, found.options)) == [
+    evidence = gather.read_working(host, HostState("n1", installed=CONFIG), None)
+    assert list(map(str, evidence.options)) == [
         "User=etcd",
         "ExecStart=…",
         "ConditionEnvironment=…",

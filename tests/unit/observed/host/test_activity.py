@@ -109,16 +109,16 @@ def test_any_activity_output_is_parsed_without_an_exception(keys: list[str], val
 # -- the shell -------------------------------------------------------------------------------
 
 
-def locked(path: Path) -> list[str]:
-    """Ask the shell who has a file locked."""
-    done = subprocess.run(
+def lock_holders(path: Path) -> list[str]:
+    """Return the script's lines about the processes that hold a lock on `path`."""
+    process = subprocess.run(
         sh(scripts.load("lib/host_activity") + 'locked "$1"', path),
         capture_output=True,
         text=True,
         check=False,
     )
-    assert done.stderr == ""
-    return done.stdout.splitlines()
+    assert process.stderr == ""
+    return process.stdout.splitlines()
 
 
 def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
@@ -128,20 +128,20 @@ def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
     path.touch()
     other.touch()
     with path.open("r+") as file:
-        assert locked(path) == []
+        assert lock_holders(path) == []
         fcntl.flock(file, fcntl.LOCK_EX)
-        assert locked(path) == []
+        assert lock_holders(path) == []
         fcntl.flock(file, fcntl.LOCK_UN)
         fcntl.lockf(file, fcntl.LOCK_SH)
-        assert locked(path) == []
+        assert lock_holders(path) == []
         fcntl.lockf(file, fcntl.LOCK_EX)
         own = Path("/proc/self/comm").read_text(encoding="utf-8").strip()
-        assert locked(path) == [f"lock={path}|{os.getpid()}|{own}"]
-        assert locked(other) == []
-    assert locked(path) == []
+        assert lock_holders(path) == [f"lock={path}|{os.getpid()}|{own}"]
+        assert lock_holders(other) == []
+    assert lock_holders(path) == []
 
 
-WAITS = "import fcntl, sys; f = open(sys.argv[1], 'r+'); print('waits', flush=True); fcntl.lockf(f, fcntl.LOCK_EX)"
+WAIT_FOR_LOCK = "import fcntl, sys; f = open(sys.argv[1], 'r+'); print('waits', flush=True); fcntl.lockf(f, fcntl.LOCK_EX)"
 
 
 def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -> None:
@@ -150,12 +150,14 @@ def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -
     waiting = f":{path.stat().st_ino} "
     with path.open("r+") as file:
         fcntl.lockf(file, fcntl.LOCK_EX)
-        with subprocess.Popen([sys.executable, "-c", WAITS, str(path)], stdout=subprocess.PIPE) as other:
+        with subprocess.Popen(
+            [sys.executable, "-c", WAIT_FOR_LOCK, str(path)], stdout=subprocess.PIPE
+        ) as other:
             assert other.stdout
             assert other.stdout.readline() == b"waits\n"
             while not any("->" in line and waiting in line for line in lines_of_locks()):
                 assert other.poll() is None
-            (line,) = locked(path)
+            (line,) = lock_holders(path)
             assert line.startswith(f"lock={path}|{os.getpid()}|")
             other.kill()
 
@@ -165,10 +167,10 @@ def lines_of_locks() -> list[str]:
 
 
 def test_script_reports_this_machines_uptime() -> None:
-    done = subprocess.run(
+    process = subprocess.run(
         sh(scripts.load("lib/host_activity") + "host_activity"), capture_output=True, text=True, check=False
     )
     up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
-    booted = read_activity(done.stdout.splitlines()).booted
+    booted = read_activity(process.stdout.splitlines()).booted
     assert booted is not None
     assert 0 <= booted <= up

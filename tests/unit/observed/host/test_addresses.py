@@ -19,16 +19,16 @@ def test_only_an_absent_address_is_unbindable(address):
 
 
 @pytest.mark.parametrize(
-    ("lines", "found"),
+    ("lines", "expected"),
     [(HOST, {"10.0.0.5"}), ((), set()), ((*HOST, "1"), set())],
     ids=["absent", "no ip program", "keepalived"],
 )
-def test_an_absent_listener_needs_proof(lines, found):
-    assert member("listen-client-urls", "10.0.0.5", lines).unbindable == found
+def test_an_absent_listener_needs_proof(lines, expected):
+    assert member("listen-client-urls", "10.0.0.5", lines).unbindable == expected
 
 
 @pytest.mark.parametrize(
-    ("advertised", "stored", "found"),
+    ("advertised", "stored", "expected"),
     [
         ("203.0.113.7", "203.0.113.7", set()),
         ("10.0.0.9", "localhost", set()),
@@ -37,8 +37,8 @@ def test_an_absent_listener_needs_proof(lines, found):
     ],
     ids=["NAT", "first start of a package", "same subnet", "corrected"],
 )
-def test_a_peer_address_is_doubted_unless_nat_explains_it(advertised, stored, found):
-    assert member(PEER_URLS, advertised).doubtful([stored]) == found
+def test_a_peer_address_is_doubted_unless_nat_explains_it(advertised, stored, expected):
+    assert member(PEER_URLS, advertised).doubtful([stored]) == expected
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_a_certificate_is_wrong_if_it_has_another_address_instead(advertised, na
 
 
 @pytest.mark.parametrize(
-    ("has", "new"),
+    ("host_addresses", "new"),
     [
         ("10.0.0.9 172.17.0.1", "10.0.0.9"),
         ("10.0.1.9", "10.0.1.9"),
@@ -64,6 +64,6 @@ def test_a_certificate_is_wrong_if_it_has_another_address_instead(advertised, na
         ("8.8.8.8", ""),
     ],
 )
-def test_the_new_address_is_named_only_if_it_is_certain(has, new):
-    network = read_network([f"2: eth0 inet {address}/24" for address in has.split()])
+def test_the_new_address_is_named_only_if_it_is_certain(host_addresses, new):
+    network = read_network([f"2: eth0 inet {address}/24" for address in host_addresses.split()])
     assert Addresses({}, network).successor("10.0.0.5") == new

@@ -27,19 +27,19 @@ def test_the_fuller_disk_counts() -> None:
 
 
 def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
-    falls = replace(
+    crashing = replace(
         HANGING_HOST, unit=UnitState("activating", "auto-restart", pid=7, crashes=9), disk=disk(DF)
     )
-    now = ClusterState({**healthy_hosts(), "n3": falls})
-    said = status(cluster_spec(), now, {}).advice
-    assert len(said) == 1, said
-    assert said[0].startswith(
+    state = ClusterState({**healthy_hosts(), "n3": crashing})
+    advice = status(cluster_spec(), state, {}).advice
+    assert len(advice) == 1, advice
+    assert advice[0].startswith(
         "n3 keeps crashing: the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)"
     )
-    assert "then run `start`" in said[0]
-    assert "/var/lib/etcd on n3 is full" in describe_unhealthy(cluster_spec(), now, "n3")
+    assert "then run `start`" in advice[0]
+    assert "/var/lib/etcd on n3 is full" in describe_unhealthy(cluster_spec(), state, "n3")
     journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']
-    logged = replace(falls, failure=replace(find_failure("n3", journal), ended=True))
+    logged = replace(crashing, failure=replace(find_failure("n3", journal), ended=True))
     problem = explain(cluster_spec(), ClusterState({**healthy_hosts(), "n3": logged}), "not serving")
     assert "is full" in problem.hosts["n3"]
     assert "damaged" not in problem.hosts["n3"]
@@ -57,11 +57,11 @@ def test_serving_member_that_crashed_on_a_full_disk_is_unsteady() -> None:
 
 def test_unmounted_disk_gets_advice_to_mount_it_first() -> None:
     lines = [r"var-lib-my\x2detcd.mount /var/lib/my-etcd"]
-    away = {
+    unmounted = {
         name: replace(stopped_host(name), data=Data.EMPTY, unmounted=mounts(lines))
         for name in healthy_hosts()
     }
-    said = "\n".join(status(cluster_spec(), ClusterState(away), {}).advice)
-    assert r"`sudo systemctl start 'var-lib-my\x2detcd.mount'` on n3, then `start`" in said
-    assert "restore" not in said
-    assert said.index("`sudo systemctl start") < said.index("If that disk is lost, run `replace-node")
+    advice = "\n".join(status(cluster_spec(), ClusterState(unmounted), {}).advice)
+    assert r"`sudo systemctl start 'var-lib-my\x2detcd.mount'` on n3, then `start`" in advice
+    assert "restore" not in advice
+    assert advice.index("`sudo systemctl start") < advice.index("If that disk is lost, run `replace-node")

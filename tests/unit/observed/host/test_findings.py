@@ -1,8 +1,8 @@
-"""What a preflight found."""
+"""The order and the JSON of a preflight's findings."""
 
 from etcdctl_remote.observed.host.findings import Finding, Grade, document, ordered
 
-FOUND = (
+FINDINGS = (
     Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
     Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
     Finding("n2", "clock", Grade.WARN, "0.7 s ahead"),
@@ -12,7 +12,7 @@ FOUND = (
 
 def test_failures_are_sorted_last() -> None:
     """A terminal shows the end of a long table. The other findings keep their order."""
-    assert [(f.node, f.check) for f in ordered(FOUND)] == [
+    assert [(f.node, f.check) for f in ordered(FINDINGS)] == [
         ("n1", "ssh"),
         ("n2", "ssh"),
         ("n2", "clock"),
@@ -21,6 +21,6 @@ def test_failures_are_sorted_last() -> None:
 
 
 def test_json_document_lists_node_check_result_and_message() -> None:
-    assert document(FOUND[:1]) == {
+    assert document(FINDINGS[:1]) == {
         "result": [{"node": "n1", "check": "disk", "result": "fail", "message": "1 GiB free, 2 needed"}]
     }

@@ -88,9 +88,11 @@ def test_a_place_gives_its_key_back(parts):
 
 @pytest.mark.parametrize("sample", SAMPLES, ids=lambda sample: sample.kind)
 def test_protobuf_and_json_say_the_same(sample):
-    one, other = (replace(read_object(each.entry), digest=b"") for each in (sample, sample.but(as_json=True)))
-    assert one == other
-    assert (one.kind, one.uid) == (sample.kind.encode(), sample.uid.encode())
+    from_protobuf, from_json = (
+        replace(read_object(each.entry), digest=b"") for each in (sample, sample.but(as_json=True))
+    )
+    assert from_protobuf == from_json
+    assert (from_protobuf.kind, from_protobuf.uid) == (sample.kind.encode(), sample.uid.encode())
 
 
 def test_a_headless_service_has_no_address():
@@ -98,8 +100,8 @@ def test_a_headless_service_has_no_address():
 
 
 def test_an_encrypted_value_shows_only_the_name_of_its_key():
-    found = read_object(SAMPLES[0].but(encrypted="key1").entry)
-    assert (found.opaque, found.owners, found.encryption_key) == (True, (), b"aesgcm:v1:key1")
+    parsed = read_object(SAMPLES[0].but(encrypted="key1").entry)
+    assert (parsed.opaque, parsed.owners, parsed.encryption_key) == (True, (), b"aesgcm:v1:key1")
 
 
 @given(st.sampled_from(SAMPLES), st.data())

@@ -22,23 +22,23 @@ DATA = Path(__file__).parents[1] / "recorded"
 NODES = ("n1", "n2", "n3")
 
 
-def seen(name: str) -> HostState:
+def recorded_host(name: str) -> HostState:
     """Parse a recorded answer."""
     return parse("n1", (DATA / f"{name}.txt").read_text("utf-8"))
 
 
 def cluster() -> ClusterSpec:
-    """The inventory of the lab where the answers were given."""
+    """Return the inventory of the lab in which the answers were recorded."""
     nodes = tuple(NodeSpec(name, name, address=f"10.230.244.1{name[1:]}") for name in NODES)
     return ClusterSpec("auth", Version(3, 5, 30), nodes, Path("inventory.yaml"))
 
 
 def denied_everywhere(name: str = "denied") -> ClusterState:
     """Return a state in which all three hosts give this answer, each with its own member ID."""
-    found = seen(name)
-    ids = {member.name: member.id for member in seen("denied").members or ()}
+    host = recorded_host(name)
+    ids = {member.name: member.id for member in recorded_host("denied").members or ()}
     hosts = {
-        node: replace(found, node=node, listed_by=found.listed_by and (found.listed_by[0], ids[node]))
+        node: replace(host, node=node, listed_by=host.listed_by and (host.listed_by[0], ids[node]))
         for node in NODES
     }
     return ClusterState(hosts)
@@ -46,29 +46,29 @@ def denied_everywhere(name: str = "denied") -> ClusterState:
 
 def test_member_with_denied_status_serves_if_a_read_succeeds() -> None:
     """Reading the member list needs a quorum, so the member serves. Its IDs come from the list's header."""
-    found = seen("denied")
-    assert found.endpoint is None
-    assert found.denied == {"endpoint status": "user name not found"}
-    assert found.health.serves_reads
-    assert found.marker
-    assert (found.cluster_id, found.member_id) == (found.marker.cluster_id, found.marker.member_id)
+    host = recorded_host("denied")
+    assert host.endpoint is None
+    assert host.denied == {"endpoint status": "user name not found"}
+    assert host.health.serves_reads
+    assert host.marker
+    assert (host.cluster_id, host.member_id) == (host.marker.cluster_id, host.marker.member_id)
 
 
 def test_member_with_denied_status_and_a_failed_read_does_not_serve() -> None:
-    found = seen("denied-no-quorum")
-    assert (found.denied, found.health.serves_reads) == ({"endpoint status": "permission denied"}, False)
-    assert auth.denial("n1", found).endswith(
+    host = recorded_host("denied-no-quorum")
+    assert (host.denied, host.health.serves_reads) == ({"endpoint status": "permission denied"}, False)
+    assert auth.denial("n1", host).endswith(
         "etcdctl-n1 (permission denied); a read through this member also failed: context deadline exceeded"
     )
-    assert (found.members, found.members_error) == (None, "context deadline exceeded")
-    assert (found.cluster_id, found.member_id) == (None, None)
+    assert (host.members, host.members_error) == (None, "context deadline exceeded")
+    assert (host.cluster_id, host.member_id) == (None, None)
 
 
 def test_denied_status_is_not_taken_for_a_lost_quorum() -> None:
-    now = denied_everywhere()
-    assert (now.has_quorum, now.tolerates, now.uncertain, now.denied) == (True, 1, (), NODES)
-    assert len(now.cluster_ids) == 1
-    assert all(now.node_of(member) == member.name for member in now.members)
+    state = denied_everywhere()
+    assert (state.has_quorum, state.tolerates, state.uncertain, state.denied) == (True, 1, (), NODES)
+    assert len(state.cluster_ids) == 1
+    assert all(state.node_of(member) == member.name for member in state.members)
     silent = denied_everywhere("denied-no-quorum")
     assert (silent.has_quorum, silent.tolerates, silent.uncertain) == (False, None, NODES)
 
@@ -91,7 +91,9 @@ def test_status_explains_the_denial_and_gives_advice() -> None:
 
 def test_a_denied_list_is_named_too() -> None:
     error = "etcdserver: user name is empty"
-    host = replace(seen("denied"), members=None, listed_by=None, members_error=error, endpoint_error=error)
+    host = replace(
+        recorded_host("denied"), members=None, listed_by=None, members_error=error, endpoint_error=error
+    )
     assert not host.health.serves_reads
     message = auth.denial("n1", host)
     assert "denies `endpoint status` and `member list` to the certificate etcdctl-n1" in message
@@ -101,8 +103,8 @@ def test_a_denied_list_is_named_too() -> None:
 @pytest.mark.parametrize("node", ["n1", "db." + "x" * 60])
 def test_the_user_is_the_certificates_common_name(node: str) -> None:
     spec = NodeSpec(node, "h", address="10.0.0.1")
-    want = ClusterSpec("demo", Version(3, 6, 14), (spec,), Path("i.yaml"))
-    assert auth.user(node) == node_profiles(want, spec)[Kind.CLIENT].common_name
+    desired = ClusterSpec("demo", Version(3, 6, 14), (spec,), Path("i.yaml"))
+    assert auth.user(node) == node_profiles(desired, spec)[Kind.CLIENT].common_name
 
 
 def test_other_errors_are_no_denial() -> None:

@@ -17,7 +17,7 @@ from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 
 # One member, its quota of 1 MiB used up. 3.7 puts the spaces elsewhere.
-ALARMED = {
+STATUS_WITH_ALARM = {
     "3.4": '[{"Endpoint":"http://127.0.0.1:23790","Status":{"header":{"cluster_id":2631374622657682990,'
     '"member_id":11525266799836537009,"revision":8,"raft_term":2},"version":"3.4.23","dbSize":1826816,'
     '"leader":11525266799836537009,"raftIndex":14,"raftTerm":2,"raftAppliedIndex":14,'
@@ -37,7 +37,7 @@ ALARMED = {
     '"errors":["memberID:15077012241364510018  alarm:NOSPACE"],"dbSizeInUse":1224704,'
     '"storageVersion":"3.7.0","dbSizeQuota":1048576,"downgradeInfo":{}}}]',
 }
-SEEN = {
+ENDPOINTS = {
     "3.4": Endpoint(
         2631374622657682990, 11525266799836537009, "3.4.23", 11525266799836537009,
         2, 14, 14, 1826816, 1826816, False, 8, ("memberID:11525266799836537009 alarm:NOSPACE ",),
@@ -79,7 +79,7 @@ LISTS = {
 }
 
 # Asked while nobody listened: 3.4 and 3.5 print an empty list, later ones null.
-NOBODY = {"3.4": "[]", "3.5": "[]", "3.6": "null", "3.7": "null"}
+STATUS_OF_CLOSED_PORT = {"3.4": "[]", "3.5": "[]", "3.6": "null", "3.7": "null"}
 
 REFUSED = (
     '{"level":"warn","ts":"2026-11-21T06:28:09.007557Z","logger":"etcd-client","caller":'
@@ -89,20 +89,20 @@ REFUSED = (
     'dialing: dial tcp 127.0.0.1:23810: connect: connection refused\\""}'
 )
 
-LINES = list(ALARMED)
+LINES = list(STATUS_WITH_ALARM)
 
 
 @pytest.mark.parametrize("line", LINES)
 def test_endpoint_status_is_parsed_for_every_release(line: str) -> None:
     """The IDs must be exact, although they are too large for a float."""
-    found = etcdctl.endpoint(ALARMED[line])
-    assert found == SEEN[line]
-    assert found.member_id > 2**53
+    endpoint = etcdctl.endpoint(STATUS_WITH_ALARM[line])
+    assert endpoint == ENDPOINTS[line]
+    assert endpoint.member_id > 2**53
 
 
 @pytest.mark.parametrize("line", LINES)
 def test_endpoint_that_does_not_answer_is_none(line: str) -> None:
-    assert etcdctl.endpoint(NOBODY[line]) is None
+    assert etcdctl.endpoint(STATUS_OF_CLOSED_PORT[line]) is None
 
 
 def test_omitted_status_fields_are_read_as_zero() -> None:
@@ -119,35 +119,35 @@ def test_omitted_status_fields_are_read_as_zero() -> None:
 
 def test_learner_flag_is_parsed() -> None:
     """`isLearner` is there only when it is true."""
-    status = json.loads(ALARMED["3.6"])
+    status = json.loads(STATUS_WITH_ALARM["3.6"])
     status[0]["Status"]["isLearner"] = True
-    found = etcdctl.endpoint(json.dumps(status))
-    assert found == replace(SEEN["3.6"], learner=True)
+    endpoint = etcdctl.endpoint(json.dumps(status))
+    assert endpoint == replace(ENDPOINTS["3.6"], learner=True)
 
 
 def test_downgrade_target_version_is_parsed() -> None:
-    status = json.loads(ALARMED["3.7"])
+    status = json.loads(STATUS_WITH_ALARM["3.7"])
     status[0]["Status"]["downgradeInfo"] = {"enabled": True, "targetVersion": "3.6.0"}
-    found = etcdctl.endpoint(json.dumps(status))
-    assert found == replace(SEEN["3.7"], downgrade="3.6.0")
+    endpoint = etcdctl.endpoint(json.dumps(status))
+    assert endpoint == replace(ENDPOINTS["3.7"], downgrade="3.6.0")
 
 
 @pytest.mark.parametrize("line", LINES)
 def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
     """Ordered by id; the learner that never started has neither a name nor client URLs."""
-    found = etcdctl.members(LISTS[line])
-    assert [member.id for member in found] == sorted(member.id for member in found)
-    (learner,) = [member for member in found if member.learner]
-    (voter,) = [member for member in found if not member.learner]
+    members = etcdctl.members(LISTS[line])
+    assert [member.id for member in members] == sorted(member.id for member in members)
+    (learner,) = [member for member in members if member.learner]
+    (voter,) = [member for member in members if not member.learner]
     assert learner == Member(learner.id, "", ("http://127.0.0.1:1",), (), learner=True)
     assert not learner.started
     assert voter.name == "n1"
     assert voter.started
-    assert voter.id == SEEN[line].member_id
+    assert voter.id == ENDPOINTS[line].member_id
 
 
 @pytest.mark.parametrize(
-    ("text", "seen"),
+    ("text", "expected"),
     [
         ('[{"endpoint":"http://127.0.0.1:1","health":true,"took":"1.383097ms"}]', (True, 1.383097, "")),
         (
@@ -164,8 +164,8 @@ def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
         ('[{"health":"true"}]', (False, None, "")),
     ],
 )
-def test_endpoint_health_is_parsed(text: str, seen: tuple[bool, float | None, str]) -> None:
-    assert etcdctl.health(text) == seen
+def test_endpoint_health_is_parsed(text: str, expected: tuple[bool, float | None, str]) -> None:
+    assert etcdctl.health(text) == expected
 
 
 READERS = (etcdctl.endpoint, etcdctl.members, etcdctl.health)
@@ -196,7 +196,7 @@ def test_unexpected_output_raises_value_error(reader: Any, text: str) -> None:
         reader(text)
 
 
-@pytest.mark.parametrize("text", [*ALARMED.values(), *LISTS.values()])
+@pytest.mark.parametrize("text", [*STATUS_WITH_ALARM.values(), *LISTS.values()])
 def test_truncated_output_raises_value_error(text: str) -> None:
     reader = etcdctl.endpoint if text.startswith("[") else etcdctl.members
     for cut in range(len(text) - 1):
@@ -231,7 +231,7 @@ def test_any_json_is_read_or_refused(value: object) -> None:
 # -- durations -------------------------------------------------------------------------------
 
 
-def go(nanoseconds: int) -> str:
+def go_duration(nanoseconds: int) -> str:
     """Write a duration as Go's `time.Duration.String` does."""
     if nanoseconds == 0:
         return "0s"
@@ -256,11 +256,13 @@ def decimal(value: int, size: int) -> str:
 @given(st.integers(0, 10**15))
 @settings(deadline=None, max_examples=300)
 def test_any_go_duration_is_parsed_to_milliseconds(nanoseconds: int) -> None:
-    assert etcdctl.milliseconds(go(nanoseconds)) == pytest.approx(nanoseconds / 1e6, abs=1e-6, rel=1e-12)
+    assert etcdctl.milliseconds(go_duration(nanoseconds)) == pytest.approx(
+        nanoseconds / 1e6, abs=1e-6, rel=1e-12
+    )
 
 
 @pytest.mark.parametrize(
-    ("took", "seen"),
+    ("took", "expected"),
     [
         ("812.4µs", 0.8124),
         ("812.4us", 0.8124),
@@ -272,8 +274,8 @@ def test_any_go_duration_is_parsed_to_milliseconds(nanoseconds: int) -> None:
         ("soon", None),
     ],
 )
-def test_example_durations_are_parsed_to_milliseconds(took: str, seen: float | None) -> None:
-    assert etcdctl.milliseconds(took) == seen
+def test_example_durations_are_parsed_to_milliseconds(took: str, expected: float | None) -> None:
+    assert etcdctl.milliseconds(took) == expected
 
 
 # -- errors ----------------------------------------------------------------------------------
@@ -282,7 +284,7 @@ def test_example_durations_are_parsed_to_milliseconds(took: str, seen: float | N
 ERRORS = Path(__file__).parent / "errors"
 """The errors that etcdctl printed on real nodes. Each follows a line `@@FAULT: REQUEST`."""
 
-FAILED = {
+ERROR_OUTPUTS = {
     (path.stem, title): text
     for path in sorted(ERRORS.glob("*.txt"))
     for title, _, text in (block.partition("\n") for block in path.read_text("utf-8").split("@@")[1:])
@@ -294,23 +296,23 @@ CAUSES = {
     "no quorum": "context deadline exceeded",
     "auth": "etcdserver: user name not found",
 }
-OLD = "authentication handshake failed: x509: certificate signed by unknown authority"
+WRONG_CA_IN_3_4 = "authentication handshake failed: x509: certificate signed by unknown authority"
 
 
-@pytest.mark.parametrize(("version", "title"), FAILED)
+@pytest.mark.parametrize(("version", "title"), ERROR_OUTPUTS)
 def test_error_line_gives_the_cause_instead_of_the_timeout(version: str, title: str) -> None:
     """The line names the failed attempt, not the timeout. 3.4 gives the cause only for `endpoint status`."""
-    wrong, _, asked = title.partition(": ")
-    expected = CAUSES[wrong]
-    if version == "3.4.23" and wrong in ("closed port", "wrong ca"):
+    fault, _, request = title.partition(": ")
+    expected = CAUSES[fault]
+    if version == "3.4.23" and fault in ("closed port", "wrong ca"):
         expected = "no connection to etcd could be made"
-        if asked == "status":
-            expected = CAUSES[wrong] if wrong == "closed port" else OLD
-    assert etcdctl.error_line(FAILED[version, title]) == expected
+        if request == "status":
+            expected = CAUSES[fault] if fault == "closed port" else WRONG_CA_IN_3_4
+    assert etcdctl.error_line(ERROR_OUTPUTS[version, title]) == expected
 
 
 def test_error_samples_cover_every_minor_version() -> None:
-    assert {version[:3] for version, _ in FAILED} == {"3.4", "3.5", "3.6", "3.7"}
+    assert {version[:3] for version, _ in ERROR_OUTPUTS} == {"3.4", "3.5", "3.6", "3.7"}
 
 
 @pytest.mark.parametrize(

@@ -17,12 +17,12 @@ def peer_port(node):
     return contexts(OURS, [node])[node].serve["peer"]
 
 
-def links(now):
-    return {(link.node, link.id) for link in questionable(now) if not link.reported}
+def missing_links(state):
+    return {(link.node, link.id) for link in questionable(state) if not link.reported}
 
 
 @pytest.mark.parametrize(
-    ("now", "found"),
+    ("state", "expected"),
     [
         (state_with_links({}), set()),
         (state_with_links({"n1": frozenset((3,))}), {("n1", 2)}),
@@ -34,12 +34,12 @@ def links(now):
     ],
     ids=["none", "one", "several", "untold", "to one that is down", "just started", "of unknown age"],
 )
-def test_missing_links_are_probed_only_between_settled_serving_members(now, found):
-    assert links(now) == found
+def test_missing_links_are_probed_only_between_settled_serving_members(state, expected):
+    assert missing_links(state) == expected
 
 
 @dataclass
-class Door(LoopbackHost):
+class MappingHost(LoopbackHost):
     """A host that maps each dialled address to the port of a test's server."""
 
     doors: dict[str, int] = field(default_factory=dict)
@@ -53,40 +53,40 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
         tls_server(peer_port("n2"), http_response("{}")) as two,
         tls_server(peer_port("n1"), http_response("{}")) as another,
     ):
-        for doors, links in (({N2: two}, {2}), ({N3: another}, set())):
-            host = Door("n1", doors=doors)
-            now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({"n1": frozenset()}))
-            assert now.hosts["n1"].wire.links == links
+        for ports_by_address, links in (({N2: two}, {2}), ({N3: another}, set())):
+            host = MappingHost("n1", doors=ports_by_address)
+            state = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({"n1": frozenset()}))
+            assert state.hosts["n1"].wire.links == links
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
 
 
 def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
     """Each probe may take most of the two seconds that the gate's observation has."""
-    host = Door("n1")
+    host = MappingHost("n1")
     probe = LinkProbe(Fleet({"n1": host}))
-    now = state_with_links({"n1": frozenset()}, Voter(), Voter())
+    state = state_with_links({"n1": frozenset()}, Voter(), Voter())
     for later, tries in ((0, 1), (RETRY_SECONDS / 2, 1), (RETRY_SECONDS, 2)):
         monkeypatch.setattr("etcdctl_remote.observed.member.links.clock", lambda later=later: 1000 + later)
-        assert probe.corrected(OURS, now) == now
+        assert probe.corrected(OURS, state) == state
         assert len(host.dialled) == tries
 
 
 def test_no_probe_without_a_peer_certificate():
-    host = Door("n1")
-    now = state_with_links({"n1": frozenset()})
-    assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), now) == now
+    host = MappingHost("n1")
+    state = state_with_links({"n1": frozenset()})
+    assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), state) == state
     assert not host.dialled
 
 
 def test_gate_accepts_a_link_proven_by_a_probe():
     """Both members' metrics show no link between n1 and n3. n2 may restart once a probe from n1 reaches n3."""
-    now = state_with_links({"n1": frozenset((2,)), "n3": frozenset((2,))})
+    state = state_with_links({"n1": frozenset((2,)), "n3": frozenset((2,))})
     restart = [Intent(Act.RESTART, "n2")]
-    assert "n1 has no link to n3" in may(restart, now).refusals[0]
+    assert "n1 has no link to n3" in may(restart, state).refusals[0]
     with (
         tls_server(peer_port("n1"), http_response("{}")) as one,
         tls_server(peer_port("n2"), http_response("{}")) as two,
         tls_server(peer_port("n3"), http_response("{}")) as three,
     ):
-        hosts = {name: Door(name, doors={N1: one, N2: two, N3: three}) for name in ("n1", "n3")}
-        assert not may(restart, LinkProbe(Fleet(hosts)).corrected(OURS, now)).refusals
+        hosts = {name: MappingHost(name, doors={N1: one, N2: two, N3: three}) for name in ("n1", "n3")}
+        assert not may(restart, LinkProbe(Fleet(hosts)).corrected(OURS, state)).refusals

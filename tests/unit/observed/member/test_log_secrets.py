@@ -1,4 +1,4 @@
-"""No password or token of a discovery gets from a member's log to us."""
+"""Passwords and discovery tokens are removed from a member's log when it is parsed."""
 
 from __future__ import annotations
 
@@ -45,9 +45,9 @@ WITH_SECRET = {
 
 @pytest.mark.parametrize(("message", "kept"), WITH_SECRET.items())
 def test_a_secret_is_hidden_and_its_name_is_kept(message, kept):
-    shown = parse(json.dumps({"MESSAGE": message})).text
-    assert "hunter" not in shown
-    assert kept in shown
+    cleaned = parse(json.dumps({"MESSAGE": message})).text
+    assert "hunter" not in cleaned
+    assert kept in cleaned
 
 
 @pytest.mark.parametrize(

@@ -25,8 +25,8 @@ ELECTED = (
 )
 
 
-def read(folder, *messages):
-    """Read the messages through the host's filter."""
+def read_log(folder, *messages):
+    """Put the messages into a fake journal, and read it with the real script."""
     host = Programs(folder)
     lines = [f"{100 + number}.000000 n1 etcd[7]: {text}\n" for number, text in enumerate(messages)]
     (folder / "journal").write_text("".join(reversed(lines)))
@@ -39,7 +39,7 @@ def read(folder, *messages):
 )
 def test_slow_work_and_lost_peers_have_their_later_fields(tmp_path, prefix):
     messages = (SYNC, HEARTBEAT, APPLY, LOST, "peer b3e62c0ac8be21aa became active")
-    events = read(tmp_path, *(prefix + text for text in messages), ELECTED).events
+    events = read_log(tmp_path, *(prefix + text for text in messages), ELECTED).events
     assert [(event.kind, round(event.seconds, 1)) for event in events] == [
         (EventKind.SLOW_SYNC, 1.5),
         (EventKind.LATE_HEARTBEAT, 1.4),
@@ -55,12 +55,12 @@ def test_slow_work_and_lost_peers_have_their_later_fields(tmp_path, prefix):
 
 
 def test_a_key_cannot_pose_as_a_slow_sync(tmp_path):
-    log = read(tmp_path, APPLY.replace(r"\"a\"", SYNC))
+    log = read_log(tmp_path, APPLY.replace(r"\"a\"", SYNC))
     assert [event.kind for event in log.events] == [EventKind.SLOW_APPLY]
 
 
 def test_a_stalled_disk_is_named(tmp_path):
-    member = MemberEvidence("n1", log=read(tmp_path, SYNC.replace("1.5", "30.0")))
+    member = MemberEvidence("n1", log=read_log(tmp_path, SYNC.replace("1.5", "30.0")))
     (cause,) = causes(Evidence(cluster_spec(), (member,), 0.0, 1000.0))
     assert cause.rule.code == "slow-disk"
     assert "up to 30" in cause.sign.numbers

@@ -29,7 +29,7 @@ def test_addresses_come_from_the_running_process_or_the_inventory(bound: str, di
         f"--listen-peer-urls=https://{bound}:12380,https://127.0.0.1:2390",
         f"--initial-advertise-peer-urls=https://{dialled}:12380",
     )
-    there = as_running(CLUSTER, HostState("n1", unit=UnitState(pid=7, flags=flags)))
-    node = there.node("n1")
-    assert (there.peer_url(node), node.bind) == (url, bound.strip("[]"))
+    running = as_running(CLUSTER, HostState("n1", unit=UnitState(pid=7, flags=flags)))
+    node = running.node("n1")
+    assert (running.peer_url(node), node.bind) == (url, bound.strip("[]"))
     assert as_running(CLUSTER, HostState("n1")) == CLUSTER
