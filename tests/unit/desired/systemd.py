@@ -10,19 +10,19 @@ Line = tuple[str, str, str]
 
 def lines(unit: str) -> list[Line]:
     """Parse a unit into its settings, and fail on a malformed line."""
-    found: list[Line] = []
+    settings: list[Line] = []
     section = ""
-    for line in _joined(unit):
+    for line in _logical_lines(unit):
         if line.startswith("[") and line.endswith("]"):
             section = line[1:-1]
         else:
             key, equals, value = line.partition("=")
             assert equals, f"{line!r} is no line of a unit"
-            found.append((section, key.strip(), value.strip()))
-    return found
+            settings.append((section, key.strip(), value.strip()))
+    return settings
 
 
-def _joined(unit: str) -> Iterator[str]:
+def _logical_lines(unit: str) -> Iterator[str]:
     """Join lines that end in a backslash, and drop comments between them."""
     whole = ""
     for line in unit.replace("\r\n", "\n").replace("\r", "\n").replace("\0", "\n").split("\n"):
@@ -38,13 +38,13 @@ def _joined(unit: str) -> Iterator[str]:
 
 def arguments(command: str) -> list[str]:
     """Split a command into its arguments. Fail on a specifier or variable that systemd would expand."""
-    found: list[str] = []
+    words: list[str] = []
     rest = iter(command)
     for char in rest:
         if char in " \t":
             continue
-        found.append(_literal(_word(char, rest)))
-    return found
+        words.append(_literal(_word(char, rest)))
+    return words
 
 
 def _word(char: str, rest: Iterator[str]) -> str:

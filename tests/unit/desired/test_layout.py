@@ -20,7 +20,7 @@ PATHS = re.compile(
 )
 
 
-def spelled_in(pattern: re.Pattern[str]) -> set[str]:
+def files_matching(pattern: re.Pattern[str]) -> set[str]:
     """List the package's files and templates that match, except the lab's and the layout itself."""
     files = [*PACKAGE.rglob("*.py"), *PACKAGE.rglob("*.sh"), *render.templates().iterdir()]
     others = (file for file in files if file != Path(layout.__file__) and PACKAGE / "lab" not in file.parents)
@@ -32,12 +32,12 @@ def test_no_other_file_spells_a_path_of_the_layout():
 
     `durable.sh` syncs the links of `systemctl enable`, whose place systemd chooses.
     """
-    assert spelled_in(PATHS) == {"inventory/value_checks.py", "lib/durable.sh"}
+    assert files_matching(PATHS) == {"inventory/value_checks.py", "lib/durable.sh"}
 
 
 def test_no_other_file_builds_the_arguments_of_etcdctl():
     """There is one builder for the scripts that choose the endpoint."""
-    assert spelled_in(re.compile(r"--cacert=[\"{$]")) == {"lib/client.sh"}
+    assert files_matching(re.compile(r"--cacert=[\"{$]")) == {"lib/client.sh"}
 
 
 @pytest.mark.parametrize(

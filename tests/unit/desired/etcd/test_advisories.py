@@ -36,7 +36,7 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "affected", "sound"),
+    ("name", "affected", "unaffected"),
     [
         (advisory_table.UNSYNCED, "3.4.45 3.5.36 3.6.17 3.7.4", "3.5.37 3.6.18 3.7.5"),
         ("empty range_end", "3.4.45 3.5.36 3.6.17", "3.5.37 3.6.18 3.7.0"),
@@ -53,18 +53,18 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
         (advisory_table.OLD_LOG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
     ],
 )
-def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str, sound: str) -> None:
-    hit = [each for each in f"{affected} {sound}".split() if advisories.has(name, Version.parse(each))]
+def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str, unaffected: str) -> None:
+    hit = [each for each in f"{affected} {unaffected}".split() if advisories.has(name, Version.parse(each))]
     assert hit == affected.split()
 
 
 def test_advisory_names_affected_nodes_and_the_nearest_fix() -> None:
     hits = advisories.affecting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 37)})
-    found = {hit.advisory.name: hit for hit in hits}
-    assert found["#20650"].nodes == ("n1",)
-    assert found["#20650"].fixed == "3.5.23"
-    assert found["#18667"].nodes == ("n1", "n2")
-    assert found["#18667"].fixed == "3.7.0"
+    by_name = {hit.advisory.name: hit for hit in hits}
+    assert by_name["#20650"].nodes == ("n1",)
+    assert by_name["#20650"].fixed == "3.5.23"
+    assert by_name["#18667"].nodes == ("n1", "n2")
+    assert by_name["#18667"].fixed == "3.7.0"
     assert hits[0].advisory.security, "holes come first"
     (eol,) = [h for h in advisories.affecting({"n": Version(3, 4, 45)}) if h.advisory.name == "end of life"]
     assert eol.fixed == "3.5.37"

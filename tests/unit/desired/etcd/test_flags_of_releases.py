@@ -1,4 +1,4 @@
-"""The table of flags against the programs themselves, for each release that can be had here."""
+"""The table of flags is compared with the etcd binary of each release that is available here."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ SAMPLES = {
     "feature-gates": "CompactHashCheck=true",
     "log-output": "default",
 }
-LISTED = {"ca.crl": b"", "peer-ca.crl": b""}
+REVOCATION_LISTS = {"ca.crl": b"", "peer-ca.crl": b""}
 UNDOCUMENTED = {"config-file", "version"}
 """These flags are in the head of the help text, but not in its list."""
-FORGOTTEN_BY_HELP = {
+MISSING_FROM_HELP = {
     "3.4": {
         "enable-grpc-gateway",
         "experimental-enable-lease-checkpoint-persist",
@@ -39,8 +39,8 @@ FORGOTTEN_BY_HELP = {
     },
     "3.5": {"experimental-snapshot-catchup-entries"},
 }
-HELP_IS_STALE = {"3.7": {"discovery", "discovery-proxy"}}
-"""Still in the help text of 3.7, and refused by its program (the next test proves it)."""
+STALE_IN_HELP = {"3.7": {"discovery", "discovery-proxy"}}
+"""The help of 3.7 still lists these flags, but etcd refuses them: see `test_etcd_refuses_flags_of_other_releases`."""
 
 Etcd = Callable[..., str]
 
@@ -58,16 +58,16 @@ def etcd(version: str, release: Release, programs: Release, tmp_path: Path) -> E
 
     def run(*args: str) -> str:
         clean = {key: value for key, value in os.environ.items() if not key.startswith("ETCD_")}
-        done = subprocess.run(
+        process = subprocess.run(
             [program, *args], cwd=tmp_path, env=clean, capture_output=True, text=True, timeout=PATIENCE
         )
-        return done.stdout + done.stderr
+        return process.stdout + process.stderr
 
     return run
 
 
-def sample(name: str) -> str:
-    """Give a value that this flag accepts."""
+def sample_value(name: str) -> str:
+    """Return a value that this flag accepts."""
     flag = settings.flags()[name]
     if name in SAMPLES or flag.choices:
         return SAMPLES.get(name) or flag.choices[0]
@@ -79,46 +79,48 @@ def sample(name: str) -> str:
 def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -> None:
     release = versions.parse_known(version)
     listed = set(re.findall(r"(?m)^\s+--([a-z0-9.-]+)", etcd("--help")))
-    listed -= HELP_IS_STALE.get(release.line, set())
-    unlisted = UNDOCUMENTED | FORGOTTEN_BY_HELP.get(release.line, set())
+    listed -= STALE_IN_HELP.get(release.line, set())
+    unlisted = UNDOCUMENTED | MISSING_FROM_HELP.get(release.line, set())
     assert listed == set(settings.flag_names(release)) - unlisted
 
 
 def test_etcd_accepts_every_flag_of_the_table(version: str, etcd: Etcd) -> None:
     """etcd gets all flags at once, and must complain only about the last, which does not exist."""
-    known = [name for name in settings.flag_names(versions.parse_known(version)) if name not in UNDOCUMENTED]
-    said = etcd(*(f"--{name}={sample(name)}" for name in known), "--no-etcd-has-this")
-    assert "flag provided but not defined: -no-etcd-has-this" in said
+    names = [name for name in settings.flag_names(versions.parse_known(version)) if name not in UNDOCUMENTED]
+    output = etcd(*(f"--{name}={sample_value(name)}" for name in names), "--no-etcd-has-this")
+    assert "flag provided but not defined: -no-etcd-has-this" in output
 
 
 def test_etcd_refuses_flags_of_other_releases(version: str, etcd: Etcd) -> None:
     absent = set(settings.flags()) - set(settings.flag_names(versions.parse_known(version)))
-    taken = {
-        name for name in absent if "flag provided but not defined" not in etcd(f"--{name}={sample(name)}")
+    accepted = {
+        name
+        for name in absent
+        if "flag provided but not defined" not in etcd(f"--{name}={sample_value(name)}")
     }
     assert absent
-    assert taken == set()
+    assert accepted == set()
 
 
 def test_etcd_accepts_the_generated_command_line(version: str, etcd: Etcd) -> None:
     """With a node's flags, etcd gets as far as reading the certificates, which are missing."""
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\n")
     node = cluster.nodes[0]
-    line = flags(cluster, node, Membership("token", "new", LISTED)) | {
+    line = flags(cluster, node, Membership("token", "new", REVOCATION_LISTS)) | {
         "listen-client-urls": "https://127.0.0.1:0",
         "listen-peer-urls": "https://127.0.0.1:0",
         "data-dir": "data",
         "cert-file": "missing.crt",
         "peer-cert-file": "missing.crt",
     }
-    said = etcd(*(f"--{name}={value}" for name, value in sorted(line.items())))
-    assert "not defined" not in said
-    assert "missing.crt: no such file" in said, said
+    output = etcd(*(f"--{name}={value}" for name, value in sorted(line.items())))
+    assert "not defined" not in output
+    assert "missing.crt: no such file" in output, output
 
 
 def test_every_generated_flag_is_a_setting_or_a_managed_flag(version: str) -> None:
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\npaths: {wal: /wal}\n")
-    line = flags(cluster, cluster.nodes[0], Membership("token", "new", LISTED))
+    line = flags(cluster, cluster.nodes[0], Membership("token", "new", REVOCATION_LISTS))
     ours = set(line) - set(cluster.nodes[0].settings)
     assert ours - set(OWNED) == {"client-cert-auth", "peer-client-cert-auth"}, "true, unless they are set"
     assert set(line) <= set(settings.flag_names(cluster.version))

@@ -43,15 +43,15 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
     cluster = parse_inventory(
         f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {own}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
     )
-    one, two, _ = (
+    n1_dirs, n2_dirs, _ = (
         host_spec(cluster, node, Membership("token-1", "new", fake_pki()), Platform()).dirs
         for node in cluster.nodes
     )
-    assert set(one) - set(two) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", keeps_permissions=True)}
+    assert set(n1_dirs) - set(n2_dirs) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", keeps_permissions=True)}
 
 
 @pytest.mark.parametrize(
-    ("extra", "said"),
+    ("extra", "message"),
     [
         ("settings: {log-outputs: /var/log/etcd.log}", "5:12: `log-outputs`: /var/log is a system directory"),
         (
@@ -87,10 +87,10 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
         ),
     ],
 )
-def test_log_settings_that_would_stop_etcd_from_starting_are_refused(extra: str, said: str) -> None:
+def test_log_settings_that_would_stop_etcd_from_starting_are_refused(extra: str, message: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse_inventory(extra=extra + "\n")
-    assert said in caught.value.message
+    assert message in caught.value.message
 
 
 def test_log_paths_visible_to_the_unit_are_accepted() -> None:

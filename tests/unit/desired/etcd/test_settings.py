@@ -8,15 +8,19 @@ from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.inventory.setting_checks import relations
 
-LINES = [str(versions.newest(line)) for line in versions.minor_versions()]
+NEWEST_RELEASES = [str(versions.newest(line)) for line in versions.minor_versions()]
 
 
-def errors(wish: dict[str, object], version: str) -> list[str]:
-    return [one.text for one in settings.check(wish, versions.parse_known(version)) if not one.warning]
+def errors(desired: dict[str, object], version: str) -> list[str]:
+    return [
+        mistake.text
+        for mistake in settings.check(desired, versions.parse_known(version))
+        if not mistake.warning
+    ]
 
 
 @pytest.mark.parametrize(
-    ("wish", "version", "said"),
+    ("desired", "version", "message"),
     [
         ({"enable-v2": True}, "3.6.14", "`enable-v2` was removed in etcd 3.6; remove it"),
         ({"debug": True}, "3.5.33", "`debug` was removed in etcd 3.5; use `log-level` instead"),
@@ -72,13 +76,13 @@ def errors(wish: dict[str, object], version: str) -> list[str]:
     ],
 )
 def test_settings_invalid_for_the_release_are_refused(
-    wish: dict[str, object], version: str, said: str
+    desired: dict[str, object], version: str, message: str
 ) -> None:
-    assert any(said in text for text in errors(wish, version)), errors(wish, version)
+    assert any(message in text for text in errors(desired, version)), errors(desired, version)
 
 
 @pytest.mark.parametrize(
-    ("wish", "version"),
+    ("desired", "version"),
     [
         ({"enable-v2": False}, "3.5.33"),
         ({"debug": True}, "3.4.45"),
@@ -94,27 +98,27 @@ def test_settings_invalid_for_the_release_are_refused(
         ({"max-learners": 2}, "3.6.99"),
     ],
 )
-def test_settings_valid_for_the_release_are_accepted(wish: dict[str, object], version: str) -> None:
-    assert errors(wish, version) == []
+def test_settings_valid_for_the_release_are_accepted(desired: dict[str, object], version: str) -> None:
+    assert errors(desired, version) == []
 
 
 @pytest.mark.parametrize("flag", sorted(OWNED))
 def test_managed_flags_are_refused_with_the_alternative(flag: str) -> None:
     assert flag in settings.flags()
     assert OWNED[flag].startswith(("use ", "remove it", "list the members", "write the member"))
-    for version in LINES:
+    for version in NEWEST_RELEASES:
         assert f"`{flag}` is managed by etcdctl-remote; {OWNED[flag]}" in errors({flag: "x"}, version)
 
 
-@pytest.mark.parametrize("version", LINES)
+@pytest.mark.parametrize("version", NEWEST_RELEASES)
 def test_our_defaults_are_known_to_each_release(version: str) -> None:
-    wish: dict[str, object] = dict(settings.defaults(versions.parse_known(version)))
-    assert settings.check(wish, versions.parse_known(version)) == []
+    desired: dict[str, object] = dict(settings.defaults(versions.parse_known(version)))
+    assert settings.check(desired, versions.parse_known(version)) == []
     assert relations(settings.resolve(versions.parse_known(version))) == []
 
 
 def test_corruption_checks_are_spelled_for_each_release() -> None:
-    spelled = {version: settings.resolve(versions.parse_known(version)) for version in LINES}
+    spelled = {version: settings.resolve(versions.parse_known(version)) for version in NEWEST_RELEASES}
     gates = "CompactHashCheck=true,InitialCorruptCheck=true"
     assert spelled["3.6.18"]["feature-gates"] == gates
     assert spelled["3.6.18"] == spelled["3.7.5"]
@@ -127,17 +131,21 @@ def test_corruption_checks_are_spelled_for_each_release() -> None:
 
 def test_an_old_spelling_replaces_our_new_one() -> None:
     """etcd refuses to start with both a feature gate and its old flag, so only the operator's spelling is passed."""
-    got = settings.resolve(versions.parse_known("3.6.14"), {"experimental-initial-corrupt-check": False})
-    assert got["experimental-initial-corrupt-check"] == "false"
-    assert got["feature-gates"] == "CompactHashCheck=true"
+    resolved = settings.resolve(versions.parse_known("3.6.14"), {"experimental-initial-corrupt-check": False})
+    assert resolved["experimental-initial-corrupt-check"] == "false"
+    assert resolved["feature-gates"] == "CompactHashCheck=true"
 
 
 def test_a_later_layer_replaces_the_other_spelling() -> None:
     version = versions.parse_known("3.6.14")
-    got = settings.resolve(version, {"experimental-corrupt-check-time": "1m"}, {"corrupt-check-time": "2m"})
-    assert (got.get("experimental-corrupt-check-time"), got["corrupt-check-time"]) == (None, "2m")
-    got = settings.resolve(version, {"corrupt-check-time": "1m"}, {"experimental-corrupt-check-time": "2m"})
-    assert (got.get("corrupt-check-time"), got["experimental-corrupt-check-time"]) == (None, "2m")
+    resolved = settings.resolve(
+        version, {"experimental-corrupt-check-time": "1m"}, {"corrupt-check-time": "2m"}
+    )
+    assert (resolved.get("experimental-corrupt-check-time"), resolved["corrupt-check-time"]) == (None, "2m")
+    resolved = settings.resolve(
+        version, {"corrupt-check-time": "1m"}, {"experimental-corrupt-check-time": "2m"}
+    )
+    assert (resolved.get("corrupt-check-time"), resolved["experimental-corrupt-check-time"]) == (None, "2m")
 
 
 @pytest.mark.parametrize(
@@ -164,7 +172,7 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
     ],
 )
 def test_conflicting_settings_are_reported(merged: dict[str, str], flag: str | None) -> None:
-    assert [one.flag for one in relations(merged)] == ([flag] if flag else [])
+    assert [mistake.flag for mistake in relations(merged)] == ([flag] if flag else [])
 
 
 def test_values_become_what_the_command_line_takes() -> None:

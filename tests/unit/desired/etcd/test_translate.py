@@ -18,7 +18,7 @@ VALUES = {
 }  # fmt: skip
 
 
-def value(flag: settings.Flag) -> object:
+def sample_value(flag: settings.Flag) -> object:
     if flag.name == "auth-token":
         return "simple"
     return flag.choices[0] if flag.choices else VALUES.get(flag.kind, "a")
@@ -29,26 +29,26 @@ def test_every_flag_is_translated_or_refused_between_release_lines(start: Versio
     for flag in settings.flags().values():
         if flag.name in OWNED or flag.kind == "gates" or not flag.known_to(start):
             continue
-        written = {flag.name: value(flag)}
+        written = {flag.name: sample_value(flag)}
         if settings.check(written, end):
             assert not flag.known_to(end)
             continue
-        found = settings.translated(written, end)
-        assert all(settings.flags()[name].known_to(end) for name in found)
-        assert (found == written) is flag.known_to(end)
-        if settings.GATES in found:
-            assert found[settings.GATES] == {flag.gate: "true"}
+        translated = settings.translated(written, end)
+        assert all(settings.flags()[name].known_to(end) for name in translated)
+        assert (translated == written) is flag.known_to(end)
+        if settings.GATES in translated:
+            assert translated[settings.GATES] == {flag.gate: "true"}
         else:
-            assert list(found.values()) == [value(flag)]
+            assert list(translated.values()) == [sample_value(flag)]
 
 
 def test_every_renamed_flag_is_accepted_by_the_newest_release() -> None:
     renamed = [flag for flag in settings.flags().values() if flag.becomes or flag.gate]
-    refused = {flag.name for flag in renamed if settings.check({flag.name: value(flag)}, NEWEST[-1])}
+    refused = {flag.name for flag in renamed if settings.check({flag.name: sample_value(flag)}, NEWEST[-1])}
     assert refused == {"debug", "log-package-levels"}
 
 
-def test_null_under_an_old_name_takes_our_default_back() -> None:
+def test_null_under_an_old_name_cancels_our_default() -> None:
     written = {
         "experimental-initial-corrupt-check": None,
         "experimental-txn-mode-write-with-shared-buffer": None,

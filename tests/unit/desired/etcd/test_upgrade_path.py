@@ -20,7 +20,7 @@ PATCHES = {"3.4": (0, 23, 45), "3.5": (0, 16, 31, 32, 33), "3.6": (0, 10, 11, 14
 SAMPLE = [Version(3, int(line[2:]), patch) for line, patches in PATCHES.items() for patch in patches]
 
 
-def index(version: Version) -> int:
+def minor_index(version: Version) -> int:
     return versions.minor_versions().index(version.line)
 
 
@@ -28,9 +28,9 @@ def hops(start: Version, stops: tuple[Version, ...]) -> list[tuple[Version, Vers
     return list(zip((start, *stops), stops, strict=False))
 
 
-def lawful(old: Version, new: Version) -> bool:
+def is_allowed_hop(old: Version, new: Version) -> bool:
     """Whether etcd's upgrade guides allow this hop."""
-    if new <= old or index(new) - index(old) > 1:
+    if new <= old or minor_index(new) - minor_index(old) > 1:
         return False
     floors = {"3.6": Version(3, 5, 32), "3.7": Version(3, 6, 11)}
     return old.line == new.line or old >= floors.get(new.line, old)
@@ -46,9 +46,9 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
         stops = upgrade_path.find_upgrade_path({"n1": start, "n2": start}, target)
         assert (stops == ()) is (start == target)
         assert not stops or stops[-1] == target
-        assert all(lawful(*hop) for hop in hops(start, stops))
+        assert all(is_allowed_hop(*hop) for hop in hops(start, stops))
         assert all(stop == versions.newest(stop.line) for stop in stops[:-1])
-        needed = index(target) - index(start)
+        needed = minor_index(target) - minor_index(start)
         floor = upgrade_path.FLOORS.get(start.line)
         extra = bool(floor and start.line != target.line and start < Version.parse(floor[0]))
         assert len(stops) == (needed + extra if needed else int(start != target))
@@ -59,8 +59,8 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
         if not low < high:
             continue
         running = {"n1": low, "n2": high, "n3": high}
-        torn = index(high) - index(low) > 1
-        if target < high or torn or (low.line != high.line and not lawful(low, high)):
+        too_far_apart = minor_index(high) - minor_index(low) > 1
+        if target < high or too_far_apart or (low.line != high.line and not is_allowed_hop(low, high)):
             with pytest.raises(Refused):
                 upgrade_path.find_upgrade_path(running, target)
             continue
@@ -68,17 +68,21 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
         assert stops[-1] == target
         for start in (low, high):
             assert all(stop >= start for stop in stops)
-            assert all(lawful(*hop) for hop in hops(start, stops) if hop[0] != hop[1]), (low, high, stops)
+            assert all(is_allowed_hop(*hop) for hop in hops(start, stops) if hop[0] != hop[1]), (
+                low,
+                high,
+                stops,
+            )
 
 
 def test_each_intermediate_version_has_a_reason() -> None:
     running = {"n1": Version(3, 5, 30)}
-    way = upgrade_path.intermediates(running, upgrade_path.find_upgrade_path(running, Version(3, 7, 5)))
-    assert [str(stop) for stop in way] == ["3.5.37", "3.6.18"]
-    assert way[Version(3, 5, 37)].startswith(
+    reasons = upgrade_path.intermediates(running, upgrade_path.find_upgrade_path(running, Version(3, 7, 5)))
+    assert [str(stop) for stop in reasons] == ["3.5.37", "3.6.18"]
+    assert reasons[Version(3, 5, 37)].startswith(
         "every member must run 3.5.32 or newer before the next minor version: older patches"
     )
-    assert way[Version(3, 6, 18)] == "etcd upgrades one minor version at a time"
+    assert reasons[Version(3, 6, 18)] == "etcd upgrades one minor version at a time"
 
 
 def test_path_from_debian_releases_uses_the_newest_patch_of_each_line() -> None:
@@ -113,7 +117,7 @@ def test_invalid_downgrade_target_is_a_usage_error(text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("running", "line", "said"),
+    ("running", "line", "expected"),
     [
         ("3.7.5 3.7.5", "3.6", True),
         ("3.7.5 3.6.18", "3.6", True),
@@ -125,13 +129,13 @@ def test_invalid_downgrade_target_is_a_usage_error(text: str) -> None:
     ],
 )
 def test_downgrade_goes_one_line_at_a_time_and_never_to_3_4(
-    running: str, line: str, said: bool | str
+    running: str, line: str, expected: bool | str
 ) -> None:
     nodes = {f"n{i}": Version.parse(text) for i, text in enumerate(running.split())}
-    if isinstance(said, bool):
-        assert upgrade_path.check_downgrade(nodes, versions.newest(line)) is said
+    if isinstance(expected, bool):
+        assert upgrade_path.check_downgrade(nodes, versions.newest(line)) is expected
         return
-    with pytest.raises(Refused, match=said):
+    with pytest.raises(Refused, match=expected):
         upgrade_path.check_downgrade(nodes, versions.newest(line))
 
 

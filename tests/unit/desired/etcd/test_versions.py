@@ -21,7 +21,7 @@ def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         ("3.8.0", r"etcd 3\.8 is not known; expected one of 3\.4"),
         ("2.3.8", r"etcd 2\.3 is not known"),
@@ -30,9 +30,9 @@ def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
         ("3.6.18-rc.1", "is not a version number"),
     ],
 )
-def test_unknown_lines_and_malformed_versions_are_refused(text: str, said: str) -> None:
+def test_unknown_lines_and_malformed_versions_are_refused(text: str, message: str) -> None:
     """An unknown minor version may have dropped any flag."""
-    with pytest.raises(ValueError, match=said):
+    with pytest.raises(ValueError, match=message):
         versions.parse_known(text)
 
 

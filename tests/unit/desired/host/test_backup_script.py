@@ -22,64 +22,69 @@ from tests.unit.desired.inventories import parse_inventory
 
 CLUSTER = parse_inventory()
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
-KNOWN = (("dash",), ("bash", "--posix"), ("busybox", "sh"), ("mksh",))
-SHELLS = [shell for shell in KNOWN if shutil.which(shell[0])]
-EVERY = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
+CANDIDATE_SHELLS = (("dash",), ("bash", "--posix"), ("busybox", "sh"), ("mksh",))
+SHELLS = [shell for shell in CANDIDATE_SHELLS if shutil.which(shell[0])]
+IN_EVERY_SHELL = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
 
 
-def functions(nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max_size: int = 1 << 40) -> str:
-    """The script without its last part, which asks etcd."""
+def script_functions(
+    nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max_size: int = 1 << 40
+) -> str:
+    """Return the script without its last part, which queries etcd."""
     plan = Schedule(tuple(nodes), timedelta(hours=1), keep, days, max_size)
-    head, found, _ = schedule.files(CLUSTER, plan, "n1")[0].data.decode().partition("\nnow=$(date")
-    assert found
+    head, separator, _ = schedule.files(CLUSTER, plan, "n1")[0].data.decode().partition("\nnow=$(date")
+    assert separator
     return f"{head}\nnow={NOW.timestamp():.0f}\n"
 
 
 def sh(shell: Sequence[str], script: str) -> list[str]:
     """Run a script, and return the lines of its standard output. Standard error is not captured."""
-    done = subprocess.run([*shell, "-c", script], stdout=subprocess.PIPE, text=True, check=True)
-    return done.stdout.splitlines()
+    process = subprocess.run([*shell, "-c", script], stdout=subprocess.PIPE, text=True, check=True)
+    return process.stdout.splitlines()
 
 
 # -- whose turn it is ------------------------------------------------------------------------
 
 
 def turns(
-    shell: Sequence[str], nodes: Sequence[str], asked: Iterable[tuple[str, Collection[str], int]]
+    shell: Sequence[str], nodes: Sequence[str], cases: Iterable[tuple[str, Collection[str], int]]
 ) -> list[str]:
-    """Compute many turns in one shell. Each case has the leader, the healthy members and the number of the timer's run."""
-    calls = (f"turn '{leader}' '{' '.join(well)}' {firing}; echo ." for leader, well, firing in asked)
-    answers = "\n".join(sh(shell, functions(nodes) + "\n".join(calls))).split(".")
+    """Return the node whose turn it is for each case: (leader, healthy members, number of the timer's run)."""
+    calls = (f"turn '{leader}' '{' '.join(healthy)}' {firing}; echo ." for leader, healthy, firing in cases)
+    answers = "\n".join(sh(shell, script_functions(nodes) + "\n".join(calls))).split(".")
     return [answer.strip() for answer in answers[:-1]]
 
 
-@EVERY
+@IN_EVERY_SHELL
 @pytest.mark.parametrize("size", [1, 2, 3, 4])
 def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: int) -> None:
     nodes = [f"n{number}" for number in range(1, size + 1)]
     groups = [group for count in range(1, size + 1) for group in itertools.combinations(nodes, count)]
-    asked = [
-        (leader, well, firing) for leader in ("", *nodes) for well in groups for firing in range(4 * size)
+    cases = [
+        (leader, healthy, firing)
+        for leader in ("", *nodes)
+        for healthy in groups
+        for firing in range(4 * size)
     ]
-    found = dict(zip(asked, turns(shell, nodes, asked), strict=True))
-    assert all(whose in well for (_, well, _), whose in found.items())
-    for (leader, well, firing), whose in found.items():
-        seen = [group for group in groups if whose in group and set(group) <= set(well)]
-        assert {found[leader, group, firing] for group in seen} == {whose}
+    turn_of = dict(zip(cases, turns(shell, nodes, cases), strict=True))
+    assert all(chosen in healthy for (_, healthy, _), chosen in turn_of.items())
+    for (leader, healthy, firing), chosen in turn_of.items():
+        partial_views = [group for group in groups if chosen in group and set(group) <= set(healthy)]
+        assert {turn_of[leader, group, firing] for group in partial_views} == {chosen}
     assert turns(shell, nodes, [("n1", (), 0)]) == [""]
 
 
-@pytest.mark.parametrize(("size", "led"), [(1, 48), (2, 24), (3, 4), (4, 3)])
-def test_backups_rotate_evenly_among_followers(size: int, led: int) -> None:
+@pytest.mark.parametrize(("size", "by_leader"), [(1, 48), (2, 24), (3, 4), (4, 3)])
+def test_backups_rotate_evenly_among_followers(size: int, by_leader: int) -> None:
     nodes = [f"n{number}" for number in range(1, size + 1)]
-    found = Counter(turns(SHELLS[0], nodes, [("n1", nodes, firing) for firing in range(480, 528)]))
-    others = {name: times for name, times in found.items() if name != "n1"}
-    assert found["n1"] == led
+    counts = Counter(turns(SHELLS[0], nodes, [("n1", nodes, firing) for firing in range(480, 528)]))
+    others = {name: times for name, times in counts.items() if name != "n1"}
+    assert counts["n1"] == by_leader
     assert sorted(others) == nodes[1:]
     assert max(others.values(), default=0) - min(others.values(), default=0) <= 1
 
 
-ANSWER = """"ClusterID" : 16512874659652467634
+STATUS_OUTPUT = """"ClusterID" : 16512874659652467634
 "MemberID" : {id}
 "Revision" : 1
 "Version" : "3.6.14"
@@ -97,36 +102,37 @@ ANSWER = """"ClusterID" : 16512874659652467634
 IDS = {"n1": 17166044842257055393, "n2": 6037316537599810404, "n3": 6435166941914040736, "n4": 1}
 
 
-@EVERY
+@IN_EVERY_SHELL
 def test_only_caught_up_voters_with_a_leader_count_as_healthy(shell: Sequence[str]) -> None:
-    well: dict[str, object] = {"leader": IDS["n1"], "learner": "false", "index": 5000, "applied": 4990}
-    odd: dict[str, dict[str, object]] = {
+    healthy: dict[str, object] = {"leader": IDS["n1"], "learner": "false", "index": 5000, "applied": 4990}
+    deviations: dict[str, dict[str, object]] = {
         "n1": {},
         "n2": {"leader": 0},
         "n3": {"applied": 3000},
         "n4": {"learner": "true"},
     }
-    said = '{"level":"warn","msg":"retrying"}\n' + "".join(
-        ANSWER.format(**(well | changed), id=IDS[name]) for name, changed in odd.items()
+    response = '{"level":"warn","msg":"retrying"}\n' + "".join(
+        STATUS_OUTPUT.format(**(healthy | changed), id=IDS[name]) for name, changed in deviations.items()
     )
     members = "".join(f'"ID" : {id}\n"Name" : "{name}"\n"PeerURL" : "x"\n\n' for name, id in IDS.items())
+    functions = script_functions(tuple(IDS))
     script = (
-        f"{functions(tuple(IDS))}self={IDS['n1']}\nmembers='{members}'\nwell '{said}'\nvalue '{said}' Version"
+        f"{functions}self={IDS['n1']}\nmembers='{members}'\nwell '{response}'\nvalue '{response}' Version"
     )
     assert sh(shell, script) == ["n1", "3.6.14"]
 
 
-CARRIED_OUT = "/e touch owned #|nodes[$(touch owned)]|$(touch owned)|`touch owned`|x'; touch owned; '"
+INJECTIONS = "/e touch owned #|nodes[$(touch owned)]|$(touch owned)|`touch owned`|x'; touch owned; '"
 NONSENSE = (
     r"""|0|1|2|3|-1|010|0x1|1+1|true|"n1"|"n2"|n3|*|%s%n|-n|\033[2J|\|$(|${|"|'|9999999999999999999999999"""
 )
-VALUES = (*CARRIED_OUT.split("|"), *NONSENSE.split("|"), "\x1b[2J", "a" * 3000)
+VALUES = (*INJECTIONS.split("|"), *NONSENSE.split("|"), "\x1b[2J", "a" * 3000)
 """Hostile texts that a member may send in place of a number or a name."""
 KEYS = ("ID", "Name", "MemberID", "Leader", "IsLearner", "RaftIndex", "RaftAppliedIndex", "Errors")
 LINES = st.tuples(st.sampled_from(KEYS), st.sampled_from(VALUES)).map(lambda pair: f'"{pair[0]}" : {pair[1]}')
-ODD = st.text(st.characters(codec="utf-8", exclude_characters="\0"), max_size=40)
-SAID = st.lists(LINES | LINES | ODD, max_size=15).map(lambda lines: "\n".join(lines))
-ROUND = """self=1 members=$2
+ANY_TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0"), max_size=40)
+RESPONSES = st.lists(LINES | LINES | ANY_TEXT, max_size=15).map(lambda lines: "\n".join(lines))
+TWELVE_TURNS = """self=1 members=$2
 own='"MemberID" : 1
 "Leader" : 2
 "RaftIndex" : 9
@@ -137,31 +143,35 @@ for firing in 0 1 2 3 4 5 6 7 8 9 10 11; do turn "$leader" "$well" $firing; done
 
 
 @pytest.mark.slow
-@EVERY
+@IN_EVERY_SHELL
 @settings(
     max_examples=25,
     derandomize=True,
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture],
 )
-@given(said=SAID, members=SAID)
-@example(said="\n".join(f'"{key}" : {VALUES[0]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
-@example(said="\n".join(f'"{key}" : {VALUES[1]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
-@example(said='"RaftIndex" : 1\n' + '"RaftAppliedIndex" : 1\n' * 200, members='"ID" : 2\n"Name" : "n2"')
+@given(response=RESPONSES, members=RESPONSES)
+@example(response="\n".join(f'"{key}" : {VALUES[0]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
+@example(response="\n".join(f'"{key}" : {VALUES[1]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
+@example(response='"RaftIndex" : 1\n' + '"RaftAppliedIndex" : 1\n' * 200, members='"ID" : 2\n"Name" : "n2"')
 def test_responses_of_other_members_are_never_executed(
-    shell: Sequence[str], tmp_path: Path, said: str, members: str
+    shell: Sequence[str], tmp_path: Path, response: str, members: str
 ) -> None:
-    script = functions(("n1", "n2", "n3")) + ROUND
-    done = subprocess.run(
-        [*shell, "-c", script, "sh", said, members], cwd=tmp_path, capture_output=True, text=True, check=True
+    script = script_functions(("n1", "n2", "n3")) + TWELVE_TURNS
+    process = subprocess.run(
+        [*shell, "-c", script, "sh", response, members],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        check=True,
     )
     assert not list(tmp_path.iterdir())
-    assert done.stderr == ""
-    assert len(found := done.stdout.splitlines()) == 12
-    assert {"n1"} <= set(found) <= {"n1", "n2", "n3"}
+    assert process.stderr == ""
+    assert len(chosen := process.stdout.splitlines()) == 12
+    assert {"n1"} <= set(chosen) <= {"n1", "n2", "n3"}
 
 
-@EVERY
+@IN_EVERY_SHELL
 @pytest.mark.parametrize(
     ("text", "number", "release"),
     [
@@ -183,23 +193,25 @@ def test_responses_of_other_members_are_never_executed(
 def test_invalid_number_or_version_becomes_empty(
     shell: Sequence[str], text: str, number: bool, release: str
 ) -> None:
-    script = functions() + 'echo "[$(number "$1")][$(release "$1")]"'
-    done = subprocess.run([*shell, "-c", script, "sh", text], capture_output=True, text=True, check=True)
-    assert done.stdout == f"[{text * number}][{release}]\n"
+    script = script_functions() + 'echo "[$(number "$1")][$(release "$1")]"'
+    process = subprocess.run([*shell, "-c", script, "sh", text], capture_output=True, text=True, check=True)
+    assert process.stdout == f"[{text * number}][{release}]\n"
 
 
-@EVERY
+@IN_EVERY_SHELL
 def test_error_is_logged_as_one_short_line_without_control_characters(shell: Sequence[str]) -> None:
-    said = "first\n" + '{"level":"warn"}' + "\nError: no \x1b[2J\\033[31m\r" + "x" * 9999
-    script = functions() + 'fail "no snapshot: $(plain "$1")"'
-    done = subprocess.run([*shell, "-c", script, "sh", said], capture_output=True, text=True, check=False)
-    assert done.stderr == "no snapshot: " + r"no  [2J\033[31m ".ljust(500, "x") + "\n"
+    message = "first\n" + '{"level":"warn"}' + "\nError: no \x1b[2J\\033[31m\r" + "x" * 9999
+    script = script_functions() + 'fail "no snapshot: $(plain "$1")"'
+    process = subprocess.run(
+        [*shell, "-c", script, "sh", message], capture_output=True, text=True, check=False
+    )
+    assert process.stderr == "no snapshot: " + r"no  [2J\033[31m ".ljust(500, "x") + "\n"
 
 
 # -- what stays ------------------------------------------------------------------------------
 
 
-def backup(folder: Path, hours: float, size: int = 100, manifest: str = ".json") -> Path:
+def create_backup(folder: Path, hours: float, size: int = 100, manifest: str = ".json") -> Path:
     """Create a backup that was taken this many hours ago."""
     path = folder / f"demo-{NOW - timedelta(hours=hours):%Y%m%dT%H%M%SZ}.db"
     path.write_bytes(b"x" * size)
@@ -207,7 +219,7 @@ def backup(folder: Path, hours: float, size: int = 100, manifest: str = ".json")
     return path
 
 
-def left(folder: Path) -> set[str]:
+def file_names(folder: Path) -> set[str]:
     return {path.name for path in folder.iterdir()}
 
 
@@ -217,17 +229,17 @@ def left(folder: Path) -> set[str]:
     others=st.dictionaries(st.integers(-50, 1500), st.integers(1, 300), max_size=8),
     keep=st.integers(1, 5),
     days=st.integers(1, 60),
-    most=st.integers(50, 1500),
+    max_size=st.integers(50, 1500),
     free=st.integers(-200, 1500),
 )
 def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
-    tmp_path: Path, others: dict[int, int], keep: int, days: int, most: int, free: int
+    tmp_path: Path, others: dict[int, int], keep: int, days: int, max_size: int, free: int
 ) -> None:
     folder = tmp_path / "backups"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
-    saved = backup(folder, 0)
-    ours = {backup(folder, hours, size): (hours, size) for hours, size in others.items() if hours}
+    saved = create_backup(folder, 0)
+    ours = {create_backup(folder, hours, size): (hours, size) for hours, size in others.items() if hours}
     strangers = {
         "notes.txt",
         "other-20200101T000000Z.db",
@@ -236,22 +248,22 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     }
     for name in strangers:
         (folder / name).write_text("theirs")
-    script = functions(keep=keep, days=days, max_size=most)
+    script = script_functions(keep=keep, days=days, max_size=max_size)
     sh(SHELLS[0], f"{script}folder={folder}\nroom() {{ echo {free}; }}\nprune {saved} 120")
 
     total = 100
     kept = {saved}
-    room = min(most, free + 100 + sum(size for _, size in ours.values()) - 120)
+    room = min(max_size, free + 100 + sum(size for _, size in ours.values()) - 120)
     for path, (hours, size) in sorted(ours.items(), key=lambda each: each[1]):
         total += size
         if len(kept) < keep and total <= room and hours <= days * 24:
             kept.add(path)
-    assert left(folder) == strangers | {path.name + end for path in kept for end in ("", ".json")}
+    assert file_names(folder) == strangers | {path.name + end for path in kept for end in ("", ".json")}
 
 
-@EVERY
+@IN_EVERY_SHELL
 @pytest.mark.parametrize(
-    ("had", "present", "lost"),
+    ("keys_before", "present", "lost"),
     [
         (200, "a1 301 100", False),
         (200, "a1 301 99", True),
@@ -264,27 +276,27 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     ],
 )
 def test_a_loss_is_a_lower_revision_or_half_the_keys_or_a_count_on_one_side_only(
-    shell, tmp_path, had, present, lost
+    shell, tmp_path, keys_before, present, lost
 ):
-    counted = f'{{"revision": 300, "keys": {had}}}' if had else "null"
+    counted = f'{{"revision": 300, "keys": {keys_before}}}' if keys_before else "null"
     (tmp_path / "db.json").write_text(f' "cluster_id": "a1",\n "counted": {counted},\n')
-    script = f"{functions()}folder={tmp_path}\nneed=0\nroom() {{ echo 0; }}\n"
+    script = f"{script_functions()}folder={tmp_path}\nneed=0\nroom() {{ echo 0; }}\n"
     script += f"if lost_since {tmp_path}/db {present}; then echo True; else echo False; fi"
     assert sh(shell, script) == [str(lost)]
 
 
 @pytest.mark.parametrize(("days", "stays"), [(30, True), (31, False)])
 def test_the_last_backup_before_a_loss_outlives_every_limit_for_30_days(tmp_path, days, stays):
-    newest = backup(tmp_path, 0)
-    full = backup(tmp_path, 1000)
+    newest = create_backup(tmp_path, 0)
+    full = create_backup(tmp_path, 1000)
     mark = Path(f"{full}.keep")
     mark.touch()
     os.utime(mark, (0, (NOW - timedelta(days=days)).timestamp()))
-    sh(SHELLS[0], f"{functions(keep=1, days=1, max_size=1)}folder={tmp_path}\nprune {newest} 120")
+    sh(SHELLS[0], f"{script_functions(keep=1, days=1, max_size=1)}folder={tmp_path}\nprune {newest} 120")
     assert (full.exists(), mark.exists()) == (stays, stays)
 
 
-FIRING = """#!/bin/sh
+FAKE_ETCDCTL = """#!/bin/sh
 # etcdctl.sh: a cluster that n{leader} leads, whose member here is n1; it saves nothing
 case $* in
   *status*) cat <<'END'
@@ -296,22 +308,22 @@ esac
 """
 
 
-@EVERY
+@IN_EVERY_SHELL
 @pytest.mark.parametrize(
-    ("leader", "said"), [(1, "it is the turn of n2"), (2, "no snapshot: it is asked")], ids=["n2", "n1"]
+    ("leader", "message"), [(1, "it is the turn of n2"), (2, "no snapshot: it is asked")], ids=["n2", "n1"]
 )
 def test_every_timer_run_prunes_old_and_oversized_backups(
-    shell: Sequence[str], tmp_path: Path, leader: int, said: str
+    shell: Sequence[str], tmp_path: Path, leader: int, message: str
 ) -> None:
     folder = tmp_path / "backups"
     bin = tmp_path / "bin"
     folder.mkdir()
     bin.mkdir()
-    newest, *_ = (backup(folder, hours, 20000) for hours in (1, 2, 2000))
+    newest, *_ = (create_backup(folder, hours, 20000) for hours in (1, 2, 2000))
     status = "".join(
-        ANSWER.format(id=id, leader=leader, learner="false", index=9, applied=9) for id in (1, 2)
+        STATUS_OUTPUT.format(id=id, leader=leader, learner="false", index=9, applied=9) for id in (1, 2)
     )
-    (bin / "etcdctl.sh").write_text(FIRING.format(leader=leader, status=status))
+    (bin / "etcdctl.sh").write_text(FAKE_ETCDCTL.format(leader=leader, status=status))
     (bin / "etcdctl.sh").chmod(0o755)
     df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"
     script = schedule.files(CLUSTER, Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[0].data.decode()
@@ -319,9 +331,9 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
         assert place in script
         script = script.replace(place, f"{place.partition('=')[0]}={there}")
     script = script.replace("now=$(date +%s)", f"now={NOW.timestamp():.0f}")
-    done = subprocess.run([*shell, "-c", f"{df}\n{script}"], capture_output=True, text=True, check=False)
-    assert said in done.stdout + done.stderr
-    assert {name for name in left(folder) if name.endswith(".db")} == {newest.name}
+    process = subprocess.run([*shell, "-c", f"{df}\n{script}"], capture_output=True, text=True, check=False)
+    assert message in process.stdout + process.stderr
+    assert {name for name in file_names(folder) if name.endswith(".db")} == {newest.name}
 
 
 @pytest.mark.parametrize(
@@ -341,11 +353,11 @@ def test_backup_of_a_killed_run_is_completed_or_removed(
     for end in files:
         (tmp_path / f"{name}{end}").write_text("{}")
     (tmp_path / "theirs.db.part").write_text("")
-    sh(SHELLS[0], f"{functions()}folder={tmp_path}\ntidy")
-    assert left(tmp_path) == {"theirs.db.part"} | ({name, f"{name}.json"} if whole else set())
+    sh(SHELLS[0], f"{script_functions()}folder={tmp_path}\ntidy")
+    assert file_names(tmp_path) == {"theirs.db.part"} | ({name, f"{name}.json"} if whole else set())
 
 
-@EVERY
+@IN_EVERY_SHELL
 def test_snapshot_is_valid_only_with_a_matching_trailing_checksum(
     shell: Sequence[str], tmp_path: Path
 ) -> None:
@@ -353,8 +365,8 @@ def test_snapshot_is_valid_only_with_a_matching_trailing_checksum(
     good = pages + hashlib.sha256(pages).digest()
     flipped = bytes([good[0] ^ 1]) + good[1:]
     odd = pages[:-1] + hashlib.sha256(pages[:-1]).digest()
-    found = []
+    verdicts = []
     for content in (good, flipped, good[:-512], good[:-1], b"", odd):
         (tmp_path / "db").write_bytes(content)
-        found += sh(shell, f"{functions()}if sound {tmp_path}/db; then echo yes; else echo no; fi")
-    assert found == ["yes", *["no"] * 5]
+        verdicts += sh(shell, f"{script_functions()}if sound {tmp_path}/db; then echo yes; else echo no; fi")
+    assert verdicts == ["yes", *["no"] * 5]

@@ -1,4 +1,4 @@
-"""What lands on a host, and what makes a running etcd restart."""
+"""The files that a host gets, and which changes restart a running etcd."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ def spec(cluster: ClusterSpec | None = None, files: Pki | None = None, **changed
     )
 
 
-def file(found: HostSpec, path: str) -> FileSpec:
-    return {one.path: one for one in found.files}[path]
+def file(desired: HostSpec, path: str) -> FileSpec:
+    return {entry.path: entry for entry in desired.files}[path]
 
 
 def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
-    found = spec(parse_inventory(extra="paths: {wal: /wal}\n"), member="{}")
-    assert [(d.path, oct(d.mode), d.owner, d.group) for d in found.dirs] == [
+    desired = spec(parse_inventory(extra="paths: {wal: /wal}\n"), member="{}")
+    assert [(d.path, oct(d.mode), d.owner, d.group) for d in desired.dirs] == [
         ("/opt/etcd", "0o755", "root", "root"),
         ("/etc/etcd", "0o750", "root", "etcd"),
         ("/etc/etcd/pki", "0o750", "root", "etcd"),
@@ -45,7 +45,7 @@ def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
         ("/var/lib/etcd", "0o700", "etcd", "etcd"),
         ("/wal", "0o700", "etcd", "etcd"),
     ]
-    modes = {f.path.rpartition("/")[2]: (oct(f.mode), f.owner, f.group) for f in found.files}
+    modes = {f.path.rpartition("/")[2]: (oct(f.mode), f.owner, f.group) for f in desired.files}
     assert modes == {
         "etcd.service": ("0o644", "root", "root"),
         "etcdctl.env": ("0o640", "root", "etcd"),
@@ -57,53 +57,53 @@ def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
 
 
 def test_keys_stay_secret() -> None:
-    found = spec()
-    assert {f.path.rpartition("/")[2] for f in found.files if f.secret} == {
+    desired = spec()
+    assert {f.path.rpartition("/")[2] for f in desired.files if f.secret} == {
         "server.key",
         "peer.key",
         "etcdctl.key",
     }
-    assert "key server.key" not in repr(found)
+    assert "key server.key" not in repr(desired)
 
 
 def test_generation_name_depends_only_on_the_certificate_files() -> None:
     assert generation(fake_pki()) == generation(dict(reversed(list(fake_pki().items()))))
     assert generation(fake_pki()) != generation(fake_pki(peer_key=b"other"))
     assert len(generation(fake_pki())) == 16
-    link = {one.path: one.target for one in spec().links}["/etc/etcd/pki/current"]
+    link = {entry.path: entry.target for entry in spec().links}["/etc/etcd/pki/current"]
     assert link == generation(fake_pki())
 
 
 def test_programs_are_links_into_the_release() -> None:
     """A rollback then only changes a symlink. 3.4 has no etcdutl."""
-    links = {one.path: one.target for one in spec().links}
+    links = {entry.path: entry.target for entry in spec().links}
     assert links["/usr/local/bin/etcdutl"] == "/opt/etcd/v3.6.14/etcdutl"
-    old = {one.path for one in spec(parse_inventory(version="3.4.45")).links}
+    old = {entry.path for entry in spec(parse_inventory(version="3.4.45")).links}
     assert "/usr/local/bin/etcdctl" in old
     assert "/usr/local/bin/etcdutl" not in old
 
 
 def test_no_bin_directory_changes_its_mode() -> None:
     for place in ("/usr/local/bin", "/opt/bin", "/srv/bin"):
-        made = spec(parse_inventory(extra=f"paths: {{bin: {place}}}\n"))
-        assert place not in {d.path for d in made.dirs}
-        assert f"{place}/etcd" in {link.path for link in made.links}
+        desired = spec(parse_inventory(extra=f"paths: {{bin: {place}}}\n"))
+        assert place not in {d.path for d in desired.dirs}
+        assert f"{place}/etcd" in {link.path for link in desired.links}
 
 
 def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> None:
-    born = spec(member="{}")
-    lived = spec(member="{}", state="existing")
-    assert file(born, "/etc/etcd/identity").data == b"{}"
-    assert "/etc/etcd/member" not in {link.path for link in born.links}
-    assert {link.path: link.target for link in lived.links}["/etc/etcd/member"] == "identity"
+    new = spec(member="{}")
+    existing = spec(member="{}", state="existing")
+    assert file(new, "/etc/etcd/identity").data == b"{}"
+    assert "/etc/etcd/member" not in {link.path for link in new.links}
+    assert {link.path: link.target for link in existing.links}["/etc/etcd/member"] == "identity"
     assert "/etc/etcd/identity" not in {f.path for f in spec().files}
 
 
 def test_paths_and_user_are_followed_everywhere() -> None:
     where = "paths: {bin: /b/bin, config: /b/conf, data: /b/data, wal: /b/wal}\nuser: kv\n"
-    found = spec(parse_inventory(extra=where), member="{}")
-    text = "".join(f.data.decode() for f in found.files)
-    everything = text + repr(found.dirs) + repr(found.links)
+    desired = spec(parse_inventory(extra=where), member="{}")
+    text = "".join(f.data.decode() for f in desired.files)
+    everything = text + repr(desired.dirs) + repr(desired.links)
     for default in ("/usr/local/bin", "/etc/etcd/", "/var/lib/etcd"):
         assert default not in everything
     assert "User=kv\nGroup=kv\n" in text
@@ -115,10 +115,10 @@ def test_same_inventory_gives_the_same_host_spec() -> None:
 
 
 def test_the_unit_carries_the_digest() -> None:
-    """So the environment of a running process shows which configuration it was started with."""
-    found = spec()
-    assert f"\nEnvironment=ETCDCTL_REMOTE_DIGEST={found.digest}\n" in file(found, UNIT).data.decode()
-    assert len(found.digest) == 64
+    """The environment of a running process then shows which configuration it was started with."""
+    desired = spec()
+    assert f"\nEnvironment=ETCDCTL_REMOTE_DIGEST={desired.digest}\n" in file(desired, UNIT).data.decode()
+    assert len(desired.digest) == 64
 
 
 @pytest.mark.parametrize(
@@ -177,13 +177,13 @@ def test_ssh_settings_and_node_order_do_not_change_the_restart_digest() -> None:
     extra = "ssh: {user: ops, port: 2222}\nrelease: {url: 'https://mirror/etcd'}\npki: {leaf_days: 30}\n"
     assert spec(parse_inventory(extra=extra)).digest == spec().digest
     cluster = parse_inventory()
-    turned = replace(cluster, nodes=tuple(reversed(cluster.nodes)))
-    same = host_spec(turned, turned.node("n1"), Membership("t", "new", fake_pki()), Platform())
+    reordered = replace(cluster, nodes=tuple(reversed(cluster.nodes)))
+    same = host_spec(reordered, reordered.node("n1"), Membership("t", "new", fake_pki()), Platform())
     assert same == spec()
 
 
 def test_another_node_changes_only_bootstrap_settings() -> None:
-    """A scale-out rewrites the unit of the others, and restarts none of them."""
+    """Adding a node rewrites the units of the other nodes, and restarts none of them."""
     cluster = parse_inventory()
     grown = replace(
         cluster, nodes=(*cluster.nodes, replace(cluster.nodes[0], name="n4", address="10.0.0.14"))

@@ -14,7 +14,7 @@ PEERS = ("http://127.0.0.1:12380", "http://127.0.0.1:22380", "http://127.0.0.1:3
 def test_computed_ids_match_a_real_bootstrap() -> None:
     """Read from the log of etcd 3.6.14 started with these URLs and the token `demo-token`."""
     members = [member_id([peer], "demo-token") for peer in PEERS]
-    assert [f"{one:x}" for one in members] == [
+    assert [f"{member:x}" for member in members] == [
         "adf4b328fabeeffb",
         "9585aa660f3acb0b",
         "4ef3ca7870335375",

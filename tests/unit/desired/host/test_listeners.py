@@ -11,7 +11,7 @@ from etcdctl_remote.observed.host.unit_state import UnitState
 from tests.unit.desired.inventories import parse_inventory
 
 
-def member(extra):
+def cluster_and_flags(extra):
     cluster = parse_inventory(f'cluster: one\nversion: "3.6.14"\nnodes: {{n1: 10.0.0.1}}\n{extra}\n')
     return cluster, flags(cluster, cluster.nodes[0], Membership("token", "existing", {}))
 
@@ -26,20 +26,20 @@ def member(extra):
     ],
 )
 def test_each_mode_has_its_urls_and_is_read_back_from_the_process(clients, served, advertised):
-    cluster, given = member(
+    cluster, member_flags = cluster_and_flags(
         f"tls: {{clients: {clients}, peers: off}}\nlisten: {{client: [0.0.0.0, 'http://[::1]:4001']}}"
     )
-    urls = given["listen-client-urls"].split(",")
+    urls = member_flags["listen-client-urls"].split(",")
     assert urls.pop(1) == "http://[::1]:4001"
     assert urls == [f"{scheme}://0.0.0.0:2379" for scheme in served]
-    assert given["advertise-client-urls"] == f"{advertised}://10.0.0.1:2379"
-    assert ("cert-file" in given, "peer-cert-file" in given) == (clients != "off", False)
-    process = UnitState(flags=tuple(f"--{name}={value}" for name, value in given.items()))
+    assert member_flags["advertise-client-urls"] == f"{advertised}://10.0.0.1:2379"
+    assert ("cert-file" in member_flags, "peer-cert-file" in member_flags) == (clients != "off", False)
+    process = UnitState(flags=tuple(f"--{name}={value}" for name, value in member_flags.items()))
     assert process.tls == cluster.tls == TlsSpec(clients, "off")
 
 
 @pytest.mark.parametrize(
-    ("extra", "said"),
+    ("extra", "message"),
     [
         ("listen: {client: [127.0.0.1]}", "the first entry is"),
         ("listen: {client: [address, example.org]}", "not something to listen on"),
@@ -50,6 +50,6 @@ def test_each_mode_has_its_urls_and_is_read_back_from_the_process(clients, serve
         ("release: {form: distribution}", "`from`"),
     ],
 )
-def test_a_mistake_is_explained(extra, said):
-    with pytest.raises(UsageError, match=said):
-        member(extra)
+def test_a_mistake_is_explained(extra, message):
+    with pytest.raises(UsageError, match=message):
+        cluster_and_flags(extra)

@@ -80,8 +80,8 @@ def test_systemd_understands_the_unit(case: str, selinux: bool, tmp_path: Path) 
     )
     path = tmp_path / "etcd.service"
     path.write_text(text, "utf-8")
-    done = subprocess.run([program, "verify", str(path)], capture_output=True, text=True, timeout=PATIENCE)
-    assert (done.returncode, done.stderr) == (0, "")
+    process = subprocess.run([program, "verify", str(path)], capture_output=True, text=True, timeout=PATIENCE)
+    assert (process.returncode, process.stderr) == (0, "")
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -102,8 +102,8 @@ def test_unit_has_one_flag_per_line_sorted(case: str) -> None:
 def test_no_variable_clashes_with_a_flag() -> None:
     """etcd refuses to start when a setting is given as flag and as ETCD_ variable."""
     for cluster in CASES.values():
-        found = [line for line in unit(cluster).splitlines() if line.startswith("Environment=ETCD_")]
-        assert found == []
+        variables = [line for line in unit(cluster).splitlines() if line.startswith("Environment=ETCD_")]
+        assert variables == []
 
 
 def test_only_etcd_3_4_on_arm64_needs_a_variable() -> None:
@@ -144,8 +144,8 @@ def test_systemd_guard_fails_only_with_a_marker_and_no_data(present: tuple[str, 
         for line in unit(CASES["plain"]).splitlines()
         if line.startswith("AssertPath")
     ]
-    done = subprocess.run([program, "condition", *lines], capture_output=True, text=True, timeout=PATIENCE)
-    assert done.returncode == (1 if present == ("marker",) else 0), done.stderr
+    process = subprocess.run([program, "condition", *lines], capture_output=True, text=True, timeout=PATIENCE)
+    assert process.returncode == (1 if present == ("marker",) else 0), process.stderr
 
 
 @pytest.mark.parametrize(("marked", "has_log"), [(False, False), (True, False), (True, True)])
@@ -159,23 +159,23 @@ def test_under_selinux_only_a_command_follows_the_link_to_the_log(marked, has_lo
     text = unit(CASES["plain"], systemd=252, selinux=True)
     assert "\nAssert" not in re.sub(r"(?s)\n\[X-Guard\]\n.*?\n\[", "\n[", text)
     (command,) = re.findall(r"^ExecStartPre=\+(.*\.wal.*)", text, re.M)
-    here = command.replace("/etc/etcd", str(tmp_path)).replace("/var/lib/etcd/member", str(tmp_path))
-    done = subprocess.run(shlex.split(here.replace("systemctl", "echo")), capture_output=True)
-    assert (done.returncode, done.stdout) == (
-        (0, b"") if has_log or not marked else (1, b"stop --no-block --job-mode=ignore-dependencies %n\n")
-    )
+    local_command = command.replace("/etc/etcd", str(tmp_path)).replace("/var/lib/etcd/member", str(tmp_path))
+    process = subprocess.run(shlex.split(local_command.replace("systemctl", "echo")), capture_output=True)
+    stop = b"stop --no-block --job-mode=ignore-dependencies %n\n"
+    assert (process.returncode, process.stdout) == ((0, b"") if has_log or not marked else (1, stop))
 
 
 def test_unit_for_selinux_keeps_the_digest_and_the_lines_that_released_versions_read():
-    read = "^(?:Assert|Environment=ETCDCTL_REMOTE_DIGEST=).*"
+    pattern = "^(?:Assert|Environment=ETCDCTL_REMOTE_DIGEST=).*"
     usual, confined = (
-        re.findall(read, unit(CASES["wal and metrics"], selinux=selinux), re.M) for selinux in (False, True)
+        re.findall(pattern, unit(CASES["wal and metrics"], selinux=selinux), re.M)
+        for selinux in (False, True)
     )
     assert (len(confined), confined) == (3, usual)
 
 
-def test_proxies_are_taken_out_in_both_spellings() -> None:
-    """Peer traffic would go through them."""
+def test_proxy_variables_are_unset_in_upper_and_lower_case() -> None:
+    """Peer traffic would otherwise go through the proxy."""
     line = next(line for line in unit(CASES["plain"]).splitlines() if line.startswith("UnsetEnvironment="))
     assert {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "no_proxy", "ALL_PROXY"} <= set(line[17:].split())
 
@@ -249,17 +249,17 @@ def wrapper(tmp_path: Path) -> Path:
     return script
 
 
-def call(script: Path, *args: str) -> list[str]:
-    done = subprocess.run([script, *args], capture_output=True, text=True, timeout=PATIENCE, check=True)
-    return done.stdout.splitlines()
+def run_wrapper(script: Path, *args: str) -> list[str]:
+    process = subprocess.run([script, *args], capture_output=True, text=True, timeout=PATIENCE, check=True)
+    return process.stdout.splitlines()
 
 
 def test_wrapper_sets_endpoint_and_certificates_and_passes_arguments(wrapper: Path) -> None:
-    found = call(wrapper, "put", "a key", "--", "--endpoints=x")
-    assert "ETCDCTL_ENDPOINTS=https://10.0.0.11:2379" in found
-    assert f"ETCDCTL_KEY={wrapper.parents[1]}/conf/pki/current/etcdctl.key" in found
-    assert not any(line.startswith("ETCDCTL_API") for line in found)
-    assert found[-4:] == ["<put>", "<a key>", "<-->", "<--endpoints=x>"]
+    output = run_wrapper(wrapper, "put", "a key", "--", "--endpoints=x")
+    assert "ETCDCTL_ENDPOINTS=https://10.0.0.11:2379" in output
+    assert f"ETCDCTL_KEY={wrapper.parents[1]}/conf/pki/current/etcdctl.key" in output
+    assert not any(line.startswith("ETCDCTL_API") for line in output)
+    assert output[-4:] == ["<put>", "<a key>", "<-->", "<--endpoints=x>"]
 
 
 def test_the_wrapper_ignores_the_hosts_proxy(wrapper: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -267,15 +267,15 @@ def test_the_wrapper_ignores_the_hosts_proxy(wrapper: Path, monkeypatch: pytest.
     for name in ("https_proxy", "HTTPS_PROXY", "http_proxy", "ALL_PROXY"):
         monkeypatch.setenv(name, "http://127.0.0.1:9")
     wrapper.with_name("etcdctl").write_text("#!/bin/sh\nenv\n", "utf-8")
-    assert [line for line in call(wrapper) if "127.0.0.1:9" in line] == []
+    assert [line for line in run_wrapper(wrapper) if "127.0.0.1:9" in line] == []
 
 
 @pytest.mark.parametrize("flag", ["cacert", "cert", "dial-timeout", "endpoints", "key"])
 @pytest.mark.parametrize("spelled", ["--{}=x", "--{} x"])
 def test_wrapper_omits_the_variable_of_a_flag_that_was_typed(wrapper: Path, flag: str, spelled: str) -> None:
     """etcdctl fails if a setting is given both as a flag and as a variable."""
-    found = call(wrapper, *spelled.format(flag).split(), "get", "k")
-    names = {line.partition("=")[0] for line in found if line.startswith("ETCDCTL_")}
+    output = run_wrapper(wrapper, *spelled.format(flag).split(), "get", "k")
+    names = {line.partition("=")[0] for line in output if line.startswith("ETCDCTL_")}
     assert len(names) == 4
     assert f"ETCDCTL_{flag.upper().replace('-', '_')}" not in names
 
@@ -287,6 +287,6 @@ def test_wrapper_without_permission_suggests_sudo_or_the_etcd_group(wrapper: Pat
             folder.chmod(0o755)
     (wrapper.parents[1] / "conf").chmod(0o700)
     command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", str(wrapper), "get", "k"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
-    assert done.returncode == 1
-    assert "use sudo, or join the group etcd" in done.stderr
+    process = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
+    assert process.returncode == 1
+    assert "use sudo, or join the group etcd" in process.stderr

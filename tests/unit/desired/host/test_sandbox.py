@@ -33,14 +33,14 @@ def test_default_options_block_var_tmp_and_home_directories() -> None:
         ("/home/kv", "ProtectHome"),
         ("/root/kv", "ProtectHome"),
     ):
-        found = sandbox.restriction(path, service.resolve({}), writes=True)
-        assert found
-        assert found.option == option
+        restriction = sandbox.restriction(path, service.resolve({}), writes=True)
+        assert restriction
+        assert restriction.option == option
     assert sandbox.restriction("/var/lib/etcd", service.resolve({}), writes=True) is None
 
 
 @pytest.mark.parametrize(
-    ("extra", "said"),
+    ("extra", "message"),
     [
         (
             "paths: {data: /var/tmp/etcd}",
@@ -57,12 +57,12 @@ def test_default_options_block_var_tmp_and_home_directories() -> None:
         ),
     ],
 )
-def test_inventory_that_hides_etcd_directories_gives_a_warning(extra: str, said: str) -> None:
-    assert any(said in line for line in parse_inventory(extra=f"{extra}\n").warnings)
+def test_inventory_that_hides_etcd_directories_gives_a_warning(extra: str, message: str) -> None:
+    assert any(message in line for line in parse_inventory(extra=f"{extra}\n").warnings)
 
 
 @pytest.mark.parametrize(
-    ("extra", "said"),
+    ("extra", "message"),
     [
         (
             "settings: {log-outputs: /var/tmp/log/x}",
@@ -74,10 +74,10 @@ def test_inventory_that_hides_etcd_directories_gives_a_warning(extra: str, said:
         ),
     ],
 )
-def test_unusable_path_is_a_usage_error(extra: str, said: str) -> None:
+def test_unusable_path_is_a_usage_error(extra: str, message: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse_inventory(extra=f"{extra}\n")
-    assert said in caught.value.message
+    assert message in caught.value.message
 
 
 def test_path_opened_by_a_service_option_is_accepted() -> None:

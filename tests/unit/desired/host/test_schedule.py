@@ -53,7 +53,7 @@ def test_schedule_is_read_back_from_the_installed_script() -> None:
     assert schedule.read("#!/bin/sh\necho somebody else's\n") is None
 
 
-FORMER = """#!/bin/sh
+OLD_SCRIPT = """#!/bin/sh
 cluster=demo
 folder=/var/backups/etcd-demo
 bin=/usr/local/bin
@@ -64,11 +64,11 @@ every=3600 keep=5 days=30 max_size=10737418240
 
 
 def test_schedule_is_read_from_the_script_of_an_older_release() -> None:
-    assert schedule.read(FORMER) == Schedule(("n1", "n2", "n3"), HOUR, 5)
+    assert schedule.read(OLD_SCRIPT) == Schedule(("n1", "n2", "n3"), HOUR, 5)
 
 
 @pytest.mark.parametrize(
-    ("was", "said"),
+    ("original", "tampered"),
     [
         ("n1 n2", "n1 $(reboot)"),
         ("every=3600", "every=3601"),
@@ -79,16 +79,16 @@ def test_schedule_is_read_from_the_script_of_an_older_release() -> None:
         ("max_size=1", f"max_size={'1' * 5000}"),
     ],
 )
-def test_tampered_script_gives_no_schedule(was: str, said: str) -> None:
-    assert was in FORMER
-    assert schedule.read(FORMER.replace(was, said)) is None
+def test_tampered_script_gives_no_schedule(original: str, tampered: str) -> None:
+    assert original in OLD_SCRIPT
+    assert schedule.read(OLD_SCRIPT.replace(original, tampered)) is None
 
 
 def test_backup_service_uses_the_etcd_sandbox_and_cannot_see_the_data() -> None:
-    walled = parse_inventory(
+    cluster = parse_inventory(
         extra="paths: {data: /srv/data, wal: /srv/wal}\nservice: {ProtectHome: null, Nice: -5}\n"
     )
-    text = schedule.files(walled, Schedule(("n1",)), "n1")[1].data.decode()
+    text = schedule.files(cluster, Schedule(("n1",)), "n1")[1].data.decode()
     lines = text.splitlines()
     assert {"ProtectSystem=strict", "NoNewPrivileges=true", "CapabilityBoundingSet="} <= set(lines)
     assert {"InaccessiblePaths=-/srv/data", "InaccessiblePaths=-/srv/wal"} <= set(lines)

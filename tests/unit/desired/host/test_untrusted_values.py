@@ -25,7 +25,7 @@ from tests.unit.desired import systemd
 from tests.unit.desired.inventories import fake_pki, parse_inventory
 
 CLUSTER = parse_inventory()
-SHOWN = untrusted_input.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not in text)
+UTF8_TEXT = untrusted_input.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not in text)
 """Untrusted texts that can be encoded as UTF-8."""
 
 
@@ -45,7 +45,7 @@ def keys(text: str) -> list[tuple[str, str]]:
 
 
 @untrusted_input.few_examples
-@given(SHOWN)
+@given(UTF8_TEXT)
 def test_a_setting_stays_one_argument(text: str) -> None:
     allowed = not settings.check({"log-rotation-config-json": text}, CLUSTER.version)
     nodes = tuple(
@@ -55,32 +55,32 @@ def test_a_setting_stays_one_argument(text: str) -> None:
         with pytest.raises(ValueError, match="control character"):
             unit(replace(CLUSTER, nodes=nodes))
         return
-    found = unit(replace(CLUSTER, nodes=nodes))
-    assert keys(found) == keys(unit(CLUSTER))
-    (command,) = (value for _, key, value in systemd.lines(found) if key == "ExecStart")
+    rendered = unit(replace(CLUSTER, nodes=nodes))
+    assert keys(rendered) == keys(unit(CLUSTER))
+    (command,) = (value for _, key, value in systemd.lines(rendered) if key == "ExecStart")
     assert f"--log-rotation-config-json={text}" in systemd.arguments(command)
 
 
 @untrusted_input.few_examples
-@given(SHOWN)
+@given(UTF8_TEXT)
 def test_a_list_of_members_stays_one_argument(text: str) -> None:
     joining = Membership("token-1", "existing", fake_pki(), initial_cluster=f"{text}=https://10.0.0.1:2380")
-    found, why = untrusted_input.result_or_refusal(lambda: unit(CLUSTER, joining), ValueError)
-    if found is None:
-        assert "control character" in why
+    rendered, refusal = untrusted_input.result_or_refusal(lambda: unit(CLUSTER, joining), ValueError)
+    if rendered is None:
+        assert "control character" in refusal
         return
-    assert keys(found) == keys(unit(CLUSTER))
-    (command,) = (value for _, key, value in systemd.lines(found) if key == "ExecStart")
+    assert keys(rendered) == keys(unit(CLUSTER))
+    (command,) = (value for _, key, value in systemd.lines(rendered) if key == "ExecStart")
     assert f"--initial-cluster={joining.initial_cluster}" in systemd.arguments(command)
 
 
 @untrusted_input.few_examples
 @given(
     st.sampled_from(["Environment", "ReadWritePaths", "UnsetEnvironment", "Nice", "MemoryMax"]),
-    SHOWN.filter(str.strip),
+    UTF8_TEXT.filter(str.strip),
 )
 def test_an_option_of_the_unit_stays_one_line(key: str, text: str) -> None:
-    if any(not found.warning for found in service.check({key: text})):
+    if any(not mistake.warning for mistake in service.check({key: text})):
         return
     plain, cluster = (replace(CLUSTER, service=service.resolve({key: value})) for value in ("x", text))
     assert keys(unit(cluster)) == keys(unit(plain))
@@ -89,12 +89,12 @@ def test_an_option_of_the_unit_stays_one_line(key: str, text: str) -> None:
 @pytest.mark.parametrize("text", ["A=b\\", "A=b\\\\\\"])
 def test_service_option_ending_in_a_backslash_is_refused(text: str) -> None:
     """systemd joins a line that ends in a backslash with the one after it."""
-    (found,) = service.check({"Environment": text})
-    assert "ends in a backslash" in found.text
+    (mistake,) = service.check({"Environment": text})
+    assert "ends in a backslash" in mistake.text
     assert service.check({"Environment": "A=b\\\\"}) == []
 
 
-PLAIN: tuple[Callable[[str], str], ...] = (
+VALUE_CHECKS: tuple[Callable[[str], str], ...] = (
     value_checks.check_name,
     value_checks.check_address,
     value_checks.check_advertised,
@@ -106,14 +106,14 @@ PLAIN: tuple[Callable[[str], str], ...] = (
 """The checks of all other interpolated values: in units, scripts, the environment and the timer."""
 
 
-@pytest.mark.parametrize("check", PLAIN, ids=lambda check: check.__name__)
+@pytest.mark.parametrize("check", VALUE_CHECKS, ids=lambda check: check.__name__)
 @untrusted_input.few_examples
-@given(SHOWN)
+@given(UTF8_TEXT)
 def test_other_accepted_values_need_no_shell_or_systemd_quoting(
     check: Callable[[str], str], text: str
 ) -> None:
-    found = untrusted_input.parse_or_none(check, text)
-    assert found is None or (shlex.quote(found) == found and "%" not in found)
+    accepted = untrusted_input.parse_or_none(check, text)
+    assert accepted is None or (shlex.quote(accepted) == accepted and "%" not in accepted)
 
 
 @untrusted_input.few_examples
@@ -130,8 +130,8 @@ def test_rendering_refuses_control_characters(text: str, end: str) -> None:
 
 def test_wrapper_and_environment_file_are_valid_shell() -> None:
     for text in (render.etcdctl_sh(CLUSTER), render.etcdctl_env(CLUSTER, CLUSTER.nodes[0])):
-        done = subprocess.run(["sh", "-n"], input=text.encode(), capture_output=True, check=False)
-        assert (done.returncode, done.stderr) == (0, b"")
+        process = subprocess.run(["sh", "-n"], input=text.encode(), capture_output=True, check=False)
+        assert (process.returncode, process.stderr) == (0, b"")
 
 
 @untrusted_input.few_examples
@@ -140,12 +140,12 @@ def test_wrapper_and_environment_file_are_valid_shell() -> None:
     | untrusted_input.TEXT
 )
 def test_arbitrary_marker_text_is_refused_or_decodes_to_safe_values(text: str) -> None:
-    found = untrusted_input.parse_or_none(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
-    if found:
-        assert all(shlex.quote(word) == word for word in untrusted_input.texts_in(found))
-        assert int(found.cluster_id, 16) < 1 << 64
-        assert Identity.decode(found.encode()) == found
-        assert json.loads(found.encode())["name"] == found.name
+    identity = untrusted_input.parse_or_none(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
+    if identity:
+        assert all(shlex.quote(word) == word for word in untrusted_input.texts_in(identity))
+        assert int(identity.cluster_id, 16) < 1 << 64
+        assert Identity.decode(identity.encode()) == identity
+        assert json.loads(identity.encode())["name"] == identity.name
 
 
 @pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])

@@ -52,22 +52,22 @@ def in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
 
 
-def converted(text: str, name: str = "hosts") -> ClusterSpec:
+def convert_inventory(text: str, name: str = "hosts") -> ClusterSpec:
     """Run the `init` command that the error about this file advises, and read the inventory that it writes."""
     Path(name).write_text(text)
     with pytest.raises(UsageError, match="is an Ansible inventory") as caught:
         reader.load(Path(name))
     assert "not shown" not in caught.value.hint
     words = shlex.split(caught.value.hint.split("`")[3])
-    done = run(*words, folder=Path.cwd())
-    assert done.returncode == 0, done.stderr
+    process = run(*words, folder=Path.cwd())
+    assert process.returncode == 0, process.stderr
     assert Path(name).read_text() == text
     return reader.load(Path(words[-1]))
 
 
 @pytest.mark.parametrize(("text", "name"), [(KUBESPRAY_INI, "hosts.ini"), (KUBESPRAY_YAML, "inventory.yaml")])
 def test_the_etcd_group_is_converted_with_its_logins(text: str, name: str) -> None:
-    nodes = converted(text, name).nodes
+    nodes = convert_inventory(text, name).nodes
     assert [(node.name, node.address, node.host, node.ssh.port) for node in nodes] == [
         ("etcd1", "10.0.0.1", "203.0.113.1", None),
         ("node2", "10.0.0.2", "10.0.0.2", 2222),
@@ -87,7 +87,7 @@ def test_the_etcd_group_is_converted_with_its_logins(text: str, name: str) -> No
     ],
 )
 def test_hosts_are_found_in_any_layout(text: str, nodes: dict[str, str]) -> None:
-    assert {node.name: node.advertised for node in converted(text).nodes} == nodes
+    assert {node.name: node.advertised for node in convert_inventory(text).nodes} == nodes
 
 
 @pytest.mark.parametrize(
@@ -108,16 +108,16 @@ def test_other_files_are_not_called_ansible(text: str) -> None:
         ("status", "attach --cluster etcd"),
     ],
 )
-def test_the_command_is_that_of_the_task_which_was_typed(typed: str, printed: str) -> None:
+def test_advised_command_depends_on_the_typed_task(typed: str, printed: str) -> None:
     Path("hosts.yaml").write_text(KUBESPRAY_YAML)
-    done = run(*typed.split(), "-i", "hosts.yaml", folder=Path.cwd())
+    process = run(*typed.split(), "-i", "hosts.yaml", folder=Path.cwd())
     login = "--user ops --key '~/my keys/id'"
     hosts = "--host 203.0.113.1 --host 10.0.0.2:2222"
-    assert done.returncode == 2
-    assert done.stderr.split("`")[1] == f"{printed} {login} {hosts} --inventory inventory.yaml"
+    assert process.returncode == 2
+    assert process.stderr.split("`")[1] == f"{printed} {login} {hosts} --inventory inventory.yaml"
 
 
-def test_init_is_given_only_its_own_command() -> None:
+def test_error_of_init_advises_only_init() -> None:
     Path("hosts.ini").write_text(KUBESPRAY_INI)
     _, command, _ = run("init", "-i", "hosts.ini", folder=Path.cwd()).stderr.split("`")
     assert command.startswith("init --cluster etcd --node etcd1=10.0.0.1")

@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory.backup_locations import (
 
 
 @pytest.mark.parametrize(
-    ("text", "found"),
+    ("text", "expected"),
     [
         ("sftp://nas/srv/etcd", StoreAddress("sftp", "nas", "/srv/etcd")),
         ("sftp://ops@nas.example:2222/~/a%20b", StoreAddress("sftp", "nas.example", "/~/a b", "ops", 2222)),
@@ -28,8 +28,8 @@ from etcdctl_remote.desired.inventory.backup_locations import (
         ),
     ],
 )
-def test_backup_url_is_parsed_into_its_parts(text: str, found: StoreAddress) -> None:
-    assert parse(text) == found
+def test_backup_url_is_parsed_into_its_parts(text: str, expected: StoreAddress) -> None:
+    assert parse(text) == expected
     assert check_location(text) == text
 
 
@@ -39,7 +39,7 @@ def test_a_folder_is_left_as_it_is(text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         (
             "ftp://h/x",
@@ -60,8 +60,8 @@ def test_a_folder_is_left_as_it_is(text: str) -> None:
         ("s3://b/x?endpoint=minio", "the endpoint 'minio' is not a valid URL; expected https://host"),
     ],
 )
-def test_invalid_backup_url_is_refused(text: str, said: str) -> None:
-    with pytest.raises(ValueError, match=said):
+def test_invalid_backup_url_is_refused(text: str, message: str) -> None:
+    with pytest.raises(ValueError, match=message):
         check_location(text)
 
 

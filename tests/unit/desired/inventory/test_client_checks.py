@@ -11,7 +11,7 @@ from tests.unit.desired.inventories import parse_inventory
 
 
 @pytest.mark.parametrize(
-    ("lines", "said"),
+    ("lines", "message"),
     [
         ("auth: true\nclients: {app: {}}", "only the keys under its `prefix`"),
         ("auth: true\nsettings: {auth-token: simple}", "remove `auth-token`"),
@@ -31,21 +31,21 @@ from tests.unit.desired.inventories import parse_inventory
         ("clients: {app: {kind: patrony}}", "patroni"),
     ],
 )
-def test_what_could_not_work_is_refused(lines, said):
+def test_unworkable_client_or_auth_settings_are_refused(lines, message):
     with pytest.raises(Problem) as caught:
         parse_inventory(extra=f"{lines}\n")
-    assert said in str(caught.value)
+    assert message in str(caught.value)
 
 
-def files(kind, login=None):
+def files_of_client(kind, login=None):
     cluster = parse_inventory(extra=f"clients: {{app: {{kind: {kind}, hosts: [db1], group: app}}}}\n")
-    own = ClientSecrets(b"ca", b"certificate", Secret(b"key"), login)
-    return client_files(cluster, cluster.clients[0], own, {"n1": "https://10.0.0.1:2379"})
+    secrets = ClientSecrets(b"ca", b"certificate", Secret(b"key"), login)
+    return client_files(cluster, cluster.clients[0], secrets, {"n1": "https://10.0.0.1:2379"})
 
 
 @pytest.mark.parametrize("kind", ["grpc", "gateway", "patroni", "apiserver", "prometheus"])
 def test_only_the_clients_group_reads_a_file_with_its_key_or_password(kind):
-    for file in files(kind, Login("app", Secret(b"a-password"))).files:
+    for file in files_of_client(kind, Login("app", Secret(b"a-password"))).files:
         secret = file.data == b"key" or b"a-password" in file.data
         assert (file.mode, file.owner, file.group) == (
             (0o640, "root", "app") if secret else (0o644, "root", "root")
@@ -53,5 +53,7 @@ def test_only_the_clients_group_reads_a_file_with_its_key_or_password(kind):
 
 
 def test_a_new_password_is_a_new_set_of_files():
-    names = [files("patroni", Login("app", Secret(password))).name for password in (b"a", b"a", b"b")]
+    names = [
+        files_of_client("patroni", Login("app", Secret(password))).name for password in (b"a", b"a", b"b")
+    ]
     assert names[0] == names[1] != names[2]

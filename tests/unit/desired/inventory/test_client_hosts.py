@@ -24,7 +24,7 @@ HOSTS = {
 }
 
 
-def inventory(folder, node, clients):
+def write_inventory(folder, node, clients):
     first = '"fd00::1"' if "fd00" in node else "10.0.0.1"
     path = folder / "inventory.yaml"
     path.write_text(
@@ -41,7 +41,7 @@ def logins(path):
 @pytest.mark.parametrize("hosts", HOSTS.values(), ids=HOSTS)
 @pytest.mark.parametrize("node", NODES.values(), ids=NODES)
 def test_a_client_keeps_the_address_and_the_login_of_a_dropped_node(tmp_path, node, hosts):
-    path = inventory(tmp_path, node, f"  pg:\n    hosts:{hosts}\n  other: {{hosts: [app1]}}")
+    path = write_inventory(tmp_path, node, f"  pg:\n    hosts:{hosts}\n  other: {{hosts: [app1]}}")
     before = logins(path)
     assert editing.drop_node(path, "n2")
     assert logins(path) == before
@@ -49,13 +49,13 @@ def test_a_client_keeps_the_address_and_the_login_of_a_dropped_node(tmp_path, no
 
 
 def test_clients_may_share_their_hosts_through_an_alias(tmp_path):
-    path = inventory(tmp_path, "10.0.0.2", "  pg: {hosts: &db [n1, n2]}\n  app: {hosts: *db}")
+    path = write_inventory(tmp_path, "10.0.0.2", "  pg: {hosts: &db [n1, n2]}\n  app: {hosts: *db}")
     editing.drop_node(path, "n2")
     assert path.read_text().endswith("  pg: {hosts: &db [n1, {n2: 10.0.0.2}]}\n  app: {hosts: *db}\n")
 
 
 def test_hosts_that_cannot_be_edited_refuse_the_removal_and_say_what_to_write(tmp_path):
-    path = inventory(tmp_path, "10.0.0.2", "  pg: {hosts: [&n n2, n1]}\n  app: {hosts: [*n]}")
+    path = write_inventory(tmp_path, "10.0.0.2", "  pg: {hosts: [&n n2, n1]}\n  app: {hosts: [*n]}")
     with pytest.raises(Refused, match="must edit the inventory") as refusal:
         editing.refuse_uneditable(editing.drop_node, path, "n2")
     assert "`{n2: 10.0.0.2}` in `clients.pg.hosts`" in refusal.value.hint

@@ -17,14 +17,14 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.errors import Failed, UsageError
 
 EXAMPLE = Path(__file__).parents[4] / "inventory.yaml"
-TAG = re.compile(r"#c\d+")
+COMMENT_TAG = re.compile(r"#c\d+")
 
 Edit = Callable[[Path], bool]
 
 
 @pytest.fixture
-def file(tmp_path: Path) -> Callable[[str], Path]:
-    """Write an inventory of these nodes."""
+def write_inventory(tmp_path: Path) -> Callable[[str], Path]:
+    """Return a function that writes an inventory with the given `nodes` section."""
 
     def write(nodes: str) -> Path:
         path = tmp_path / "inventory.yaml"
@@ -35,7 +35,7 @@ def file(tmp_path: Path) -> Callable[[str], Path]:
 
 
 def addresses(cluster: ClusterSpec) -> dict[str, str | None]:
-    """Name to address, in the order of the file."""
+    """Map each node's name to its address, in the order of the file."""
     return {node.name: node.address for node in cluster.nodes}
 
 
@@ -89,11 +89,11 @@ def layouts(draw: st.DrawFn) -> tuple[str, list[str]]:
 
 @pytest.fixture(scope="module")
 def scratch(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """One file that every example writes anew."""
+    """Return the path of a file that each Hypothesis example overwrites."""
     return tmp_path_factory.mktemp("editing") / "inventory.yaml"
 
 
-def edited(path: Path, text: str, edit: Edit) -> tuple[ClusterSpec, ClusterSpec, str]:
+def apply_edit(path: Path, text: str, edit: Edit) -> tuple[ClusterSpec, ClusterSpec, str]:
     """Apply an edit, and return the cluster before it, the cluster after it, and the new text."""
     path.write_bytes(text.encode())
     before = reader.load(path)
@@ -108,19 +108,22 @@ def test_drop_node_removes_only_the_lines_of_that_node(
 ) -> None:
     text, names = layout
     gone = data.draw(st.sampled_from(names))
-    before, after, now = edited(scratch, text, lambda path: editing.drop_node(path, gone))
+    before, after, new_text = apply_edit(scratch, text, lambda path: editing.drop_node(path, gone))
     assert after.nodes == tuple(node for node in before.nodes if node.name != gone)
-    whole = "nodes: {n1" in text or "}" in text.splitlines()[-1]
-    old = TAG.findall(text)
-    assert [tag for tag in old if tag in TAG.findall(now)] == TAG.findall(now)
-    if not whole:
-        own = re.compile(rf"\b{gone}\b")
-        lost = [line for line in text.splitlines() if line and line not in now.splitlines()]
-        assert any(own.search(line) for line in lost)
-        kept = [
-            line for line in text.splitlines() if re.match(r" {2}['\"]?n\d", line) and not own.search(line)
+    shares_lines = "nodes: {n1" in text or "}" in text.splitlines()[-1]
+    old_tags = COMMENT_TAG.findall(text)
+    assert [tag for tag in old_tags if tag in COMMENT_TAG.findall(new_text)] == COMMENT_TAG.findall(new_text)
+    if not shares_lines:
+        mentions_node = re.compile(rf"\b{gone}\b")
+        lost = [line for line in text.splitlines() if line and line not in new_text.splitlines()]
+        assert any(mentions_node.search(line) for line in lost)
+        other_nodes = [
+            line
+            for line in text.splitlines()
+            if re.match(r" {2}['\"]?n\d", line) and not mentions_node.search(line)
         ]
-        assert all(line.rstrip(",}") in now for line in (line.partition("#")[0].rstrip() for line in kept))
+        without_comments = [line.partition("#")[0].rstrip() for line in other_nodes]
+        assert all(line.rstrip(",}") in new_text for line in without_comments)
 
 
 @pytest.mark.slow
@@ -130,11 +133,15 @@ def test_set_address_changes_exactly_one_line(
 ) -> None:
     text, names = layout
     name = data.draw(st.sampled_from(names))
-    before, after, now = edited(scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9"))
+    before, after, new_text = apply_edit(
+        scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9")
+    )
     assert addresses(after) == addresses(before) | {name: "10.9.9.9"}
-    assert TAG.findall(now) == TAG.findall(text)
-    assert len(now.splitlines()) == len(text.splitlines())
-    changed = [pair for pair in zip(text.splitlines(), now.splitlines(), strict=True) if len(set(pair)) > 1]
+    assert COMMENT_TAG.findall(new_text) == COMMENT_TAG.findall(text)
+    assert len(new_text.splitlines()) == len(text.splitlines())
+    changed = [
+        pair for pair in zip(text.splitlines(), new_text.splitlines(), strict=True) if len(set(pair)) > 1
+    ]
     assert len(changed) == 1
 
 
@@ -145,17 +152,21 @@ def test_set_address_can_keep_the_old_address_as_a_name(
 ) -> None:
     text, names = layout
     name = data.draw(st.sampled_from(names))
-    kept = data.draw(st.sampled_from([["10.0.0.1"], ["db.example", "fd00::7"]]))
-    before, after, now = edited(scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9", kept))
+    extra_names = data.draw(st.sampled_from([["10.0.0.1"], ["db.example", "fd00::7"]]))
+    before, after, new_text = apply_edit(
+        scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9", extra_names)
+    )
     assert addresses(after) == addresses(before) | {name: "10.9.9.9"}
     assert {node.name: list(node.names) for node in after.nodes} == {
-        node.name: kept if node.name == name else list(node.names) for node in before.nodes
+        node.name: extra_names if node.name == name else list(node.names) for node in before.nodes
     }
-    assert TAG.findall(now) == TAG.findall(text)
+    assert COMMENT_TAG.findall(new_text) == COMMENT_TAG.findall(text)
     old = addresses(before)[name]
-    _, back, again = edited(scratch, now, lambda path: editing.set_address(path, name, old or "10.0.0.9", []))
-    assert not back.node(name).names
-    assert set(TAG.findall(again)) <= set(TAG.findall(text))
+    _, restored, restored_text = apply_edit(
+        scratch, new_text, lambda path: editing.set_address(path, name, old or "10.0.0.9", [])
+    )
+    assert not restored.node(name).names
+    assert set(COMMENT_TAG.findall(restored_text)) <= set(COMMENT_TAG.findall(text))
 
 
 @pytest.mark.parametrize(
@@ -174,9 +185,9 @@ def test_set_address_can_keep_the_old_address_as_a_name(
     ],
 )
 def test_names_are_written_on_one_line_after_the_address(
-    file: Callable[[str], Path], before: str, after: str
+    write_inventory: Callable[[str], Path], before: str, after: str
 ) -> None:
-    path = file(f"nodes:\n  {before}")
+    path = write_inventory(f"nodes:\n  {before}")
     head = path.read_text().removesuffix(before)
     assert editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"])
     assert path.read_text() == head + after
@@ -199,9 +210,11 @@ def test_line_of_finds_the_line_of_a_node(
 @given(layouts())
 def test_set_version_keeps_the_quotes(scratch: Path, layout: tuple[str, list[str]]) -> None:
     text, _ = layout
-    before, after, now = edited(scratch, text, lambda path: editing.set_version(path, Version(3, 7, 1)))
+    before, after, new_text = apply_edit(
+        scratch, text, lambda path: editing.set_version(path, Version(3, 7, 1))
+    )
     assert (str(after.version), addresses(after)) == ("3.7.1", addresses(before))
-    assert now == re.sub(r"(version: ['\"]?)v?3[.]6[.]14", r"\g<1>3.7.1", text)
+    assert new_text == re.sub(r"(version: ['\"]?)v?3[.]6[.]14", r"\g<1>3.7.1", text)
 
 
 def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: Path) -> None:
@@ -216,16 +229,18 @@ def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: P
     assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.18"', 'version: "3.6.13"')
 
 
-def test_comments_on_lines_of_their_own_stay(file: Callable[[str], Path]) -> None:
-    """It would be a guess which node they belong to."""
-    path = file("nodes:\n  n1: 10.0.0.1\n  # n2: a slow disk\n  n2: 10.0.0.2  # rack B\n    # host: slow\n")
+def test_comments_on_lines_of_their_own_stay(write_inventory: Callable[[str], Path]) -> None:
+    """The editor cannot know which node such a comment belongs to."""
+    path = write_inventory(
+        "nodes:\n  n1: 10.0.0.1\n  # n2: a slow disk\n  n2: 10.0.0.2  # rack B\n    # host: slow\n"
+    )
     text = path.read_text()
     assert editing.drop_node(path, "n2")
     assert path.read_text() == text.replace("  n2: 10.0.0.2  # rack B\n", "")
 
 
-def test_edit_that_changes_nothing_does_not_rewrite_the_file(file: Callable[[str], Path]) -> None:
-    path = file("nodes:\n  n1: 10.0.0.1\n  n2: {address: 10.0.0.2}\n")
+def test_edit_that_changes_nothing_does_not_rewrite_the_file(write_inventory: Callable[[str], Path]) -> None:
+    path = write_inventory("nodes:\n  n1: 10.0.0.1\n  n2: {address: 10.0.0.2}\n")
     inode = path.stat().st_ino
     assert not editing.set_version(path, Version(3, 6, 14))
     assert not editing.drop_node(path, "n9")
@@ -233,8 +248,12 @@ def test_edit_that_changes_nothing_does_not_rewrite_the_file(file: Callable[[str
     assert path.stat().st_ino == inode
 
 
-def test_trial_edit_writes_nothing_and_reports_uneditable_lines(file: Callable[[str], Path]) -> None:
-    path = file("nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n")
+def test_trial_edit_writes_nothing_and_reports_uneditable_lines(
+    write_inventory: Callable[[str], Path],
+) -> None:
+    path = write_inventory(
+        "nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n"
+    )
     inode = path.stat().st_ino
     assert editing.drop_node(path, "n2", trial=True)
     assert editing.set_address(path, "n1", "10.0.0.7", trial=True)
@@ -245,7 +264,7 @@ def test_trial_edit_writes_nothing_and_reports_uneditable_lines(file: Callable[[
     assert path.stat().st_ino == inode
 
 
-UNCLEAR: list[tuple[str, Edit, int, str]] = [
+UNEDITABLE: list[tuple[str, Edit, int, str]] = [
     ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.drop_node(path, "n1"), 4, "not be a valid inventory"),
     (
         "nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n",
@@ -280,11 +299,11 @@ UNCLEAR: list[tuple[str, Edit, int, str]] = [
 ]
 
 
-@pytest.mark.parametrize(("nodes", "edit", "line", "why"), UNCLEAR)
+@pytest.mark.parametrize(("nodes", "edit", "line", "why"), UNEDITABLE)
 def test_uneditable_line_is_named_and_the_file_is_unchanged(
-    file: Callable[[str], Path], nodes: str, edit: Edit, line: int, why: str
+    write_inventory: Callable[[str], Path], nodes: str, edit: Edit, line: int, why: str
 ) -> None:
-    path = file(nodes)
+    path = write_inventory(nodes)
     text = path.read_text()
     with pytest.raises(Failed) as caught:
         edit(path)
@@ -292,11 +311,11 @@ def test_uneditable_line_is_named_and_the_file_is_unchanged(
     assert why in caught.value.message
     assert f"edit line {line} (`" in caught.value.hint
     assert path.read_text() == text
-    assert [one.name for one in path.parent.iterdir()] == ["inventory.yaml"]
+    assert [entry.name for entry in path.parent.iterdir()] == ["inventory.yaml"]
 
 
-def test_set_version_fails_when_the_release_lacks_a_setting(file: Callable[[str], Path]) -> None:
-    path = file("nodes:\n  n1: 10.0.0.1\n")
+def test_set_version_fails_when_the_release_lacks_a_setting(write_inventory: Callable[[str], Path]) -> None:
+    path = write_inventory("nodes:\n  n1: 10.0.0.1\n")
     path.write_text(path.read_text().replace("3.6.14", "3.5.33") + "settings: {enable-v2: true}\n")
     with pytest.raises(Failed, match="enable-v2"):
         editing.set_version(path, Version(3, 6, 14))
@@ -304,8 +323,10 @@ def test_set_version_fails_when_the_release_lacks_a_setting(file: Callable[[str]
 
 
 @pytest.mark.parametrize("trial", [True, False])
-def test_a_version_that_cannot_be_changed_safely_is_left(file: Callable[[str], Path], trial: bool) -> None:
-    path = file("nodes:\n  n1: 10.0.0.1\n")
+def test_a_version_that_cannot_be_changed_safely_is_left(
+    write_inventory: Callable[[str], Path], trial: bool
+) -> None:
+    path = write_inventory("nodes:\n  n1: 10.0.0.1\n")
     text = path.read_text().replace("3.6.14", ">-\n  3.6.14")
     path.write_text(text)
     with pytest.raises(Failed, match=rf"{path}:2: cannot edit this line"):
@@ -313,13 +334,13 @@ def test_a_version_that_cannot_be_changed_safely_is_left(file: Callable[[str], P
     assert path.read_text() == text
 
 
-def test_editing_an_invalid_inventory_is_a_usage_error(file: Callable[[str], Path]) -> None:
+def test_editing_an_invalid_inventory_is_a_usage_error(write_inventory: Callable[[str], Path]) -> None:
     with pytest.raises(UsageError):
-        editing.drop_node(file("nodes: 3\n"), "n1")
+        editing.drop_node(write_inventory("nodes: 3\n"), "n1")
 
 
-def test_mode_owner_and_link_stay(file: Callable[[str], Path], tmp_path: Path) -> None:
-    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+def test_mode_owner_and_link_stay(write_inventory: Callable[[str], Path], tmp_path: Path) -> None:
+    path = write_inventory("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     path.chmod(0o640)
     owner = (1234, 1234) if os.geteuid() == 0 else (path.stat().st_uid, path.stat().st_gid)
     os.chown(path, *owner)
@@ -327,16 +348,16 @@ def test_mode_owner_and_link_stay(file: Callable[[str], Path], tmp_path: Path) -
     link.symlink_to("inventory.yaml")
     assert editing.drop_node(link, "n1")
     assert link.is_symlink()
-    now = path.stat()
-    assert (now.st_mode & 0o777, now.st_uid, now.st_gid) == (0o640, *owner)
+    stat = path.stat()
+    assert (stat.st_mode & 0o777, stat.st_uid, stat.st_gid) == (0o640, *owner)
     assert "n1" not in path.read_text()
 
 
 def test_edit_succeeds_when_the_owner_cannot_be_preserved(
-    file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
+    write_inventory: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only root can change a file's owner, but anybody who can write to the folder may replace the file."""
-    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+    path = write_inventory("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     path.chmod(0o640)
 
     def denied(*_: int) -> None:
@@ -349,26 +370,26 @@ def test_edit_succeeds_when_the_owner_cannot_be_preserved(
 
 
 def test_a_trial_fails_in_a_folder_that_cannot_be_written_to(
-    file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
+    write_inventory: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The new text is written beside the file, and then renamed."""
-    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+    path = write_inventory("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     monkeypatch.setattr(os, "access", lambda path, mode: False)  # root may write everywhere
     with pytest.raises(Failed, match="is not writable"):
         editing.drop_node(path, "n1", trial=True)
 
 
 def test_concurrent_change_to_the_file_is_not_overwritten(
-    file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
+    write_inventory: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+    path = write_inventory("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     parse = reader.parse
 
     def saved_meanwhile(text: str, where: Path) -> ClusterSpec:
-        found = parse(text, where)
+        cluster = parse(text, where)
         if "n1" not in text:
             path.write_text("# mine\n" + text)
-        return found
+        return cluster
 
     monkeypatch.setattr(reader, "parse", saved_meanwhile)
     with pytest.raises(Failed, match="another process is changing the file"):
@@ -393,5 +414,5 @@ def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, 
     assert editing.set_address(path, "n2", "10.0.0.9")
     assert editing.drop_node(path, "n1")
     assert editing.set_version(path, Version(3, 7, 1))
-    wanted = 'cluster: demo\nversion: "3.7.1" # für alle\nnodes:\n  n2: 10.0.0.9 # Keller\n'
-    assert path.read_bytes() == mark + wanted.replace("\n", newline).encode(encoding)
+    expected = 'cluster: demo\nversion: "3.7.1" # für alle\nnodes:\n  n2: 10.0.0.9 # Keller\n'
+    assert path.read_bytes() == mark + expected.replace("\n", newline).encode(encoding)

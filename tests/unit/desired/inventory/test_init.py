@@ -1,4 +1,4 @@
-"""A first inventory that works, an example that is complete, a schema for editors."""
+"""`init` writes a valid inventory and a JSON schema, and the example inventory shows every key."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def test_the_example_loads() -> None:
     assert reader.load(EXAMPLE).warnings == ()
 
 
-def _instead() -> str:
+def _example_with_alternatives() -> str:
     """Return the example with its commented-out alternatives enabled."""
     return re.sub(r"^#( +[a-z_]+:)", r"\1", EXAMPLE.read_text("utf-8"), flags=re.M)
 
@@ -33,44 +33,45 @@ def _instead() -> str:
     ],
 )
 def test_commented_alternatives_of_the_example_load(without: str) -> None:
-    text = re.sub(without, "", _instead().replace("protect: age", "protect: passphrase"), flags=re.M)
+    text = re.sub(
+        without, "", _example_with_alternatives().replace("protect: age", "protect: passphrase"), flags=re.M
+    )
     assert reader.parse(text, EXAMPLE).warnings == ()
 
 
-def _every_key(model: Any, where: str = "") -> list[str]:
-    found = []
+def _schema_keys(model: Any, where: str = "") -> list[str]:
+    keys = []
     for name, field in model.model_fields.items():
-        found.append(f"{where}{field.alias or name}")
+        keys.append(f"{where}{field.alias or name}")
         inner = reader._submodel(field.annotation)
         if inner:
-            found += _every_key(inner, f"{where}{name}.")
-    return found
+            keys += _schema_keys(inner, f"{where}{name}.")
+    return keys
 
 
-def _written(tree: Any, where: str = "") -> set[str]:
+def _keys_in(tree: Any, where: str = "") -> set[str]:
     if not isinstance(tree, dict):
         return set()
-    found = set()
+    keys = set()
     for key, value in tree.items():
-        found |= {f"{where}{key}"} | _written(value, f"{where}{key}.")
-    return found
+        keys |= {f"{where}{key}"} | _keys_in(value, f"{where}{key}.")
+    return keys
 
 
 def test_the_example_shows_every_key() -> None:
-    tree = yaml.safe_load(_instead())
-    written = _written(tree).union(*(_written(node, "nodes.") for node in tree["nodes"].values()))
+    tree = yaml.safe_load(_example_with_alternatives())
+    written = _keys_in(tree).union(*(_keys_in(node, "nodes.") for node in tree["nodes"].values()))
     client = tree["clients"]["pg"]
-    written |= _written(client, "clients.") | _written(client["hosts"]["db1"], "clients.hosts.")
+    written |= _keys_in(client, "clients.") | _keys_in(client["hosts"]["db1"], "clients.hosts.")
     keys = {
         key
-        for key in _every_key(schema.Inventory)
+        for key in _schema_keys(schema.Inventory)
         if not key.startswith(("nodes.ssh.", "clients.hosts.ssh."))
     }
-    guide = (Path(__file__).parents[4] / "docs/attached.md").read_text(
-        "utf-8"
-    )  # its keys exclude most others
+    # The keys of an attached cluster exclude most other keys, so its guide shows them instead of the example.
+    guide = (Path(__file__).parents[4] / "docs/attached.md").read_text("utf-8")
     attached = yaml.safe_load(guide.split("```yaml")[1].partition("```")[0])
-    written |= _written(attached) | _written(attached["attach"]["members"]["n1"], "attach.members.")
+    written |= _keys_in(attached) | _keys_in(attached["attach"]["members"]["n1"], "attach.members.")
     assert len(keys) > 35
     assert keys - written == set()
 
@@ -79,14 +80,14 @@ def test_init_writes_what_parse_reads() -> None:
     text = init.new_inventory(
         "demo", ["n1=10.0.0.11", "2=10.0.0.12", "on=fd00::3"], login=init.SshFlags("ops")
     )
-    found = reader.parse(text, Path("inventory.yaml"))
-    assert [(node.name, node.address) for node in found.nodes] == [
+    cluster = reader.parse(text, Path("inventory.yaml"))
+    assert [(node.name, node.address) for node in cluster.nodes] == [
         ("n1", "10.0.0.11"),
         ("2", "10.0.0.12"),
         ("on", "fd00::3"),
     ]
-    assert found.nodes[0].ssh.user == "ops"
-    assert found.warnings == ()
+    assert cluster.nodes[0].ssh.user == "ops"
+    assert cluster.warnings == ()
     assert "n1: 10.0.0.11" in text
 
 
@@ -130,15 +131,15 @@ def test_init_refuses_a_loopback_address_without_advice_for_a_running_cluster() 
 
 
 def test_the_json_schema_knows_keys_and_flags() -> None:
-    found = init.json_schema()
-    assert found["$schema"].endswith("draft-07/schema#")
-    assert found["additionalProperties"] is False
-    assert set(found["properties"]) == set(schema.Inventory.model_fields)
-    names = found["properties"]["settings"]["propertyNames"]["enum"]
+    json_schema = init.json_schema()
+    assert json_schema["$schema"].endswith("draft-07/schema#")
+    assert json_schema["additionalProperties"] is False
+    assert set(json_schema["properties"]) == set(schema.Inventory.model_fields)
+    names = json_schema["properties"]["settings"]["propertyNames"]["enum"]
     assert "heartbeat-interval" in names
     assert "cert-file" not in names
-    to = found["$defs"]["Backup"]["properties"]["to"]
+    to = json_schema["$defs"]["Backup"]["properties"]["to"]
     assert [branch["type"] for branch in to["anyOf"]] == ["string", "array"]
     assert to["default"] == ["backups"]
-    (member,) = found["properties"]["nodes"]["patternProperties"].values()
+    (member,) = json_schema["properties"]["nodes"]["patternProperties"].values()
     assert {"type": "string"} in member["anyOf"]

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.errors import UsageError
 
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes:'
-ITEMS = [
+NODE_FORMS = [
     "  - {{name: {0}, ip: {1}}}  # of {0}\n",
     "- name: {0}  # of {0}\n  ip: {1}\n",
     "  -\n    address: {1}\n    name: '{0}'\n",
@@ -25,25 +25,25 @@ def parse(nodes: str) -> ClusterSpec:
     return reader.parse(HEAD + nodes, Path("inv.yaml"))
 
 
-def written(item: str, *numbers: int) -> str:
+def nodes_text(item: str, *numbers: int) -> str:
     return "\n" + "".join(item.format(f"n{n}", f"10.0.0.{n}") for n in numbers)
 
 
-@pytest.mark.parametrize("item", ITEMS)
+@pytest.mark.parametrize("item", NODE_FORMS)
 def test_each_form_means_the_same_as_the_map(item: str) -> None:
-    assert parse(written(item, 1, 2, 3)) == parse(" {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}")
+    assert parse(nodes_text(item, 1, 2, 3)) == parse(" {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}")
 
 
-@pytest.mark.parametrize("item", ITEMS)
+@pytest.mark.parametrize("item", NODE_FORMS)
 def test_edits_keep_the_form_and_the_comments(item: str, tmp_path: Path) -> None:
     path = tmp_path / "inv.yaml"
-    path.write_text(HEAD + written(item, 1, 2, 3, 4, 5) + "# the end\n")
+    path.write_text(HEAD + nodes_text(item, 1, 2, 3, 4, 5) + "# the end\n")
     for name in ("n1", "n3", "n5"):
         editing.drop_node(path, name)
     editing.set_address(path, "n2", "10.0.0.9")
     editing.set_version(path, Version(3, 7, 1))
-    wanted = HEAD + written(item, 2, 4) + "# the end\n"
-    assert path.read_text() == wanted.replace("10.0.0.2", "10.0.0.9").replace("3.6.14", "3.7.1")
+    expected = HEAD + nodes_text(item, 2, 4) + "# the end\n"
+    assert path.read_text() == expected.replace("10.0.0.2", "10.0.0.9").replace("3.6.14", "3.7.1")
     editing.set_address(path, "n4", "10.0.0.8", ["10.0.0.4"])
     assert (reader.load(path).node("n4").address, reader.load(path).node("n4").names) == (
         "10.0.0.8",
@@ -63,7 +63,7 @@ def test_a_list_in_one_line_is_edited(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("nodes", "said"),
+    ("nodes", "message"),
     [
         ("\n- 10.0.0.1\n", "4:3: item 1 of `nodes` has no name"),
         ("\n- ip: 10.0.0.1\n", "4:3: item 1 of `nodes` has no name"),
@@ -83,20 +83,20 @@ def test_a_list_in_one_line_is_edited(tmp_path: Path) -> None:
         (" []", "3:8: `nodes` is a map; expected at least one"),
     ],
 )
-def test_mistake_is_reported_once_with_its_line(nodes: str, said: str) -> None:
+def test_mistake_is_reported_once_with_its_line(nodes: str, message: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse(nodes)
     (line,) = caught.value.message.splitlines()
-    assert line.startswith(f"inv.yaml:{said}")
+    assert line.startswith(f"inv.yaml:{message}")
 
 
 @pytest.mark.parametrize("node", ["%s", "{address: %s}", "{host: %s}", "{advertise: %s}"])
 def test_dns_name_is_used_for_ssh_and_the_peer_url(node: str) -> None:
-    """Only the host can tell the address."""
+    """The address stays unknown until the host resolves the name."""
     cluster = parse(f" {{n1: {node % 'etcd1.example.org'}}}")
-    (found,) = cluster.nodes
-    assert (found.host, found.dns_name, found.address) == ("etcd1.example.org", "etcd1.example.org", None)
-    assert cluster.peer_url(found) == "https://etcd1.example.org:2380"
+    (parsed,) = cluster.nodes
+    assert (parsed.host, parsed.dns_name, parsed.address) == ("etcd1.example.org", "etcd1.example.org", None)
+    assert cluster.peer_url(parsed) == "https://etcd1.example.org:2380"
 
 
 def test_an_edit_never_replaces_a_dns_name_with_its_address(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""The commands that lead out of a failed installation can be typed as they are printed."""
+"""The commands that are advised for a failed installation work as printed."""
 
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ nodes:
 """
 
 
-def commands(cluster):
+def advised_commands(cluster):
     return re.findall("`([^`]+)`", advise_both_ways(cluster))
 
 
-def test_an_attached_inventory_leads_to_one_of_ours_with_the_same_logins(tmp_path):
+def test_advised_init_writes_a_managed_inventory_with_the_logins_of_the_attached_one(tmp_path):
     (tmp_path / "pg.yaml").write_text(ATTACHED)
     (tmp_path / "pg-new.yaml").touch()
     attached = reader.load(tmp_path / "pg.yaml")
-    status, init, deploy = commands(attached)
+    status, init, deploy = advised_commands(attached)
     assert (status, deploy) == ("status", f"deploy --replace -i {tmp_path}/pg-new-2.yaml")
     assert run(*shlex.split(init), folder=tmp_path).returncode == 0
     written = reader.load(tmp_path / "pg-new-2.yaml")
@@ -53,6 +53,6 @@ def test_an_attached_inventory_leads_to_one_of_ours_with_the_same_logins(tmp_pat
 def test_hosts_without_an_inventory_get_names(tmp_path, hosts, nodes):
     path = tmp_path / "inventory.yaml"
     named = parse_named_hosts("adopt", path, LookRequest("pg", hosts, SshFlags(), None))
-    attach, _, init, _ = commands(named)
+    attach, _, init, _ = advised_commands(named)
     assert attach == f"attach --cluster pg --host {hosts[0]} --host {hosts[1]} -i {path}"
     assert init == f"init --cluster pg {nodes} -i {path}"

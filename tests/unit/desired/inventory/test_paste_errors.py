@@ -1,4 +1,4 @@
-"""Inventories as web pages, word processors, templates and git leave them."""
+"""Inventories that were damaged by a web page, a word processor, a template or a git merge."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ def mistakes(text: str) -> list[str]:
     ],
 )
 def test_paste_error_is_reported_once_at_its_cause(old: str, new: str, expected: str) -> None:
-    found = mistakes(GOOD.replace(old, new))
-    assert len(found) == 1
-    assert found[0].startswith(expected)
+    errors = mistakes(GOOD.replace(old, new))
+    assert len(errors) == 1
+    assert errors[0].startswith(expected)
 
 
 def test_all_code_fences_and_merge_markers_are_reported() -> None:
@@ -44,14 +44,14 @@ def test_all_code_fences_and_merge_markers_are_reported() -> None:
 
 
 def test_odd_characters_do_not_hide_other_mistakes() -> None:
-    found = mistakes(GOOD.replace("10.0.0.11", "10.0.0  # n’est\u00a0: pas"))
-    assert found == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6, without port or prefix"]
+    errors = mistakes(GOOD.replace("10.0.0.11", "10.0.0  # n’est\u00a0: pas"))
+    assert errors == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6, without port or prefix"]
     both = mistakes(GOOD.replace('"3.6.14"', "“3.6.14”").replace("10.0.0.12", "10.0.0"))
     assert [line.split(":")[1] for line in both] == ["2", "5"]
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "way"),
+    ("old", "new", "hint"),
     [
         ("  n2", "   n2", "in the same column"),
         ("  n2", " n2", "in the same column"),
@@ -60,5 +60,5 @@ def test_odd_characters_do_not_hide_other_mistakes() -> None:
         ("  n3", "---\n  n3", "one inventory per file"),
     ],
 )
-def test_yaml_syntax_error_comes_with_a_hint(old: str, new: str, way: str) -> None:
-    assert way in mistakes(GOOD.replace(old, new))[0]
+def test_yaml_syntax_error_comes_with_a_hint(old: str, new: str, hint: str) -> None:
+    assert hint in mistakes(GOOD.replace(old, new))[0]

@@ -35,15 +35,15 @@ def test_ca_key_and_external_signer_settings_are_parsed() -> None:
     key = pki(f"ca_key: {{protect: age, recipients: [{AGE}], identity: keys/id}}").ca_key
     assert key == CaKeySpec("age", "ask", (AGE,), Path("/home/me/keys/id"))
     assert pki("ca_key: {protect: passphrase, passphrase: 'fd:3'}").ca_key.passphrase == "fd:3"
-    found = pki("external: {trust: r.crt, peer_trust: p.crt}").external
+    external = pki("external: {trust: r.crt, peer_trust: p.crt}").external
     requests = Path("/home/me/certs/demo/requests")
-    assert found == ExternalSpec(Path("/home/me/r.crt"), Path("/home/me/p.crt"), requests)
-    found = pki("peer_ca: same, external: {trust: r.crt, command: [./sign, --profile, etcd]}").external
-    assert found == ExternalSpec(Path("/home/me/r.crt"), None, None, ("./sign", "--profile", "etcd"))
+    assert external == ExternalSpec(Path("/home/me/r.crt"), Path("/home/me/p.crt"), requests)
+    external = pki("peer_ca: same, external: {trust: r.crt, command: [./sign, --profile, etcd]}").external
+    assert external == ExternalSpec(Path("/home/me/r.crt"), None, None, ("./sign", "--profile", "etcd"))
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "expected"),
     [
         ("ca_key: {protect: age}", ["needs keys to encrypt for; add `recipients`", "needs a key to decrypt with"]),
         (f"ca_key: {{recipients: [{AGE}]}}", ["`recipients` has no effect with `protect: none`"]),
@@ -65,8 +65,8 @@ def test_ca_key_and_external_signer_settings_are_parsed() -> None:
         ),
     ],
 )  # fmt: skip
-def test_contradictions_are_named(text: str, said: list[str]) -> None:
-    found = mistakes(text)
-    assert "hunter2" not in "".join(found)
-    assert len(found) == len(said), found
-    assert all(any(part in line for line in found) for part in said), found
+def test_contradictions_are_named(text: str, expected: list[str]) -> None:
+    errors = mistakes(text)
+    assert "hunter2" not in "".join(errors)
+    assert len(errors) == len(expected), errors
+    assert all(any(part in line for line in errors) for part in expected), errors

@@ -27,10 +27,10 @@ ADDRESSES = st.ip_addresses().filter(
         and (int(a) > 1 if a.version == 6 else 1 << 24 < int(a) < 224 << 24)
     )
 )
-LAST = versions.newest("3.6")
-FREE = sorted(
+NEWEST_3_6 = versions.newest("3.6")
+NUMERIC_SETTINGS = sorted(
     name
-    for name in settings.flag_names(LAST)
+    for name in settings.flag_names(NEWEST_3_6)
     if name not in OWNED and settings.flags()[name].kind == "uint" and "experimental" not in name
 )
 WORDS = """
@@ -50,7 +50,7 @@ TREES = st.recursive(
 )
 
 
-def verdict(text: str) -> ClusterSpec | list[str]:
+def parse_or_errors(text: str) -> ClusterSpec | list[str]:
     """Return the cluster, or the lines of the UsageError. Any other exception fails the test."""
     try:
         return reader.parse(text, PATH)
@@ -58,27 +58,29 @@ def verdict(text: str) -> ClusterSpec | list[str]:
         return error.message.splitlines()
 
 
-def placed(answer: ClusterSpec | list[str]) -> bool:
+def is_located_error(outcome: ClusterSpec | list[str]) -> bool:
     """Whether the answer is an error in which each line begins with the file's path."""
-    return isinstance(answer, list) and bool(answer) and all(line.startswith(f"{PATH}:") for line in answer)
+    return (
+        isinstance(outcome, list) and bool(outcome) and all(line.startswith(f"{PATH}:") for line in outcome)
+    )
 
 
-def understood(answer: ClusterSpec | list[str]) -> bool:
+def is_cluster(outcome: ClusterSpec | list[str]) -> bool:
     """Whether the answer is a cluster with at least one node."""
-    return isinstance(answer, ClusterSpec) and bool(answer.nodes)
+    return isinstance(outcome, ClusterSpec) and bool(outcome.nodes)
 
 
 @given(st.text(max_size=300))
 @example("0.")
 def test_random_text_is_refused_with_a_location(text: str) -> None:
-    answer = verdict(text)
-    assert placed(answer), answer
+    outcome = parse_or_errors(text)
+    assert is_located_error(outcome), outcome
 
 
 @given(TREES)
 def test_random_yaml_is_accepted_or_refused_with_a_location(tree: Any) -> None:
-    answer = verdict(yaml.safe_dump(tree, allow_unicode=True))
-    assert placed(answer) or understood(answer), answer
+    outcome = parse_or_errors(yaml.safe_dump(tree, allow_unicode=True))
+    assert is_located_error(outcome) or is_cluster(outcome), outcome
 
 
 @pytest.mark.long
@@ -91,8 +93,8 @@ def test_damaged_example_is_accepted_or_refused_with_a_location(data: st.DataObj
         if inner:
             place = data.draw(st.sampled_from(inner))
     place[data.draw(st.sampled_from(sorted(place)))] = data.draw(TREES)
-    answer = verdict(yaml.safe_dump(tree))
-    assert placed(answer) or understood(answer), answer
+    outcome = parse_or_errors(yaml.safe_dump(tree))
+    assert is_located_error(outcome) or is_cluster(outcome), outcome
 
 
 @st.composite
@@ -105,11 +107,11 @@ def inventories(draw: st.DrawFn) -> dict[str, Any]:
         long = {"address": str(address), "names": draw(st.lists(HOST_NAMES, max_size=2))}
         nodes[name] = draw(st.sampled_from([str(address), long]))
     ports = draw(st.lists(st.integers(1, 65535), min_size=3, max_size=3, unique=True))
-    flags = draw(st.dictionaries(st.sampled_from(FREE), st.integers(5000, 6000), max_size=4))
+    flags = draw(st.dictionaries(st.sampled_from(NUMERIC_SETTINGS), st.integers(5000, 6000), max_size=4))
     flags.pop("heartbeat-interval", None)
     return {
         "cluster": draw(NAMES),
-        "version": str(LAST),
+        "version": str(NEWEST_3_6),
         "nodes": nodes,
         "ports": dict(zip(("client", "peer", "metrics"), ports, strict=True)),
         "settings": flags,
@@ -118,24 +120,26 @@ def inventories(draw: st.DrawFn) -> dict[str, Any]:
 
 
 @given(inventories())
-def test_valid_inventory_is_parsed_without_loss(wish: dict[str, Any]) -> None:
-    found = reader.parse(yaml.safe_dump(wish), PATH)
-    assert found.name == wish["cluster"]
-    assert {node.name for node in found.nodes} == set(wish["nodes"])
-    for node in found.nodes:
-        written = wish["nodes"][node.name]
+def test_valid_inventory_is_parsed_without_loss(inventory: dict[str, Any]) -> None:
+    cluster = reader.parse(yaml.safe_dump(inventory), PATH)
+    assert cluster.name == inventory["cluster"]
+    assert {node.name for node in cluster.nodes} == set(inventory["nodes"])
+    for node in cluster.nodes:
+        written = inventory["nodes"][node.name]
         address = written if isinstance(written, str) else written["address"]
         assert node.address == node.host == address
         assert node.names == (() if isinstance(written, str) else tuple(written["names"]))
-        assert all(node.settings[flag] == str(value) for flag, value in wish["settings"].items())
-    assert (found.ports.client, found.ports.peer, found.ports.metrics) == tuple(wish["ports"].values())
+        assert all(node.settings[flag] == str(value) for flag, value in inventory["settings"].items())
+    assert (cluster.ports.client, cluster.ports.peer, cluster.ports.metrics) == tuple(
+        inventory["ports"].values()
+    )
 
 
 @given(inventories(), st.randoms(use_true_random=False))
-def test_node_order_does_not_affect_the_cluster(wish: dict[str, Any], random: Any) -> None:
-    one = reader.parse(yaml.safe_dump(wish, sort_keys=False), PATH)
-    items = list(wish["nodes"].items())
+def test_node_order_does_not_affect_the_cluster(inventory: dict[str, Any], random: Any) -> None:
+    original = reader.parse(yaml.safe_dump(inventory, sort_keys=False), PATH)
+    items = list(inventory["nodes"].items())
     random.shuffle(items)
-    other = reader.parse(yaml.safe_dump(wish | {"nodes": dict(items)}, sort_keys=False), PATH)
-    assert one.initial_cluster == other.initial_cluster
-    assert {node.name: node for node in one.nodes} == {node.name: node for node in other.nodes}
+    shuffled = reader.parse(yaml.safe_dump(inventory | {"nodes": dict(items)}, sort_keys=False), PATH)
+    assert original.initial_cluster == shuffled.initial_cluster
+    assert {node.name: node for node in original.nodes} == {node.name: node for node in shuffled.nodes}

@@ -26,24 +26,24 @@ def mistakes(text: str) -> list[str]:
 
 
 def test_minimal_inventory_loads_without_warnings() -> None:
-    found = parse(HEAD + "ssh: {user: ops}\n" + NODES)
-    assert found.version == Version(3, 6, 18)
-    assert [(node.name, node.address, node.host, node.ssh.user) for node in found.nodes] == [
+    cluster = parse(HEAD + "ssh: {user: ops}\n" + NODES)
+    assert cluster.version == Version(3, 6, 18)
+    assert [(node.name, node.address, node.host, node.ssh.user) for node in cluster.nodes] == [
         ("n1", "10.0.0.1", "10.0.0.1", "ops"),
         ("n2", "10.0.0.2", "10.0.0.2", "ops"),
         ("n3", "10.0.0.3", "10.0.0.3", "ops"),
     ]
-    assert found.warnings == ()
-    assert found.source == Path("/somewhere/inventory.yaml")
+    assert cluster.warnings == ()
+    assert cluster.source == Path("/somewhere/inventory.yaml")
 
 
 def test_ssh_of_a_node_wins_key_by_key() -> None:
-    found = parse(
+    cluster = parse(
         HEAD
         + "ssh: {user: ops, port: 22, jump: [a, b], timeout: 3}\n"
         + "nodes: {n1: {address: 10.0.0.1, ssh: {port: 2222, jump: []}}}\n"
     )
-    ssh = found.nodes[0].ssh
+    ssh = cluster.nodes[0].ssh
     assert (ssh.user, ssh.port, ssh.jump, ssh.timeout) == ("ops", 2222, (), 3.0)
 
 
@@ -55,68 +55,70 @@ def test_jump_is_a_hop_or_a_list(written: str, hops: tuple[str, ...]) -> None:
     assert parse(HEAD + f"ssh: {{jump: {written}}}\n" + NODES).nodes[0].ssh.jump == hops
 
 
-def test_local_paths_start_at_the_inventory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_local_paths_are_relative_to_the_inventory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
-    found = parse(
+    cluster = parse(
         HEAD
         + "ssh: {key: ~/.ssh/id, known_hosts: state/known_hosts}\n"
         + "release: {archive: 'releases/etcd-v{version}-linux-{arch}.tar.gz'}\n"
         + NODES
     )
-    assert found.nodes[0].ssh.key == Path("/home/me/.ssh/id")
-    assert found.nodes[0].ssh.known_hosts == Path("/somewhere/state/known_hosts")
-    assert found.release.archive == "/somewhere/releases/etcd-v{version}-linux-{arch}.tar.gz"
+    assert cluster.nodes[0].ssh.key == Path("/home/me/.ssh/id")
+    assert cluster.nodes[0].ssh.known_hosts == Path("/somewhere/state/known_hosts")
+    assert cluster.release.archive == "/somewhere/releases/etcd-v{version}-linux-{arch}.tar.gz"
 
 
 def test_ipv6_is_normalised() -> None:
-    found = parse(HEAD + 'nodes: {n1: "FD00:0::0001"}\n')
-    assert found.nodes[0].address == "fd00::1"
-    assert found.peer_url(found.nodes[0]) == "https://[fd00::1]:2380"
+    cluster = parse(HEAD + 'nodes: {n1: "FD00:0::0001"}\n')
+    assert cluster.nodes[0].address == "fd00::1"
+    assert cluster.peer_url(cluster.nodes[0]) == "https://[fd00::1]:2380"
 
 
-def test_an_interface_leaves_the_address_open() -> None:
+def test_node_with_an_interface_has_no_address_yet() -> None:
     node = parse(HEAD + "nodes: {n1: {interface: wg0, host: n1.example}}\n").nodes[0]
     assert (node.address, node.interface, node.host) == (None, "wg0", "n1.example")
 
 
 def test_nat_may_repeat_private_addresses() -> None:
     """Two sites may bind the same private address, as long as their advertised addresses differ."""
-    found = parse(
+    cluster = parse(
         HEAD
         + "nodes:\n  n1: {address: 10.0.0.1, advertise: 203.0.113.1, host: a}\n"
         + "  n2: {address: 10.0.0.1, advertise: n2.example.org, host: b}\n"
         + "  n3: {address: 10.0.0.1, advertise: 203.0.113.3, host: c}\n"
     )
-    assert [node.advertised for node in found.nodes] == ["203.0.113.1", "n2.example.org", "203.0.113.3"]
+    assert [node.advertised for node in cluster.nodes] == ["203.0.113.1", "n2.example.org", "203.0.113.3"]
 
 
 def test_node_settings_override_cluster_settings_and_defaults() -> None:
-    found = parse(
+    cluster = parse(
         HEAD
         + "settings: {log-level: debug, snapshot-count: 5000, pre-vote: null,"
         + " feature-gates: {SetMemberLocalAddr: true}}\n"
         + "nodes: {n1: {address: 10.0.0.1, settings: {log-level: info,"
         + " feature-gates: CompactHashCheck=false}}}\n"
     )
-    got = found.nodes[0].settings
-    assert got["log-level"] == "info"
-    assert got["snapshot-count"] == "5000"
-    assert "pre-vote" not in got
-    assert got["feature-gates"] == "CompactHashCheck=false,InitialCorruptCheck=true,SetMemberLocalAddr=true"
+    settings = cluster.nodes[0].settings
+    assert settings["log-level"] == "info"
+    assert settings["snapshot-count"] == "5000"
+    assert "pre-vote" not in settings
+    assert (
+        settings["feature-gates"] == "CompactHashCheck=false,InitialCorruptCheck=true,SetMemberLocalAddr=true"
+    )
 
 
 def test_service_options_are_merged() -> None:
-    found = parse(HEAD + "service: {Nice: null, LimitNOFILE: 9, Environment: [A=1, B=2]}\n" + NODES)
-    assert "Nice" not in found.service
-    assert found.service["LimitNOFILE"] == ("9",)
-    assert found.service["Environment"] == ("A=1", "B=2")
-    assert found.service["UMask"] == ("0077",)
+    cluster = parse(HEAD + "service: {Nice: null, LimitNOFILE: 9, Environment: [A=1, B=2]}\n" + NODES)
+    assert "Nice" not in cluster.service
+    assert cluster.service["LimitNOFILE"] == ("9",)
+    assert cluster.service["Environment"] == ("A=1", "B=2")
+    assert cluster.service["UMask"] == ("0077",)
 
 
 def test_backup_destinations_default_to_a_folder_beside_the_inventory() -> None:
     assert parse(HEAD + NODES).backup == BackupSpec(to=("/somewhere/backups",))
-    found = parse(HEAD + NODES + "backup: {to: ../b, keep: {hourly: 24}, max_age: 2h}\n").backup
-    assert found == BackupSpec(("/b",), keep=KeepSpec(hourly=24), max_age=timedelta(hours=2))
+    backup = parse(HEAD + NODES + "backup: {to: ../b, keep: {hourly: 24}, max_age: 2h}\n").backup
+    assert backup == BackupSpec(("/b",), keep=KeepSpec(hourly=24), max_age=timedelta(hours=2))
     several = parse(HEAD + NODES + "backup: {to: [/srv/b, 's3://x/y?region=z']}\n").backup
     assert several.to == ("/srv/b", "s3://x/y?region=z")
 
@@ -328,27 +330,27 @@ def test_empty_sections_are_accepted() -> None:
     ],
 )
 def test_mistake_is_reported_with_location_and_expected_value(text: str, line: str) -> None:
-    rest = {
+    required = {
         "cluster": "cluster: demo\n",
         "version": 'version: "3.6.18"\n',
         "nodes": "nodes: {n9: 10.9.9.9}\n",
     }
-    whole = text + "".join(value for key, value in rest.items() if not text.startswith(key))
-    found = mistakes(whole)
-    assert any(one.startswith(f"inv.yaml:{line}") for one in found), "\n".join(found)
+    whole = text + "".join(value for key, value in required.items() if not text.startswith(key))
+    errors = mistakes(whole)
+    assert any(error.startswith(f"inv.yaml:{line}") for error in errors), "\n".join(errors)
 
 
 def test_all_mistakes_at_once_in_the_order_of_the_file() -> None:
-    found = mistakes(
+    errors = mistakes(
         'cluster: "a b"\nversion: "3.6.18"\nshh: {}\nnodes:\n  n1: 10.0.0.1\n  n1: 10.0.0.9\n  n2: 10.0.0.1\n'
         "settings:\n  debug: true\nservice:\n  ExecReload: x\nports: {client: x}\n"
     )
-    assert [line.split(":")[1] for line in found] == ["1", "3", "6", "7", "9", "11", "12"]
+    assert [line.split(":")[1] for line in errors] == ["1", "3", "6", "7", "9", "11", "12"]
 
 
 def test_missing_keys_are_named() -> None:
-    found = mistakes("{}")
-    assert found == [
+    errors = mistakes("{}")
+    assert errors == [
         "inv.yaml:1:1: `cluster` is missing; expected the cluster's name, used in its certificates, journal and token",
         'inv.yaml:1:1: `version` is missing; expected the etcd version in quotes, such as "3.6.18"',
         "inv.yaml:1:1: `nodes` is missing; expected the members by name, each with an address or a map",
@@ -371,7 +373,7 @@ def test_missing_keys_are_named() -> None:
     ],
 )
 def test_file_that_is_not_an_inventory_is_refused_with_a_location(text: str, line: str) -> None:
-    assert any(found.startswith(f"inv.yaml:{line}") for found in mistakes(text))
+    assert any(error.startswith(f"inv.yaml:{line}") for error in mistakes(text))
 
 
 def test_billion_laughs_alias_expansion_is_refused() -> None:
@@ -381,12 +383,12 @@ def test_billion_laughs_alias_expansion_is_refused() -> None:
 
 
 def test_aliases_and_merge_keys_work() -> None:
-    found = parse(
+    cluster = parse(
         HEAD
         + "nodes:\n  n1: &n1 {address: 10.0.0.1, ssh: {port: 2222}}\n"
         + "  n2: {<<: *n1, address: 10.0.0.2}\n  n3: {<<: [*n1], address: 10.0.0.3}\n"
     )
-    assert [(node.address, node.ssh.port) for node in found.nodes][1:] == [
+    assert [(node.address, node.ssh.port) for node in cluster.nodes][1:] == [
         ("10.0.0.2", 2222),
         ("10.0.0.3", 2222),
     ]
@@ -407,10 +409,12 @@ def test_aliases_and_merge_keys_work() -> None:
     ],
 )
 def test_risky_but_valid_values_give_a_warning(text: str, warning: str) -> None:
-    rest = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": NODES}
-    whole = text + "".join(value for key, value in rest.items() if not text.startswith(key))
-    found = parse(whole).warnings
-    assert any(warning in line and line.startswith("/somewhere/inventory.yaml:1:") for line in found), found
+    required = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": NODES}
+    whole = text + "".join(value for key, value in required.items() if not text.startswith(key))
+    warnings = parse(whole).warnings
+    assert any(warning in line and line.startswith("/somewhere/inventory.yaml:1:") for line in warnings), (
+        warnings
+    )
 
 
 def test_missing_unreadable_or_non_utf8_file_is_a_usage_error(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.ssh_target import SshTarget
 
-WRITTEN = {
+TARGETS = {
     "cp1": SshTarget("cp1"),
     "10.0.0.1:2222": SshTarget("10.0.0.1", port=2222),
     "fd00::1:22": SshTarget("fd00::1:22"),
@@ -15,10 +15,10 @@ WRITTEN = {
 }
 
 
-@pytest.mark.parametrize("text", WRITTEN)
+@pytest.mark.parametrize("text", TARGETS)
 def test_a_target_is_printed_as_it_was_read(text):
-    assert SshTarget.parse(text) == WRITTEN[text]
-    assert str(WRITTEN[text]) == text
+    assert SshTarget.parse(text) == TARGETS[text]
+    assert str(TARGETS[text]) == text
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Sizes, durations and numbers as people type them mean what their plain numbers mean."""
+"""A size, duration or number with a unit or in quotes means the same as the plain number."""
 
 from __future__ import annotations
 
@@ -44,15 +44,15 @@ def parse(line: str) -> ClusterSpec:
     ],
 )
 def test_a_unit_or_quotes_give_the_same_cluster(line: str, typed: str, plain: str) -> None:
-    """So the unit file is the same, and no member restarts."""
+    """The unit file is then the same, and no member restarts."""
     assert parse(line % typed) == parse(line % plain)
 
 
 def test_values_passed_to_etcd_and_systemd_keep_their_spelling() -> None:
     """Another spelling would restart the clusters that run with this one."""
-    found = parse("settings: {auto-compaction-retention: 60m}\nservice: {MemoryMax: 2G, Environment: 1GiB}")
-    assert found.nodes[0].settings["auto-compaction-retention"] == "60m"
-    assert (found.service["MemoryMax"], found.service["Environment"]) == (("2G",), ("1GiB",))
+    cluster = parse("settings: {auto-compaction-retention: 60m}\nservice: {MemoryMax: 2G, Environment: 1GiB}")
+    assert cluster.nodes[0].settings["auto-compaction-retention"] == "60m"
+    assert (cluster.service["MemoryMax"], cluster.service["Environment"]) == (("2G",), ("1GiB",))
 
 
 def test_a_decimal_quota_is_pointed_out() -> None:
@@ -62,7 +62,7 @@ def test_a_decimal_quota_is_pointed_out() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "said"),
+    ("line", "message"),
     [
         ("settings: {heartbeat-interval: 1.5ms}", "a duration of whole milliseconds"),
         ("settings: {heartbeat-interval: 1GiB}", "a duration of whole milliseconds"),
@@ -76,6 +76,6 @@ def test_a_decimal_quota_is_pointed_out() -> None:
         ('backup: {keep: {last: "0", daily: 0, weekly: 0, monthly: 0}}', "would keep no backups"),
     ],
 )
-def test_a_converted_value_is_checked_like_a_plain_one(line: str, said: str) -> None:
-    with pytest.raises(UsageError, match=said):
+def test_a_converted_value_is_checked_like_a_plain_one(line: str, message: str) -> None:
+    with pytest.raises(UsageError, match=message):
         parse(line)
