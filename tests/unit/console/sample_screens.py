@@ -119,10 +119,10 @@ LONG = Sample(
 def screens(sample):
     """Return, for the name of each screen, its text and the names that it must show."""
     groups = (_status, _members, _checks, _certificates, _backups, _journal, _data, _changes)
-    found = {
+    texts = {
         name: (view.text(plain, WIDTH), names) for group in groups for name, view, names in group(sample)
     }
-    return found | {"status --watch": (_watched(sample), sample.nodes)}
+    return texts | {"status --watch": (_watch_frame(sample), sample.nodes)}
 
 
 def _status(sample):
@@ -150,16 +150,16 @@ def _status(sample):
         NodeVersion(sample.bad, None, sample.error),
         *(NodeVersion(node, VERSION) for node in sample.good),
     )
-    found = Versions(sample.cluster, VERSION, nodes, (VERSION,), (), (), (), "2026-12-20")
-    yield "versions", versions.versions_table(found, PublishedPatches("https://example.com")), sample.nodes
+    report = Versions(sample.cluster, VERSION, nodes, (VERSION,), (), (), (), "2026-12-20")
+    yield "versions", versions.versions_table(report, PublishedPatches("https://example.com")), sample.nodes
 
 
-def _watched(sample):
-    found = Watch(sample.cluster, {})
+def _watch_frame(sample):
+    watcher = Watch(sample.cluster, {})
     endpoint = Endpoint(ID, ID, "3.6.14", ID, 2, 9, 9, SIZE, SIZE, False, 1)
     reading = MemberReading(0, endpoint, (), Counters(0, 1, 0, {}, {}, 2 << 30))
-    found.timeline.advance(dict.fromkeys(sample.nodes, reading), 0, NOW)
-    return "\n".join(watch.frame(found, plain, WIDTH))
+    watcher.timeline.advance(dict.fromkeys(sample.nodes, reading), 0, NOW)
+    return "\n".join(watch.frame(watcher, plain, WIDTH))
 
 
 def _members(sample):
@@ -167,13 +167,13 @@ def _members(sample):
     bad, *good = (
         MemberRow("voter", ID, node, (f"https://{host}:2380",), node) for node, host in sample.hosts.items()
     )
-    found = Members(sample.cluster, (replace(bad, role="unstarted", fix=fix), *good), True)
-    yield "members", members.members_table(replace(found, rows=(bad, *good))), sample.nodes
-    yield "members, with advice", members.members_table(found), sample.nodes
+    report = Members(sample.cluster, (replace(bad, role="unstarted", fix=fix), *good), True)
+    yield "members", members.members_table(replace(report, rows=(bad, *good))), sample.nodes
+    yield "members, with advice", members.members_table(report), sample.nodes
     stranger = replace(bad, role="ghost", node=None)
     yield (
         "members, not in inventory",
-        members.members_table(replace(found, rows=(stranger, *good))),
+        members.members_table(replace(report, rows=(stranger, *good))),
         sample.nodes,
     )
     alarm = Alarm("CORRUPT", ID, sample.bad, sample.bad, fix)
@@ -184,9 +184,9 @@ def _members(sample):
 
 
 def _checks(sample):
-    found = [Finding(node, "peer ports", Grade.FAIL, sample.error) for node in sample.nodes]
-    yield "check, list", reports.findings_table(found), sample.nodes
-    yield "check, grid", reports.findings_grid(found), ["peer ports"]
+    findings = [Finding(node, "peer ports", Grade.FAIL, sample.error) for node in sample.nodes]
+    yield "check, list", reports.findings_table(findings), sample.nodes
+    yield "check, grid", reports.findings_grid(findings), ["peer ports"]
 
 
 def _certificates(sample):
@@ -207,8 +207,8 @@ def _certificates(sample):
 
 def _listings(sample):
     kept = Decision(sample.backup, ("hourly", "daily", "weekly", "monthly"))
-    going = Decision(manifest(NOW - YEAR, cluster=sample.cluster), ())
-    place = StoreListing(sample.store, Listing((kept.manifest, going.manifest)), (kept, going))
+    expired = Decision(manifest(NOW - YEAR, cluster=sample.cluster), ())
+    place = StoreListing(sample.store, Listing((kept.manifest, expired.manifest)), (kept, expired))
     return Listings(sample.cluster, NOW + timedelta(minutes=45), YEAR, (place,))
 
 
@@ -218,11 +218,15 @@ def _backups(sample):
     yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
     verified = Verification((VerifyResult(backup, sample.store),))
     yield "backup.verify", backup_results.verified(verified), [backup.name, sample.store]
-    kept = {
+    on_nodes = {
         node: OnNode(node, timer, True, NOW, "success", f"saved {backup.name}", NOW, (backup,))
         for node in sample.nodes
     }
-    yield "schedule", schedule.schedule_table(ScheduleReport(sample.cluster, kept, {}, NOW, "")), sample.nodes
+    yield (
+        "schedule",
+        schedule.schedule_table(ScheduleReport(sample.cluster, on_nodes, {}, NOW, "")),
+        sample.nodes,
+    )
 
 
 def _journal(sample):
@@ -236,11 +240,11 @@ def _journal(sample):
 def _data(sample):
     name = f"/service/{sample.cluster}/members/{sample.bad}"
     key = Share(name.encode(), 123_456, SIZE, SIZE, 1_234_567, REVISION)
-    found = Usage(2 * SIZE, SIZE, SIZE, 0, REVISION, tree(b"", [key], 2), (key,), (key,))
-    yield "usage", usage.UsageView(sample.cluster, found, live=False), name.split("/")
-    seen = dict.fromkeys(sample.good, f"hash abcdef01 at revision {REVISION}")
+    report = Usage(2 * SIZE, SIZE, SIZE, 0, REVISION, tree(b"", [key], 2), (key,), (key,))
+    yield "usage", usage.UsageView(sample.cluster, report, live=False), name.split("/")
+    hashes = dict.fromkeys(sample.good, f"hash abcdef01 at revision {REVISION}")
     compared = Comparison(
-        sample.cluster, 3, None, (tuple(sample.good),), REVISION, seen, {sample.bad: sample.error}
+        sample.cluster, 3, None, (tuple(sample.good),), REVISION, hashes, {sample.bad: sample.error}
     )
     yield "compare", comparison.table(compared), sample.nodes
     moments = tuple(Moment(0, node, f"lost its connection to {sample.bad}") for node in sample.good)
@@ -253,8 +257,8 @@ def _data(sample):
 
 def _changes(sample):
     installed = replace(installation(), program="/usr/local/bin/etcd", config_file="/etc/etcd/etcd.conf.yml")
-    found = FoundCluster(sample.spec, dict.fromkeys(sample.nodes, installed), (), "")
-    yield "adopt", adoption.survey_table(found, written=True), sample.nodes
+    cluster = FoundCluster(sample.spec, dict.fromkeys(sample.nodes, installed), (), "")
+    yield "adopt", adoption.survey_table(cluster, written=True), sample.nodes
     pod = Located(FoundEtcd(StaticPod(KUBEADM_MANIFEST), {"data-dir": "/var/lib/etcd"}), None)
     pods = {node.host: pod for node in sample.spec.nodes}
     yield (

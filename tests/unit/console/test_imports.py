@@ -25,11 +25,11 @@ MODULES = (
 
 @pytest.mark.parametrize("module", MODULES)
 def test_nothing_heavy_is_imported(module: str) -> None:
-    assert loaded(f"import etcdctl_remote.console.{module}") == []
+    assert heavy_imports(f"import etcdctl_remote.console.{module}") == []
 
 
 def test_a_run_without_a_terminal_never_loads_rich() -> None:
-    used = (
+    code = (
         "from etcdctl_remote.console.terminal import failures, output, tables\n"
         "from etcdctl_remote.console.run import plans, progress\n"
         "from etcdctl_remote.errors import Failed\n"
@@ -41,11 +41,11 @@ def test_a_run_without_a_terminal_never_loads_rich() -> None:
         "out.result(tables.Table(('A',), (('b',),)), {})\n"
         "failures.show(out, Failed('no'))"
     )
-    assert loaded(used) == []
+    assert heavy_imports(code) == []
 
 
-def loaded(code: str) -> list[str]:
+def heavy_imports(code: str) -> list[str]:
     """Run code in a fresh interpreter; return which of the heavy packages it loaded."""
     script = f"import sys\n{code}\nprint(*(name for name in {HEAVY!r} if name in sys.modules))"
-    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
-    return done.stdout.split()
+    process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    return process.stdout.split()

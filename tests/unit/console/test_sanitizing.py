@@ -10,7 +10,7 @@ from etcdctl_remote.console.terminal.clean import clean, escaped, one_line
 
 
 @pytest.mark.parametrize(
-    ("dirty", "shown"),
+    ("dirty", "expected"),
     [
         ("\x1b[31mred\x1b[0m", "red"),
         ("\x1b]0;new title\x07text", "text"),
@@ -25,8 +25,8 @@ from etcdctl_remote.console.terminal.clean import clean, escaped, one_line
         ("größer 日本 ✓", "größer 日本 ✓"),
     ],
 )
-def test_no_escape_sequence_survives(dirty: str, shown: str) -> None:
-    assert clean(dirty) == shown
+def test_no_escape_sequence_survives(dirty: str, expected: str) -> None:
+    assert clean(dirty) == expected
 
 
 @given(st.text(alphabet=st.characters(max_codepoint=0x2FFF)))

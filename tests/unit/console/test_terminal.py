@@ -1,4 +1,4 @@
-"""What a terminal gets that a pipe does not: lines that fit, changes in words, a readable log, a grid of checks."""
+"""Output for terminals only: wrapped lines, diffs summarised in words, a readable log, a grid of checks."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def test_the_terminal_wraps_between_words_and_never_inside_backticks():
 
 
 @given(st.text("ab '\"", max_size=60), st.integers(4, 20))
-def test_a_line_is_pasted_as_the_same_command(text, width):
+def test_wrapped_line_keeps_its_words_and_gets_no_newline(text, width):
     assert "\n" not in fitted(text, width)
     assert fitted(text, width).split() == text.split()
 
@@ -68,23 +68,23 @@ DIGEST = "@@ -9,3 +9,3 @@\n-Environment=ETCDCTL_REMOTE_DIGEST=a\n+Environment=ET
         ("@@ -0,0 +1,2 @@\n+Nice=5", []),
     ],
 )
-def test_a_diff_is_said_in_words(diff, words):
+def test_diff_is_summarised_in_words(diff, words):
     assert list(in_words(diff)) == words
 
 
-def test_notes_stand_last_on_a_terminal_and_first_in_a_pipe():
+def test_notes_come_last_on_a_terminal_and_first_in_a_pipe():
     view = PlanView(Plan("title", (Stage("Restart", (RestartEtcd("n1"),)),), ("careful",)))
     assert view.text(plain, 80).split("1 change on 1 host\n")[1].startswith("note: careful")
     assert view.text(plain, None).startswith("title\nnote: careful")
 
 
-def test_checks_are_a_grid_and_each_finding_is_said_once():
-    found = [
+def test_checks_are_a_grid_and_each_finding_is_shown_once():
+    findings = [
         Finding(node, check, grade, message)
         for node in ("n1", "n2")
         for check, grade, message in (("ports", Grade.PASS, "free"), ("swap", Grade.WARN, "turn it off"))
     ]
-    assert findings_grid(found).text(plain, 80).splitlines() == [
+    assert findings_grid(findings).text(plain, 80).splitlines() == [
         "CHECK  n1    n2",
         "ports  ✓     ✓",
         "swap   warn  warn",

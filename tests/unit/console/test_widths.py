@@ -15,23 +15,23 @@ from etcdctl_remote.console.terminal.tables import Table
 from tests.unit.console.sample_screens import LONG, SHORT, WIDTH, screens
 from tests.unit.syntax import nodes_of
 
-BELOW = re.compile(r"  [a-z][a-z0-9/ ]*: ")
+MOVED_CELL = re.compile(r"  [a-z][a-z0-9/ ]*: ")
 """A cell that was moved below its row. The terminal wraps it, like the prose around a table."""
 COMMON = ("status", "members", "certs", "backup.list", "audit", "usage", "versions", "schedule", "adopt")
 
 
 @pytest.fixture
-def made(monkeypatch):
+def created_tables(monkeypatch):
     """Record each table that the test creates, with the file and line of its `Table(`."""
     tables = {}
     construct = Table.__init__
 
-    def noting(table, *args, **kwargs):
+    def record_table(table, *args, **kwargs):
         construct(table, *args, **kwargs)
         caller = inspect.currentframe().f_back
         tables[table] = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
 
-    monkeypatch.setattr(Table, "__init__", noting)
+    monkeypatch.setattr(Table, "__init__", record_table)
     return tables
 
 
@@ -41,33 +41,33 @@ def without_prose(text, tables):
 
 
 @pytest.mark.parametrize("sample", [SHORT, LONG], ids=["short names", "long names"])
-def test_no_row_is_wider_than_the_terminal(sample, made):
+def test_no_row_is_wider_than_the_terminal(sample, created_tables):
     """Each table is also drawn alone, because `status --watch` would hide a wide row by breaking it."""
     texts = [(screen, text) for screen, (text, _) in screens(sample).items()]
-    texts += [(place, table.text(plain, WIDTH)) for table, place in made.items()]
-    rows = [(where, line) for where, text in texts for line in without_prose(text, made)]
-    wide = [f"{where}: {line}" for where, line in rows if len(line) > WIDTH and not BELOW.match(line)]
+    texts += [(place, table.text(plain, WIDTH)) for table, place in created_tables.items()]
+    rows = [(where, line) for where, text in texts for line in without_prose(text, created_tables)]
+    wide = [f"{where}: {line}" for where, line in rows if len(line) > WIDTH and not MOVED_CELL.match(line)]
     assert not wide, "\n".join(wide)
 
 
-def test_long_names_are_shown_whole(made):
+def test_long_names_are_shown_whole(created_tables):
     for screen, (text, names) in screens(LONG).items():
-        rows = "\n".join(without_prose(text, made))
+        rows = "\n".join(without_prose(text, created_tables))
         assert [name for name in names if name not in rows] == [], screen
 
 
 @pytest.mark.parametrize("screen", COMMON)
 def test_short_names_move_no_cell_below_its_row(screen):
     text, _ = screens(SHORT)[screen]
-    assert not any(map(BELOW.match, text.splitlines())), text
+    assert not any(map(MOVED_CELL.match, text.splitlines())), text
 
 
-def test_every_table_has_a_sample(made):
+def test_every_table_has_a_sample(created_tables):
     screens(LONG)
-    written = {
+    in_source = {
         f"{path.name}:{node.lineno}"
         for path in Path(console.__file__).parent.rglob("*.py")
         for node in nodes_of(path.read_text())
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Table", "tables.Table")
     }
-    assert written == set(made.values()), "draw each new table in sample_screens.py"
+    assert in_source == set(created_tables.values()), "draw each new table in sample_screens.py"

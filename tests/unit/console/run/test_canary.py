@@ -64,17 +64,17 @@ def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
     end = summary(busy, ("n1",)).partition("1 leader change")[2]
     assert end == "; longest stop: n1 1.94 s; n3 did not respond for 7.10 s, although no step stopped it"
     assert summary(ROLLED, ()).endswith("1 leader change")
-    found: Any = document(busy)["canary"]
-    assert found["stops"] == {"n1": 1.94, "n2": 0.84, "n3": 7.1}
+    canary: Any = document(busy)["canary"]
+    assert canary["stops"] == {"n1": 1.94, "n2": 0.84, "n3": 7.1}
 
 
 @pytest.mark.parametrize(
     ("report", "fails"), [(QUIET, False), (replace(QUIET, lost=1), True), (replace(QUIET, stale=1), True)]
 )
 def test_serious_canary_finding_fails_the_task(report: CanaryReport, fails: bool) -> None:
-    todo = Plan("restart demo", (Stage("Restart n1", (RestartEtcd("n1"),)),))
+    plan = Plan("restart demo", (Stage("Restart n1", (RestartEtcd("n1"),)),))
     with pytest.raises(Exit) if fails else nullcontext():
-        finish(Output("json"), todo, "all serve", report)
+        finish(Output("json"), plan, "all serve", report)
 
 
 def test_listener_records_only_members_that_a_step_stops() -> None:
@@ -86,32 +86,32 @@ def test_listener_records_only_members_that_a_step_stops() -> None:
         MoveMember("n5", "n1", 1, "https://10.0.0.9:2380", ()),
     )
     assert [step.host for step in steps if stops(step)] == ["n1", "n2"]
-    with canary_listener(Output("json")) as seen:
+    with canary_listener(Output("json")) as listener:
         for step in steps:
-            seen(StepStarted(step.host, str(step), stops(step)))
-    assert seen.stopped == {"n1", "n2"}
+            listener(StepStarted(step.host, str(step), stops(step)))
+    assert listener.stopped == {"n1", "n2"}
 
 
 def test_report_is_shown_at_the_end_of_a_task_in_text_and_json(capsys: pytest.CaptureFixture[str]) -> None:
     finish(Output("text"), Plan("restart demo"), "done", ROLLED, ("n1",))
     assert capsys.readouterr().out.splitlines()[1] == summary(ROLLED, ("n1",))
     finish(Output("json"), Plan("restart demo"), "done", ROLLED)
-    found = json.loads(capsys.readouterr().out)["canary"]
-    assert found == json.loads(json.dumps(document(ROLLED)["canary"]))
-    assert (found["lost"], found["longest_gap"], found["election_timeouts"]) == (0, 1.34, 2)
+    canary = json.loads(capsys.readouterr().out)["canary"]
+    assert canary == json.loads(json.dumps(document(ROLLED)["canary"]))
+    assert (canary["lost"], canary["longest_gap"], canary["election_timeouts"]) == (0, 1.34, 2)
 
 
 def test_report_is_shown_when_the_task_fails(capsys: pytest.CaptureFixture[str]) -> None:
     def fail(report: CanaryReport | None) -> None:
-        with canary_listener(Output("json")) as seen:
+        with canary_listener(Output("json")) as listener:
             if report:
-                seen(Watched(report))
+                listener(Watched(report))
             raise Failed("the step")
 
     with pytest.raises(Failed):
         fail(QUIET)
-    said = capsys.readouterr()
-    assert (said.out, said.err) == ("", summary(QUIET, ()) + "\n")
+    captured = capsys.readouterr()
+    assert (captured.out, captured.err) == ("", summary(QUIET, ()) + "\n")
     with pytest.raises(Failed):
         fail(None)
     assert capsys.readouterr().err == ""

@@ -36,8 +36,8 @@ from etcdctl_remote.plan.events import (
 from tests.unit.console.streams import Terminal, files, terminals
 from tests.waiting import PATIENCE, until
 
-HIDDEN = "\x1b[?25l"
-SHOWN = "\x1b[?25h"
+HIDE_CURSOR = "\x1b[?25l"
+SHOW_CURSOR = "\x1b[?25h"
 
 
 class Clock:
@@ -57,7 +57,7 @@ def display(clock: Clock | None = None) -> Iterator[tuple[Live, Output, Terminal
         yield live, output, err
 
 
-def picture(live: Live) -> list[str]:
+def frame_lines(live: Live) -> list[str]:
     """Draw the present frame, as lines of plain text."""
     console = Console(file=io.StringIO(), force_terminal=True, no_color=True, width=100)
     with console.capture() as captured:
@@ -76,7 +76,7 @@ def test_display_shows_one_line_per_node() -> None:
         clock.now += 2
         live(Transferred("n2", 12 * 1024**2, 24 * 1024**2))
         live(Waiting("n1: etcd does not answer yet"))
-        lines = picture(live)
+        lines = frame_lines(live)
     assert lines[0] == "[1/3] Install on all hosts  2.0 s"
     assert lines[1].split() == ["✓", "n1", "install", "etcd", "0.8", "s"]
     assert re.fullmatch(r"\S n2 install etcd +━{7}╸? *━* *12 MiB of 24 MiB, 6 MiB/s", lines[2])
@@ -91,33 +91,33 @@ def test_long_step_without_progress_stays_animated() -> None:
         live(StageStarted(1, 1, "Restore", ("n1", "n2")))
         for node in ("n1", "n2"):
             live(StepStarted(node, "restore"))
-        assert [line.split()[1:] for line in picture(live)[1:]] == [["n1", "restore"], ["n2", "restore"]]
+        assert [line.split()[1:] for line in frame_lines(live)[1:]] == [["n1", "restore"], ["n2", "restore"]]
         live(Transferred("n1", 1024, 1024))
-        seen = []
+        frames = []
         for _ in range(4):
             clock.now += 5.3
-            seen.append(picture(live))
-    for one, next_ in pairwise(seen):
-        assert one[1] != next_[1]
-        assert one[2] != next_[2]
-    assert seen[-1][1].endswith("1 KiB transferred, working for 21 s")
-    assert seen[-1][2].endswith("for 21 s")
-    assert len({each[2][1:].partition("for")[0] for each in seen}) > 1, "the bar stands still"
+            frames.append(frame_lines(live))
+    for earlier, later in pairwise(frames):
+        assert earlier[1] != later[1]
+        assert earlier[2] != later[2]
+    assert frames[-1][1].endswith("1 KiB transferred, working for 21 s")
+    assert frames[-1][2].endswith("for 21 s")
+    assert len({frame[2][1:].partition("for")[0] for frame in frames}) > 1, "the bar stands still"
 
 
 def test_download_shows_size_and_speed_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "SHOW_TIME_AFTER_SECONDS", 0.0)
     output, _, err = terminals(environ={"NO_COLOR": "1"})
-    with transfer_progress(output, "fetch the backup") as sent:
-        sent(3 << 20)
+    with transfer_progress(output, "fetch the backup") as report_progress:
+        report_progress(3 << 20)
         until(lambda: re.search(r"laptop fetch the backup .*3 MiB, \S+ [KM]iB/s", clean(err.getvalue())))
     output, _, err = files()
-    with transfer_progress(output, "fetch the backup") as sent:
-        sent(3 << 20)
+    with transfer_progress(output, "fetch the backup") as report_progress:
+        report_progress(3 << 20)
     assert err.getvalue() == ""
 
 
-def test_a_good_run_leaves_one_line_a_stage() -> None:
+def test_successful_run_leaves_one_line_per_stage() -> None:
     clock = Clock()
     with display(clock) as (live, _, err):
         live(StageStarted(1, 2, "Install", ("n1", "n2")))
@@ -129,7 +129,7 @@ def test_a_good_run_leaves_one_line_a_stage() -> None:
     assert "n1: not quite\n" in written
     assert "✓ [1/2] Install (n1 n2, 1.5 s)\n" in written
     assert "✓ [2/2] Start (n1 n2, 0.5 s)\n" in written
-    assert written.rindex(SHOWN) > written.rindex(HIDDEN)
+    assert written.rindex(SHOW_CURSOR) > written.rindex(HIDE_CURSOR)
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt, RuntimeError])
@@ -146,7 +146,7 @@ def test_failure_or_ctrl_c_leaves_the_last_state_visible(error: type[BaseExcepti
     with pytest.raises(error):
         run()
     written = err.getvalue()
-    assert written.rindex(SHOWN) > written.rindex(HIDDEN)
+    assert written.rindex(SHOW_CURSOR) > written.rindex(HIDE_CURSOR)
     assert "✗ n2 start etcd: port taken" in clean(written[-400:])
     assert "✓ [1/1]" not in written
 
@@ -158,20 +158,20 @@ def test_nothing_is_drawn_before_the_first_stage() -> None:
         time.sleep(0.25)
         assert err.getvalue() == "the plan\n"
         live(StageStarted(1, 1, "Install", ("n1",)))
-        assert HIDDEN in err.getvalue()
+        assert HIDE_CURSOR in err.getvalue()
 
 
 def test_question_between_stages_is_not_overdrawn() -> None:
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Try it", ("laptop",)))
         live(StepDone("laptop", "try it", 0.1))
-        asked = TerminalAsker(output, Terminal("demo\n"))
-        assert asked.typed("demo", "all is lost")
+        asker = TerminalAsker(output, Terminal("demo\n"))
+        assert asker.typed("demo", "all is lost")
         assert "✓ [1/1] Try it (laptop, 0.0 s)\n" in err.getvalue()
         time.sleep(0.25)
         assert err.getvalue().endswith("Type the name of the cluster (demo) to continue: ")
         live(StageStarted(1, 1, "Install", ("n1",)))
-        assert err.getvalue().endswith(HIDDEN)
+        assert err.getvalue().endswith(HIDE_CURSOR)
 
 
 def test_a_run_without_stages_draws_nothing() -> None:
@@ -191,7 +191,7 @@ def test_closing_twice_is_harmless() -> None:
     assert err.getvalue() == before
 
 
-def test_notes_appear_above_and_as_written() -> None:
+def test_notes_appear_above_the_display_and_markup_is_not_interpreted() -> None:
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Install", ("n1",)))
         output.warn("n1: [bold]clock[/bold] is 0.7 s ahead")
@@ -219,7 +219,7 @@ def test_events_from_five_threads_all_reach_the_display() -> None:
         for thread in threads:
             thread.join(PATIENCE)
         assert not any(thread.is_alive() for thread in threads)
-        lines = picture(live)
+        lines = frame_lines(live)
     assert [line.split()[:4] for line in lines[1:]] == [["✓", node, "step", "99"] for node in nodes]
 
 
@@ -254,20 +254,20 @@ except KeyboardInterrupt:
         stderr=theirs,
         env=environ,
         start_new_session=True,
-        preexec_fn=_own_terminal,
+        preexec_fn=_set_controlling_terminal,
     )
     os.close(theirs)
-    seen = _read_until(ours, "install etcd")
+    drawn = _read_until(ours, "install etcd")
     os.write(ours, b"\x03")
-    seen += _read_until(ours, SHOWN)
+    drawn += _read_until(ours, SHOW_CURSOR)
     assert process.wait(PATIENCE) == 130
     os.close(ours)
-    assert HIDDEN in seen
-    assert seen.rindex(SHOWN) > seen.rindex(HIDDEN)
-    assert "install etcd" in clean(seen[seen.rindex(HIDDEN) :])
+    assert HIDE_CURSOR in drawn
+    assert drawn.rindex(SHOW_CURSOR) > drawn.rindex(HIDE_CURSOR)
+    assert "install etcd" in clean(drawn[drawn.rindex(HIDE_CURSOR) :])
 
 
-def _own_terminal() -> None:
+def _set_controlling_terminal() -> None:
     """Make standard input the controlling terminal, so that Ctrl-C there is a signal."""
     import fcntl
     import termios
@@ -275,14 +275,14 @@ def _own_terminal() -> None:
     fcntl.ioctl(0, termios.TIOCSCTTY, 0)
 
 
-def _read_until(descriptor: int, wanted: str) -> str:
-    """Read what the program draws until it has drawn this."""
-    seen = b""
+def _read_until(descriptor: int, expected: str) -> str:
+    """Read the program's output until it contains `expected`."""
+    drawn = b""
     end = time.monotonic() + PATIENCE
-    while wanted.encode() not in seen:
-        assert time.monotonic() < end, seen
-        seen += os.read(descriptor, 4096)
-    return seen.decode()
+    while expected.encode() not in drawn:
+        assert time.monotonic() < end, drawn
+        drawn += os.read(descriptor, 4096)
+    return drawn.decode()
 
 
 def test_progress_of_items_shows_a_count_without_a_speed() -> None:
@@ -290,14 +290,14 @@ def test_progress_of_items_shows_a_count_without_a_speed() -> None:
         live(StageStarted(1, 3, "Look at the hosts", ("laptop",)))
         live(StepStarted("laptop", "look at the hosts"))
         live(Transferred("laptop", 12, 30, things=True))
-        lines = picture(live)
+        lines = frame_lines(live)
     assert re.fullmatch(r"\S laptop look at the hosts +━+╸? *━* *12 of 30", lines[1])
 
 
-def test_a_long_step_does_not_push_out_its_host():
+def test_long_step_title_is_clipped_and_the_host_stays_visible():
     with display(Clock()) as (live, _, _):
         live(StageStarted(0, 0, "Install", ("n1",)))
         live(StepDone("n1", "write " + "/etc/etcd/file, " * 20, 0.8))
-        heading, row = picture(live)
+        heading, row = frame_lines(live)
     assert heading == "Install  0.0 s"
     assert re.fullmatch(r"✓ n1 write .*… 0.8 s", row)

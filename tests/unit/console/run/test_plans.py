@@ -11,12 +11,14 @@ from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import LossNote, Plan, Progress, Stage
 from etcdctl_remote.remote.host import Host
 
-NEW = "--- /etc/etcd/e.env\n+++ /etc/etcd/e.env (new, 0644 root:root)\n@@ -0,0 +1,2 @@\n+A=1\n+B={node}"
-CHANGED = "--- /u\n+++ /u\n@@ -3,2 +3,2 @@\n same\n---old-flag\n+--new-flag"
+NEW_FILE_DIFF = (
+    "--- /etc/etcd/e.env\n+++ /etc/etcd/e.env (new, 0644 root:root)\n@@ -0,0 +1,2 @@\n+A=1\n+B={node}"
+)
+CHANGED_FILE_DIFF = "--- /u\n+++ /u\n@@ -3,2 +3,2 @@\n same\n---old-flag\n+--new-flag"
 
 
 @dataclass(frozen=True)
-class Do:
+class FakeStep:
     """A step that is only shown."""
 
     host: str
@@ -30,28 +32,31 @@ class Do:
         raise AssertionError("a view runs nothing")
 
 
-def everywhere(title: str, diff: str = "") -> list[Do]:
+def on_all_hosts(title: str, diff: str = "") -> list[FakeStep]:
     """The same step on three hosts; `{node}` in the diff becomes the host."""
-    return [Do(node, title, diff.replace("{node}", node)) for node in ("n1", "n2", "n3")]
+    return [FakeStep(node, title, diff.replace("{node}", node)) for node in ("n1", "n2", "n3")]
 
 
 PLAN = Plan(
     "deploy demo: etcd 3.6.14",
     (
-        Stage("Install", (*everywhere("create user etcd"), *everywhere("write e.env", NEW))),
+        Stage("Install", (*on_all_hosts("create user etcd"), *on_all_hosts("write e.env", NEW_FILE_DIFF))),
         Stage("Nothing here", ()),
-        Stage("Restart n2", (Do("n2", "write the unit", CHANGED), Do("n2", "restart etcd"))),
+        Stage(
+            "Restart n2",
+            (FakeStep("n2", "write the unit", CHANGED_FILE_DIFF), FakeStep("n2", "restart etcd")),
+        ),
     ),
     ("an even number of nodes",),
 )
 
 
-def shown(plan: Plan, paint: Paint = plain, *, diffs: bool = True) -> str:
+def render(plan: Plan, paint: Paint = plain, *, diffs: bool = True) -> str:
     return plans.PlanView(plan, diffs).text(paint)
 
 
 def test_the_question_shows_the_short_form() -> None:
-    assert shown(PLAN, diffs=False) == (
+    assert render(PLAN, diffs=False) == (
         "deploy demo: etcd 3.6.14\n"
         "note: an even number of nodes\n"
         "\n"
@@ -74,7 +79,7 @@ def test_the_question_shows_the_short_form() -> None:
 
 
 def test_the_plan_shows_every_diff() -> None:
-    text = shown(PLAN)
+    text = render(PLAN)
     assert "   n1 n2 n3  create user etcd\n   n1        write e.env  +2\n" in text
     for node in ("n1", "n2", "n3"):
         assert f"       +B={node}\n" in text
@@ -83,20 +88,20 @@ def test_the_plan_shows_every_diff() -> None:
 def test_long_changes_are_counted_in_the_question() -> None:
     """A long diff of an existing file would hide the plan."""
     diff = "--- /u\n+++ /u\n@@ -1,1 +1,14 @@\n-x\n" + "\n".join(f"+{i}" for i in range(12))
-    plan = Plan("p", (Stage("s", (Do("n1", "write /u", diff),)),))
-    assert shown(plan, diffs=False) == "p\n\n1. s\n   n1  write /u  +12 −1\n\n1 change on 1 host"
+    plan = Plan("p", (Stage("s", (FakeStep("n1", "write /u", diff),)),))
+    assert render(plan, diffs=False) == "p\n\n1. s\n   n1  write /u  +12 −1\n\n1 change on 1 host"
 
 
 def test_empty_plan_prints_nothing_to_do() -> None:
-    assert shown(Plan("deploy demo")) == "deploy demo\nnothing to do"
+    assert render(Plan("deploy demo")) == "deploy demo\nnothing to do"
     keys = Plan("restore", if_empty="no key is missing").then(Plan(""))
-    assert shown(keys) == "restore\nnothing to do: no key is missing"
-    waits = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
-    assert shown(waits) == "recover demo\nnothing can be done yet; left out: n2 n3"
+    assert render(keys) == "restore\nnothing to do: no key is missing"
+    incomplete = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
+    assert render(incomplete) == "recover demo\nnothing can be done yet; left out: n2 n3"
 
 
 def test_colours_follow_the_diff() -> None:
-    text = shown(PLAN, ansi, diffs=False)
+    text = render(PLAN, ansi, diffs=False)
     assert "\x1b[31m---old-flag\x1b[0m" in text
     assert "\x1b[32m+--new-flag\x1b[0m" in text
     assert "\x1b[36m@@ -3,2 +3,2 @@\x1b[0m" in text
@@ -106,9 +111,9 @@ def test_colours_follow_the_diff() -> None:
 def test_remote_text_in_diffs_is_harmless() -> None:
     """A file's old content comes from the host."""
     diff = "--- /u\n+++ /u\n@@ -1,1 +1,1 @@\n-\x1b[2Jold\n+new"
-    plan = Plan("p", (Stage("s", (Do("n1", "write /u", diff),)),))
-    assert "\x1b" not in shown(plan)
-    assert "       -old\n" in shown(plan)
+    plan = Plan("p", (Stage("s", (FakeStep("n1", "write /u", diff),)),))
+    assert "\x1b" not in render(plan)
+    assert "       -old\n" in render(plan)
 
 
 def test_json_has_changes_notes_and_stages() -> None:
@@ -120,7 +125,7 @@ def test_json_has_changes_notes_and_stages() -> None:
     assert isinstance(stages, list)
     assert [stage["title"] for stage in stages] == ["Install", "Restart n2"]
     assert stages[1]["steps"] == [
-        {"host": "n2", "step": "write the unit", "diff": CHANGED},
+        {"host": "n2", "step": "write the unit", "diff": CHANGED_FILE_DIFF},
         {"host": "n2", "step": "restart etcd", "diff": ""},
     ]
     assert plans.document(Plan("p")) == {
@@ -137,16 +142,21 @@ def test_json_has_changes_notes_and_stages() -> None:
 
 def test_counting_leaves_the_headers_out() -> None:
     """A header's `---` and `+++` do not count, but a changed line that begins with dashes does."""
-    assert plans.counts(CHANGED) == "+1 −1"
-    assert plans.counts(f"{CHANGED}\n{NEW}\n/etc/k: 0640 root:etcd (private key, not shown)") == "+3 −1"
+    assert plans.counts(CHANGED_FILE_DIFF) == "+1 −1"
+    assert (
+        plans.counts(f"{CHANGED_FILE_DIFF}\n{NEW_FILE_DIFF}\n/etc/k: 0640 root:etcd (private key, not shown)")
+        == "+3 −1"
+    )
     assert plans.counts("/etc/k: 0640 root:etcd (private key, not shown)") == ""
 
 
 def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
-    def answer_for(*taken: Risk) -> tuple[object, object]:
-        gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(taken))
-        found = plans.document(Plan("p", (Stage("Restart n1", (Do("n1", "restart etcd"),), gate=gate),)))
-        return found["risks"], found["confirm"]
+    def answer_for(*risks: Risk) -> tuple[object, object]:
+        gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(risks))
+        document = plans.document(
+            Plan("p", (Stage("Restart n1", (FakeStep("n1", "restart etcd"),), gate=gate),))
+        )
+        return document["risks"], document["confirm"]
 
     assert answer_for(Risk.SPARE) == ([Risk.SPARE.value], False)
     assert answer_for(Risk.SPARE, Risk.OUTAGE) == ([Risk.SPARE.value, Risk.OUTAGE.value], True)
@@ -155,9 +165,9 @@ def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
 def test_each_risk_has_its_code_beside_its_released_sentence() -> None:
     """Scripts that were written before the codes compare these sentences."""
     gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(Risk))
-    found = plans.document(Plan("p", (Stage("Restart n1", (Do("n1", "restart etcd"),), gate=gate),)))
-    assert found["risk_codes"] == ["spare-in-use", "no-spare", "outage"]
-    assert found["risks"] == [
+    document = plans.document(Plan("p", (Stage("Restart n1", (FakeStep("n1", "restart etcd"),), gate=gate),)))
+    assert document["risk_codes"] == ["spare-in-use", "no-spare", "outage"]
+    assert document["risks"] == [
         "while one member is unavailable, the others must keep running: one more failure stops the cluster",
         "no spare member left: one more failure stops the cluster",
         "the cluster will be unavailable: too few members remain for a quorum",
@@ -166,12 +176,14 @@ def test_each_risk_has_its_code_beside_its_released_sentence() -> None:
 
 def test_an_outage_is_shown_as_caused_by_the_plan():
     gate = Permit((Intent(Act.STOP, "n1"),), frozenset({Risk.OUTAGE}))
-    text = shown(Plan("p", (Stage("Stop n1", (Do("n1", "stop etcd"),), gate=gate),)))
+    text = render(Plan("p", (Stage("Stop n1", (FakeStep("n1", "stop etcd"),), gate=gate),)))
     assert "will be unavailable, because this plan takes too many members" in text
 
 
 def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():
-    steps = [Do(f"n{number}", "move data aside" if number == 5 else "write a file") for number in range(1, 8)]
+    steps = [
+        FakeStep(f"n{number}", "move data aside" if number == 5 else "write a file") for number in range(1, 8)
+    ]
     plan = Plan("p", tuple(Stage(f"Prepare {step.host}", (step,)) for step in steps))
     text = plans.PlanView(plan, diffs=False).text(width=80)
     assert "4. Prepare n4 (like 1)\n\n5. Prepare n5\n   n5  move data aside\n6. Prepare n6 (like 1)" in text
@@ -183,7 +195,8 @@ def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():
 
 def test_a_stage_that_reverts_another_edit_is_not_folded():
     steps = [
-        Do(f"n{n}", "write a file", "@@ -1 +1 @@\n-by hand\n+new" if n == 2 else "") for n in range(1, 8)
+        FakeStep(f"n{n}", "write a file", "@@ -1 +1 @@\n-by hand\n+new" if n == 2 else "")
+        for n in range(1, 8)
     ]
     plan = Plan("p", tuple(Stage(f"Prepare {step.host}", (step,)) for step in steps))
     text = plans.PlanView(plan, diffs=False).text(width=80)
@@ -191,9 +204,9 @@ def test_a_stage_that_reverts_another_edit_is_not_folded():
     assert text.endswith("--diff shows every step")
 
 
-def test_a_loss_stands_last_but_needs_no_cluster_name():
+def test_loss_warning_comes_last_and_needs_no_cluster_name():
     plan = Plan("p", notes=(LossNote("history is lost"), "a remark"))
-    assert shown(plan) == "p\nnote: a remark\nnothing to do\n\nwarning: history is lost"
+    assert render(plan) == "p\nnote: a remark\nnothing to do\n\nwarning: history is lost"
     assert plans.document(plan)["notes"] == ["history is lost", "a remark"]
     assert plans.document(plan)["confirm"] is False
 
@@ -205,7 +218,7 @@ def test_a_loss_is_shown_although_the_plan_lacks_the_danger_that_it_restates():
 
 
 def test_an_outline_hides_no_changed_setting():
-    unit = Do("n1", "write the unit", "@@ -1 +1 @@\n-Nice=0\n+Nice=5")
-    plan = Plan("p", (Stage("Stop", (Do("n1", "stop etcd"),)), Stage("Switch", (unit,)))).as_outline()
+    unit = FakeStep("n1", "write the unit", "@@ -1 +1 @@\n-Nice=0\n+Nice=5")
+    plan = Plan("p", (Stage("Stop", (FakeStep("n1", "stop etcd"),)), Stage("Switch", (unit,)))).as_outline()
     text = plans.PlanView(plan, diffs=False).text(width=80)
     assert "1. Stop (n1)\n\n2. Switch\n   n1  write the unit\n       Nice: 0 → 5" in text

@@ -36,13 +36,13 @@ class Clock:
 
 def test_only_stages_results_and_messages_get_a_line() -> None:
     output, out, err = files()
-    tell = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
-    tell(StageStarted(1, 2, "Install", ("n1", "n2")))
-    tell(StepStarted("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14"))
-    tell(Transferred("n1", 5, 10))
-    tell(StepDone("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14", 0.84))
-    tell(Said("n1", "not\nquite"))
-    tell(StepFailed("n2", "start etcd", "exit 1:\nport \x1b[31mtaken"))
+    listener = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
+    listener(StageStarted(1, 2, "Install", ("n1", "n2")))
+    listener(StepStarted("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14"))
+    listener(Transferred("n1", 5, 10))
+    listener(StepDone("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14", 0.84))
+    listener(Said("n1", "not\nquite"))
+    listener(StepFailed("n2", "start etcd", "exit 1:\nport \x1b[31mtaken"))
     assert out.getvalue() == ""
     assert err.getvalue() == (
         f"{AT} stage 1 of 2: Install (n1 n2)\n"
@@ -55,10 +55,10 @@ def test_only_stages_results_and_messages_get_a_line() -> None:
 def test_waiting_reason_is_printed_only_when_it_changes() -> None:
     output, _, err = files()
     clock = Clock()
-    tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
+    listener = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
     for tick in range(40):
         clock.now = 100 + tick / 10
-        tell(Waiting("n1: starting" if tick < 5 else "n2: starting"))
+        listener(Waiting("n1: starting" if tick < 5 else "n2: starting"))
     assert [line.partition(" ")[2] for line in err.getvalue().splitlines()] == [
         "waiting: n1: starting",
         "waiting: n2: starting",
@@ -68,33 +68,33 @@ def test_waiting_reason_is_printed_only_when_it_changes() -> None:
 def test_long_wait_is_printed_at_growing_intervals() -> None:
     output, _, err = files()
     clock = Clock()
-    tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
-    tell(StageStarted(1, 1, "Start n4", ("n4",)))
+    listener = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
+    listener(StageStarted(1, 1, "Start n4", ("n4",)))
     for second in range(3600):
         clock.now = 100 + second
-        tell(Waiting(f"n4 has {second} MiB"))
+        listener(Waiting(f"n4 has {second} MiB"))
     assert 40 < len(err.getvalue().splitlines()) < 80
 
 
 def test_same_waiting_reason_is_printed_again_in_a_new_stage() -> None:
     output, _, err = files()
     clock = Clock()
-    tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
-    tell(Waiting("no leader"))
-    tell(StageStarted(2, 2, "Restart n2", ("n2",)))
+    listener = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
+    listener(Waiting("no leader"))
+    listener(StageStarted(2, 2, "Restart n2", ("n2",)))
     clock.now += 2
-    tell(Waiting("no leader"))
+    listener(Waiting("no leader"))
     assert err.getvalue().count("waiting: no leader") == 2
 
 
 def test_five_threads_write_whole_lines() -> None:
     output, _, err = files()
-    with progress(output) as tell:
+    with progress(output) as listener:
 
         def work(host: str) -> None:
             for step in range(50):
-                tell(StepStarted(host, f"step {step}"))
-                tell(StepDone(host, f"step {step}", 0.0))
+                listener(StepStarted(host, f"step {step}"))
+                listener(StepDone(host, f"step {step}", 0.0))
 
         threads = [threading.Thread(target=work, args=(f"n{number}",)) for number in range(5)]
         for thread in threads:
@@ -109,9 +109,9 @@ def test_five_threads_write_whole_lines() -> None:
 
 def test_a_long_step_is_named_while_it_runs(monkeypatch) -> None:
     output, _, err = files()
-    tell = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
+    listener = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
     monkeypatch.setattr(display, "LONG_STEP", 0.0)
-    tell(StepStarted("n2", "reboot"))
+    listener(StepStarted("n2", "reboot"))
     until(err.getvalue)
     assert err.getvalue() == f"{AT} waiting for n2: reboot\n"
 
@@ -122,5 +122,5 @@ def test_a_terminal_gets_plain_lines_beside_the_debug_log(
     output, _, _ = files()
     monkeypatch.setattr(type(output), "terminal", True)
     watch_debug_log(caplog)
-    with progress(output) as tell:
-        assert isinstance(tell, Lines)
+    with progress(output) as listener:
+        assert isinstance(listener, Lines)

@@ -6,9 +6,9 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 
 
-def test_parts_count_through_the_shown_plan_and_other_work_has_no_number():
-    shown = []
-    numbers = StageNumbers(shown.append)
+def test_stages_of_all_parts_are_numbered_in_sequence_and_unplanned_stages_get_no_number():
+    events = []
+    numbers = StageNumbers(events.append)
     numbers(StageStarted(1, 1, "Test restore", ("n1",)))
     numbers.follow(
         Plan(
@@ -21,4 +21,11 @@ def test_parts_count_through_the_shown_plan_and_other_work_has_no_number():
     )
     for title in ("B", "Back up", "A", "A", "A"):
         numbers(StageStarted(1, 1, title, ("n1",)))
-    assert [(each.number, each.total) for each in shown] == [(0, 0), (1, 3), (0, 0), (2, 3), (3, 3), (0, 0)]
+    assert [(event.number, event.total) for event in events] == [
+        (0, 0),
+        (1, 3),
+        (0, 0),
+        (2, 3),
+        (3, 3),
+        (0, 0),
+    ]

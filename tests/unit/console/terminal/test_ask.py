@@ -14,7 +14,7 @@ from etcdctl_remote.values.secret import Secret
 from tests.unit.console.streams import Terminal, files, terminals
 
 
-def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
+def asker_with(answer: str) -> tuple[TerminalAsker, Terminal]:
     """Return an asker on a terminal that gets this answer, and the terminal's output."""
     output, _, err = terminals(environ={"NO_COLOR": "1"})
     return TerminalAsker(output, Terminal(answer), lambda prompt: answer.strip()), err
@@ -25,8 +25,8 @@ def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
     [("y\n", True), ("YES\n", True), ("\n", False), ("n\n", False), ("yep\n", False), ("", False)],
 )
 def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
-    asked, err = asker(answer)
-    assert asked.confirm("Run this plan?") is agreed
+    asker, err = asker_with(answer)
+    assert asker.confirm("Run this plan?") is agreed
     assert err.getvalue().startswith("Run this plan? [y/N]: ")
 
 
@@ -37,44 +37,44 @@ def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureF
         def readline(self, size: int | None = -1, /) -> NoReturn:
             raise KeyboardInterrupt
 
-    asked, _ = asker("")
+    asker, _ = asker_with("")
     with pytest.raises(LeftAtQuestion):
-        replace(asked, stdin=Pressed("")).confirm("Go on?")
+        replace(asker, stdin=Pressed("")).confirm("Go on?")
     with pytest.raises(Exit), report_problems("text", changes=True):
         raise LeftAtQuestion
     assert capsys.readouterr().err == "error: interrupted at the question; nothing was changed\n"
 
 
 def test_an_abort_echoes_the_answer() -> None:
-    asked, err = asker("yep\n")
-    asked.confirm("Go on?")
+    asker, err = asker_with("yep\n")
+    asker.confirm("Go on?")
     assert err.getvalue() == "Go on? [y/N]: aborted (the answer was 'yep'): nothing was changed\n"
 
 
 def test_data_loss_is_confirmed_only_by_the_cluster_name() -> None:
     for answer, agreed in (("demo\n", True), ("yes\n", False), ("demo2\n", False), ("", False)):
-        asked, err = asker(answer)
-        assert asked.typed("demo", "the data of demo is moved aside") is agreed
+        asker, err = asker_with(answer)
+        assert asker.typed("demo", "the data of demo is moved aside") is agreed
         assert err.getvalue().startswith("Type the name of the cluster (demo) to continue: ")
 
 
 def test_password_is_returned_as_a_secret_and_not_echoed() -> None:
-    asked, err = asker("hunter2\n")
-    assert asked.password("sudo password for ops") == Secret(b"hunter2")
+    asker, err = asker_with("hunter2\n")
+    assert asker.password("sudo password for ops") == Secret(b"hunter2")
     assert "hunter2" not in err.getvalue()
 
 
-@pytest.mark.parametrize("blind", ["stdin", "stderr"])
-def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
-    output, _, _ = files() if blind == "stderr" else terminals()
-    stdin = io.StringIO("y\n") if blind == "stdin" else Terminal("y\n")
-    asked = TerminalAsker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
+@pytest.mark.parametrize("redirected", ["stdin", "stderr"])
+def test_without_a_terminal_the_flag_is_named(redirected: str) -> None:
+    output, _, _ = files() if redirected == "stderr" else terminals()
+    stdin = io.StringIO("y\n") if redirected == "stdin" else Terminal("y\n")
+    asker = TerminalAsker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
     with pytest.raises(UsageError) as yes:
-        asked.confirm("Run this plan?")
+        asker.confirm("Run this plan?")
     with pytest.raises(UsageError) as name:
-        asked.typed("demo", "data is lost")
+        asker.typed("demo", "data is lost")
     with pytest.raises(UsageError) as password:
-        asked.password("sudo password")
+        asker.password("sudo password")
     assert "--yes" in yes.value.hint
     assert yes.value.message == "Run this plan? Cannot ask without a terminal"
     assert name.value.message == (

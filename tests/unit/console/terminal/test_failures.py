@@ -6,7 +6,7 @@ from etcdctl_remote.console.terminal import failures
 from etcdctl_remote.errors import CommandFailed, Unreachable, gather
 from tests.unit.console.streams import files, terminals
 
-LOST = Unreachable(
+UNREACHABLE = Unreachable(
     "connect failed on 2 hosts",
     "check the addresses",
     {"n1": "10.0.0.11:22: timed out", "n2": "10.0.0.12:22: \x1b[31mrefused"},
@@ -15,7 +15,7 @@ LOST = Unreachable(
 
 def test_every_host_has_its_line() -> None:
     output, out, err = files()
-    failures.show(output, LOST)
+    failures.show(output, UNREACHABLE)
     assert out.getvalue() == ""
     assert err.getvalue() == (
         "error: connect failed on 2 hosts\n"
@@ -25,9 +25,9 @@ def test_every_host_has_its_line() -> None:
     )
 
 
-def test_json_has_the_document_too() -> None:
+def test_json_output_has_the_error_as_a_document_and_as_text() -> None:
     output, out, err = files("json")
-    failures.show(output, LOST)
+    failures.show(output, UNREACHABLE)
     assert json.loads(out.getvalue()) == {
         "error": "connect failed on 2 hosts",
         "hint": "check the addresses",
@@ -54,14 +54,14 @@ def test_one_host_is_named_once() -> None:
 def test_a_failure_after_the_document_is_text_only() -> None:
     output, out, err = files("json")
     output.result("a plan", {"changes": 1})
-    failures.show(output, LOST)
+    failures.show(output, UNREACHABLE)
     assert json.loads(out.getvalue()) == {"changes": 1}
     assert err.getvalue().count("connect failed") == 1
 
 
 def test_error_hosts_and_hint_are_coloured_on_a_terminal() -> None:
     output, _, err = terminals()
-    failures.show(output, LOST)
+    failures.show(output, UNREACHABLE)
     assert err.getvalue() == (
         "\x1b[31merror:\x1b[0m connect failed on 2 hosts\n"
         "  \x1b[36mn1\x1b[0m: 10.0.0.11:22: timed out\n"

@@ -14,7 +14,7 @@ from tests.unit.console.streams import files, terminals
 from tests.waiting import PATIENCE
 
 
-def coloured(line: str, style: str) -> Table:
+def coloured_line(line: str, style: str) -> Table:
     return Table((), (), before=(Cell(line, style),))
 
 
@@ -40,7 +40,7 @@ def test_json_is_one_document_on_standard_output() -> None:
 
 def test_remote_text_cannot_steer_the_terminal() -> None:
     output, out, err = terminals()
-    output.show(coloured("from \x1b[2J\x1b]0;title\x07the host", "red"))
+    output.show(coloured_line("from \x1b[2J\x1b]0;title\x07the host", "red"))
     output.note("[red]not markup[/red]")
     assert out.getvalue() == "\x1b[31mfrom the host\x1b[0m\n"
     assert err.getvalue() == "[red]not markup[/red]\n"
@@ -49,11 +49,11 @@ def test_remote_text_cannot_steer_the_terminal() -> None:
 def test_no_color_and_dumb_terminals_are_honoured() -> None:
     for environ in ({"NO_COLOR": "1"}, {"TERM": "dumb"}):
         output, out, err = terminals(environ=environ)
-        output.show(coloured("green", "green"))
+        output.show(coloured_line("green", "green"))
         output.warn("plain")
         assert (out.getvalue(), err.getvalue()) == ("green\n", "warning: plain\n")
     output, file, _ = files()
-    output.show(coloured("green", "green"))
+    output.show(coloured_line("green", "green"))
     assert file.getvalue() == "green\n"
 
 

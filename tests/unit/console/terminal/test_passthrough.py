@@ -22,14 +22,14 @@ def on_a_terminal(*pieces: bytes) -> bytes:
     """Return what a terminal is sent."""
     master, slave = pty.openpty()
     os.set_blocking(master, False)
-    seen = b""
+    received = b""
     with os.fdopen(slave, "w", encoding="utf-8") as stream, os.fdopen(master, "rb", buffering=0) as screen:
         write = passthrough(stream)
         for piece in pieces:
             write(piece)
-        while said := screen.read(65536):
-            seen += said
-    return seen
+        while chunk := screen.read(65536):
+            received += chunk
+    return received
 
 
 def test_a_terminal_gets_text_only() -> None:
@@ -39,6 +39,6 @@ def test_a_terminal_gets_text_only() -> None:
 @settings(max_examples=60, deadline=None)
 @given(at=st.integers(0, len(HOSTILE)))
 def test_escape_sequence_split_across_chunks_is_neutralised(at: int) -> None:
-    seen = on_a_terminal(HOSTILE[:at], HOSTILE[at:] + b".").decode()
-    assert not [char for char in seen if (char < " " and char not in "\r\n") or "\x7f" <= char <= "\x9f"]
-    assert "ä" in seen
+    received = on_a_terminal(HOSTILE[:at], HOSTILE[at:] + b".").decode()
+    assert not [char for char in received if (char < " " and char not in "\r\n") or "\x7f" <= char <= "\x9f"]
+    assert "ä" in received

@@ -1,4 +1,4 @@
-"""A task that shows nothing by itself still gives a sign of life, which leaves no trace. The terminal is tmux."""
+"""A silent task shows its running time, and erases that line again. The terminal is tmux."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ def task(context):
 task(Context())
 print("ended")
 """
-HASTY = "output.QUIET_SECONDS = output.TICK_SECONDS = 0.02"
-MANY_TICKS = 0.5
+SHORT_DELAYS = "output.QUIET_SECONDS = output.TICK_SECONDS = 0.02"
+MANY_TICKS_SECONDS = 0.5
 
 
 @pytest.fixture
@@ -48,7 +48,7 @@ def terminal(tmp_path):
 
 @pytest.fixture
 def start(terminal, tmp_path):
-    def start(*body, settings=HASTY, shell=""):
+    def start(*body, settings=SHORT_DELAYS, shell=""):
         (tmp_path / "task.py").write_text(TASK.format(body="\n    ".join(body), settings=settings))
         terminal.type(f"python task.py{shell}", "Enter")
 
@@ -93,7 +93,7 @@ def test_a_short_line_replaces_the_whole_sign(terminal, start, finish, write, sh
 def test_there_is_no_sign_at_a_question_but_after_it(terminal, start, finish, question):
     start(question, "work()")
     terminal.wait_for("Sure?")
-    time.sleep(MANY_TICKS)
+    time.sleep(MANY_TICKS_SECONDS)
     assert SIGN not in terminal.text()
     terminal.type("y", "Enter")
     terminal.wait_for(SIGN)
@@ -102,7 +102,10 @@ def test_there_is_no_sign_at_a_question_but_after_it(terminal, start, finish, qu
 
 def test_the_visible_prompt_of_another_program_is_not_covered(terminal, start, finish):
     start(
-        "os.write(2, b'Code: ')", "work()", "out.note('1')", settings=f"{HASTY}; output.QUIET_SECONDS = 0.5"
+        "os.write(2, b'Code: ')",
+        "work()",
+        "out.note('1')",
+        settings=f"{SHORT_DELAYS}; output.QUIET_SECONDS = 0.5",
     )
     terminal.wait_for(f"Code: {SIGN}")
     assert finish() == ["Code: 1"]
@@ -113,7 +116,7 @@ def test_there_is_no_sign_in_a_live_display_but_after_it(terminal, start, finish
     start(f"with progress(out) as listen: {stages}; work()", "work()")
     terminal.wait_for("Start")
     for _ in range(10):
-        time.sleep(MANY_TICKS / 10)
+        time.sleep(MANY_TICKS_SECONDS / 10)
         assert SIGN not in terminal.text()
     (tmp_path / "go").touch()
     terminal.wait_for(SIGN)
@@ -125,7 +128,7 @@ def test_there_is_no_sign_where_nobody_waits_for_it(terminal, start, finish, tmp
     (tmp_path / "errors").touch()
     start("out.show('begun')", "work()", shell=shell)
     terminal.wait_for("begun")
-    time.sleep(MANY_TICKS)
+    time.sleep(MANY_TICKS_SECONDS)
     assert SIGN not in terminal.text()
     finish()
     assert (tmp_path / "errors").read_text() == ""

@@ -14,38 +14,38 @@ from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment
 
 pytestmark = pytest.mark.slow
 
-OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
-WORDS = ["--help", "--list", "--version", "deploy --help", "init --schema", "audit", "audit -o json"]
-FULL = "error: cannot write to standard output: No space left on device\n"
+INVENTORY = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
+COMMANDS = ["--help", "--list", "--version", "deploy --help", "init --schema", "audit", "audit -o json"]
+DISK_FULL_ERROR = "error: cannot write to standard output: No space left on device\n"
 
 
-def run(words: str, folder: Path, ends: str) -> tuple[int, str]:
+def run(words: str, folder: Path, redirections: str) -> tuple[int, str]:
     """Run the program with shell redirections, and return its exit code and standard error."""
-    (folder / "inventory.yaml").write_text(OWN)
-    script = f'exec "$@" {words} {ends}'
-    done = subprocess.run(
+    (folder / "inventory.yaml").write_text(INVENTORY)
+    script = f'exec "$@" {words} {redirections}'
+    process = subprocess.run(
         ["bash", "-c", script, "bash", *PROGRAM], cwd=folder, stdin=subprocess.DEVNULL, text=True,
         stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment({"PYTHONUNBUFFERED": ""}),
     )  # fmt: skip
-    return done.returncode, done.stderr
+    return process.returncode, process.stderr
 
 
 def run_into_closed_pipe(words: str, folder: Path) -> tuple[int, str]:
     """Run the program unbuffered, with its output going to a pipe that is closed already."""
-    (folder / "inventory.yaml").write_text(OWN)
+    (folder / "inventory.yaml").write_text(INVENTORY)
     reader, writer = os.pipe()
     os.close(reader)
     with os.fdopen(writer, "w") as pipe:
-        done = subprocess.run(
+        process = subprocess.run(
             [*PROGRAM, *words.split()], cwd=folder, stdin=subprocess.DEVNULL, text=True,
             stdout=pipe, stderr=subprocess.PIPE, env=environment({"PYTHONUNBUFFERED": "1"}),
         )  # fmt: skip
-    return done.returncode, done.stderr
+    return process.returncode, process.stderr
 
 
-@pytest.mark.parametrize("words", WORDS)
+@pytest.mark.parametrize("words", COMMANDS)
 def test_full_stdout_exits_1_and_closed_pipe_exits_141(words: str, tmp_path: Path) -> None:
-    assert run(words, tmp_path, ">/dev/full") == (1, FULL)
+    assert run(words, tmp_path, ">/dev/full") == (1, DISK_FULL_ERROR)
     assert run_into_closed_pipe(words, tmp_path) == (141, "")
 
 
@@ -54,8 +54,8 @@ def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
     assert run("audit -i none", tmp_path, "2>&-")[0] == 2
     for words in ("audit -i none -o json", "deply"):
         assert run(words, tmp_path, "2>/dev/full")[0] == 2
-    code, said = run("audit -i none -o json", tmp_path, ">/dev/full")
-    assert (code, said.count("\n")) == (2, 2), said
+    code, stderr = run("audit -i none -o json", tmp_path, ">/dev/full")
+    assert (code, stderr.count("\n")) == (2, 2), stderr
 
 
 def test_closed_stdin_is_treated_as_empty_input(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -67,16 +67,18 @@ def test_closed_stdin_is_treated_as_empty_input(monkeypatch: pytest.MonkeyPatch)
 
 def test_full_stdout_is_reported_under_invoke(tmp_path: Path) -> None:
     script = '"$@" --list >/dev/full'
-    done = subprocess.run(
+    process = subprocess.run(
         ["bash", "-c", script, "bash", *CHECKOUT], cwd=ROOT, capture_output=True, text=True, env=environment()
     )
-    assert done.stderr == FULL
+    assert process.stderr == DISK_FULL_ERROR
 
 
 def test_mistyped_task_under_invoke_gets_a_suggestion() -> None:
-    done = subprocess.run([*CHECKOUT, "deply"], cwd=ROOT, capture_output=True, text=True, env=environment())
-    assert done.returncode == 1
-    assert done.stderr.splitlines() == [
+    process = subprocess.run(
+        [*CHECKOUT, "deply"], cwd=ROOT, capture_output=True, text=True, env=environment()
+    )
+    assert process.returncode == 1
+    assert process.stderr.splitlines() == [
         "error: unknown task or flag: deply",
         "did you mean `deploy`?",
         "usage: `invoke TASK FLAGS`; `invoke --list` lists the tasks",

@@ -43,21 +43,20 @@ def journal(tmp_path: Path) -> Path:
     return path
 
 
-def read(path: Path) -> list[history.Run]:
-    """Read a journal's runs."""
+def read_runs(path: Path) -> list[history.Run]:
     return runs(path.read_text().splitlines())
 
 
 def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Path) -> None:
-    found = read(journal)
-    assert [(run.task, run.outcome, run.steps) for run in found] == [
+    past_runs = read_runs(journal)
+    assert [(run.task, run.outcome, run.steps) for run in past_runs] == [
         ("deploy", "done", 1),
         ("deploy", "failed", 0),
         ("deploy", "unfinished", 0),
     ]
-    who = found[0].who
+    who = past_runs[0].who
     pad = " " * max(0, len(who) - 3)
-    assert history.runs_table(found).text(plain) == (
+    assert history.runs_table(past_runs).text(plain) == (
         f"RUN                     WHEN                  USER{pad} TASK    OUTCOME     STEPS\n"
         f"20261121T051233-done    2026-11-21T05:12:33Z  {who}  deploy  done            1\n"
         f"20261121T051233-failed  2026-11-21T05:12:33Z  {who}  deploy  failed          0\n"
@@ -66,14 +65,14 @@ def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Pa
 
 
 def test_run_list_in_json_has_one_object_per_run(journal: Path) -> None:
-    found = read(journal)
-    document = history.runs_document(found)
+    past_runs = read_runs(journal)
+    document = history.runs_document(past_runs)
     listed = document["runs"]
     assert isinstance(listed, list)
     assert listed[1] == {
         "id": "20261121T051233-failed",
         "at": "2026-11-21T05:12:33.000+00:00",
-        "who": found[1].who,
+        "who": past_runs[1].who,
         "task": "deploy",
         "asked": "deploy",
         "outcome": "failed",
@@ -85,16 +84,16 @@ def test_run_list_in_json_has_one_object_per_run(journal: Path) -> None:
 
 def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> None:
     path = tmp_path / "inventory.journal.jsonl"
-    for task, given in (
+    for task, flags in (
         ("restore", {"from": "x"}),
         ("restore", {"undo": True}),
         ("rotate-certs", {"ca": "all"}),
     ):
-        Journal(path, lambda: WHEN).start(task, "demo", {"yes": True, **given})
-    found = read(path)
-    assert [run.asked for run in found] == ["restore", "restore --undo", "rotate-certs --ca"]
-    assert [run.task for run in found] == ["restore", "restore", "rotate-certs"]
-    assert "  restore --undo     " in history.runs_table(found).text(plain)
+        Journal(path, lambda: WHEN).start(task, "demo", {"yes": True, **flags})
+    past_runs = read_runs(path)
+    assert [run.asked for run in past_runs] == ["restore", "restore --undo", "rotate-certs --ca"]
+    assert [run.task for run in past_runs] == ["restore", "restore", "rotate-certs"]
+    assert "  restore --undo     " in history.runs_table(past_runs).text(plain)
 
 
 def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
@@ -122,8 +121,8 @@ def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
 
 
 def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
-    for id, seen in (("nope", "no run"), ("2026", "several runs")):
-        with pytest.raises(UsageError, match=seen) as error:
+    for id, message in (("nope", "no run"), ("2026", "several runs")):
+        with pytest.raises(UsageError, match=message) as error:
             history.find_run(read_backwards(journal), id)
         assert "`audit`" in error.value.hint
 
@@ -151,7 +150,7 @@ def test_every_exit_code_has_a_name() -> None:
     ]
 
 
-def many(count: int) -> list[str]:
+def journal_lines(count: int) -> list[str]:
     """Return a journal of this many runs, in which each run's end is written after the next one's start."""
     kinds = ("start", "task"), ("done", "host"), ("end", "message")
     events = [
@@ -169,15 +168,15 @@ def many(count: int) -> list[str]:
 
 def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path) -> None:
     path = tmp_path / "inventory.journal.jsonl"
-    path.write_text("\n".join(many(5000)) + "\n")
-    taken: list[str] = []
-    back = (taken.append(line) or line for line in read_backwards(path))
-    found, older = history.newest(back, 20)
-    assert [run.id for run in found] == [f"run-{number:05}" for number in range(4980, 5000)]
-    assert {(run.outcome, run.steps, run.task) for run in found} == {("done", 1, "x")}
+    path.write_text("\n".join(journal_lines(5000)) + "\n")
+    lines_read: list[str] = []
+    backwards = (lines_read.append(line) or line for line in read_backwards(path))
+    past_runs, older = history.newest(backwards, 20)
+    assert [run.id for run in past_runs] == [f"run-{number:05}" for number in range(4980, 5000)]
+    assert {(run.outcome, run.steps, run.task) for run in past_runs} == {("done", 1, "x")}
     assert older
-    assert len(taken) < 70
-    assert history.OLDER in history.runs_table(found, older=older).text(plain)
+    assert len(lines_read) < 70
+    assert history.OLDER in history.runs_table(past_runs, older=older).text(plain)
 
 
 def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
@@ -189,9 +188,9 @@ def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
 
 
 def test_short_journal_is_listed_in_full(journal: Path) -> None:
-    found, older = history.newest(read_backwards(journal), 20)
-    assert [replace(run, entries=()) for run in read(journal)] == list(found)
+    past_runs, older = history.newest(read_backwards(journal), 20)
+    assert [replace(run, entries=()) for run in read_runs(journal)] == list(past_runs)
     assert not older
-    assert history.newest(read_backwards(journal), 2) == (found[1:], True)
-    assert history.newest(read_backwards(journal), 3) == (found, False)
+    assert history.newest(read_backwards(journal), 2) == (past_runs[1:], True)
+    assert history.newest(read_backwards(journal), 3) == (past_runs, False)
     assert history.newest(read_backwards(journal.with_name("none")), 3) == ([], False)

@@ -21,9 +21,9 @@ from tests.unit.backups.manifests import manifest
     ],
 )
 def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof: str) -> None:
-    found = manifest()
+    backup = manifest()
     lines = saved(
-        SavedBackup(replace(found, drills=(replace(found.drills[0], ok=ok, said=why),)), ("/backups",))
+        SavedBackup(replace(backup, drills=(replace(backup.drills[0], ok=ok, said=why),)), ("/backups",))
     ).splitlines()
     assert lines[0].endswith(f"from n1; {proof}")
     assert why in "\n".join(lines)
@@ -40,8 +40,8 @@ def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof
     ],
 )
 def test_summary_states_which_members_agreed(verdict, line):
-    found = replace(manifest(), agreement=Agreement(Confirmation(verdict), ("n1", "n2"), why="a reason"))
-    assert line in saved(SavedBackup(found, ())).splitlines()
+    backup = replace(manifest(), agreement=Agreement(Confirmation(verdict), ("n1", "n2"), why="a reason"))
+    assert line in saved(SavedBackup(backup, ())).splitlines()
 
 
 def test_summary_states_that_no_test_restore_ran() -> None:

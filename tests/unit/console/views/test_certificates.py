@@ -37,8 +37,12 @@ def leaf(subject: str, digest: str, days: int = 365) -> Leaf:
     )
 
 
-def row(node: str, role: str, place: str, what: Leaf | None, *faults: Flaw, signs: bool = False) -> Row:
-    return Row(node, role, place, what, what.not_after - BORN if what else None, faults, signs)
+def row(
+    node: str, role: str, place: str, certificate: Leaf | None, *faults: Flaw, signs: bool = False
+) -> Row:
+    return Row(
+        node, role, place, certificate, certificate.not_after - BORN if certificate else None, faults, signs
+    )
 
 
 CLIENT_CA = leaf("demo etcd CA 1f2e3d4c", "aa11bb22", 3650)
@@ -110,12 +114,12 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
     """A new certificate would expire within the limit too, so the alert would keep firing."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
     report = CertReport("demo", BORN, rows, leaf_days=365, ca_days=3650)
-    for limit, none in ((365, ["pki.leaf_days"]), (4000, ["pki.leaf_days", "pki.ca_days"])):
+    for limit, settings in ((365, ["pki.leaf_days"]), (4000, ["pki.leaf_days", "pki.ca_days"])):
         text = CertificatesView(report, limit * DAY).text(plain)
         fails = [line for line in text.splitlines() if line.startswith("fails: ")]
-        assert len(fails) == len(none)
+        assert len(fails) == len(settings)
         assert all("a new one would too" in line and "`rotate-certs" not in line for line in fails)
-        assert [key for key in ("pki.leaf_days", "pki.ca_days") if key in text] == none
+        assert [key for key in ("pki.leaf_days", "pki.ca_days") if key in text] == settings
     short = CertReport("demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", 20)),), leaf_days=365)
     assert "expires within 363d: `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(
         plain
@@ -123,10 +127,10 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
 
 
 def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAssertion) -> None:
-    found = document(REPORT, 30 * DAY)
-    assert json.loads(json.dumps(found)) == found
-    assert found["certificates"] == snapshot
-    assert [found[key] for key in ("cluster", "verdict", "unreachable", "notes")] == [
+    report = document(REPORT, 30 * DAY)
+    assert json.loads(json.dumps(report)) == report
+    assert report["certificates"] == snapshot
+    assert [report[key] for key in ("cluster", "verdict", "unreachable", "notes")] == [
         "demo",
         "wrong names",
         {"n3": "no route to host"},
@@ -137,11 +141,11 @@ def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAsserti
 def test_no_key_is_shown() -> None:
     from etcdctl_remote.observed.certificates.report_rows import judge
 
-    sight: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
-    report = CertReport("demo", BORN, judge(sight))
+    survey: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
+    report = CertReport("demo", BORN, judge(survey))
     text = json.dumps(document(report)) + CertificatesView(report).text(plain)
     assert "PRIVATE" not in text
-    for name, file in sight.nodes["n1"].files.items():
+    for name, file in survey.nodes["n1"].files.items():
         assert not (name.endswith(".key") and file.sha256 in text)
 
 

@@ -8,7 +8,7 @@ from tests.unit.observed.data_copies import backup, member, timers
 
 
 def rows(table):
-    """Leave out the age and the condition."""
+    """Return the table's rows without the age and the condition."""
     return [(*row[:3], row[-1].text) for row in table.rows]
 
 

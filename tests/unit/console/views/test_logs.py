@@ -22,7 +22,7 @@ def entries(node: str, *times: int) -> list[LogLine]:
     return [LogLine(at, node, f"{node}@{at}") for at in times]
 
 
-def nobody(line: str) -> None:
+def fail_on_loss(line: str) -> None:
     """Fail if a lost stream is reported."""
     raise AssertionError(line)
 
@@ -32,7 +32,7 @@ def test_finished_journals_merge_by_time() -> None:
     assert [entry.at for entry in merged] == [1, 2, 3, 4, 5, 9]
 
 
-class Link:
+class JournalStream:
     """A node's journal stream, which stays open until it is closed."""
 
     def __init__(self) -> None:
@@ -53,48 +53,48 @@ class Link:
 
 
 def test_following_sorts_what_arrives_within_one_window() -> None:
-    slow = Link()
-    quick = Link()
+    slow = JournalStream()
+    quick = JournalStream()
 
     def meanwhile(seconds: float) -> None:
         quick.send(LogLine(3, "n2", "later"))
         slow.send(LogLine(2, "n1", "earlier, but arrived later"))
 
-    stream = follow({"n1": slow, "n2": quick}, nobody, meanwhile)
+    stream = follow({"n1": slow, "n2": quick}, fail_on_loss, meanwhile)
     assert [next(stream).at, next(stream).at] == [2, 3]
     slow.close()
     quick.close()
 
 
 def test_following_does_not_wait_for_more() -> None:
-    link = Link()
-    with ThreadPoolExecutor(1) as beside:
+    journal = JournalStream()
+    with ThreadPoolExecutor(1) as pool:
         began = time.monotonic()
-        beside.submit(link.send, LogLine(1, "n1", "alone"))
-        stream = follow({"n1": link}, nobody)
+        pool.submit(journal.send, LogLine(1, "n1", "alone"))
+        stream = follow({"n1": journal}, fail_on_loss)
         assert next(stream).message == "alone"
         assert WINDOW <= time.monotonic() - began < PATIENCE
-    link.close()
+    journal.close()
     assert list(stream) == []
 
 
 def test_a_flood_does_not_hold_entries_back() -> None:
-    over = threading.Event()
+    stop = threading.Event()
     ended = threading.Event()
 
     def flood() -> Iterator[LogLine]:
         end = time.monotonic() + PATIENCE
         for at in count():
-            if over.wait(0.001) or time.monotonic() > end:
+            if stop.wait(0.001) or time.monotonic() > end:
                 break
             yield LogLine(at, "n1", "x")
         ended.set()
 
-    stream = follow({"n1": flood()}, nobody)
-    got = [next(stream).at for _ in range(20)]
+    stream = follow({"n1": flood()}, fail_on_loss)
+    times = [next(stream).at for _ in range(20)]
     assert not ended.is_set()
-    assert got == sorted(got)
-    over.set()
+    assert times == sorted(times)
+    stop.set()
 
 
 def test_a_lost_node_does_not_end_the_others() -> None:
@@ -104,13 +104,13 @@ def test_a_lost_node_does_not_end_the_others() -> None:
         yield LogLine(1, "n1", "last words")
         raise ConnectionError("link down")
 
-    found = list(
+    merged = list(
         follow(
             {"n1": broken(), "n2": entries("n2", 2, 3)},
             lost.append,
         )
     )
-    assert [entry.at for entry in found] == [1, 2, 3]
+    assert [entry.at for entry in merged] == [1, 2, 3]
     assert lost == ["n1: link down"]
 
 
@@ -138,7 +138,7 @@ def warning(second, node, text, **fields):
     return LogLine(second * 10**6, node, json.dumps({"level": "warn", "msg": text, **fields}))
 
 
-def readable(*lines):
+def readable_lines(*lines):
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
     ReadableLog(output, ("n1", "n2")).show(lines)
     return out.getvalue().splitlines()[1:]
@@ -146,7 +146,7 @@ def readable(*lines):
 
 def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
     lines = (warning(at, f"n{1 + at // 2 % 2}", ("lost", "back")[at % 2]) for at in range(7))
-    assert readable(*lines, warning(3600, "n1", "lost")) == [
+    assert readable_lines(*lines, warning(3600, "n1", "lost")) == [
         "00:00:00.000 n1 warn  lost",
         "00:00:01.000 n1 warn  back",
         "00:00:05.000 n1 n2 2 more times: back (see 00:00:01.000)",
@@ -166,23 +166,23 @@ def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
     ],
 )
 def test_a_distinct_error_is_no_repeat(name, values, repeat):
-    shown = readable(*(warning(0, "n1", "failed", **{name: value}) for value in values))
-    assert ("more time" in shown[-1]) == repeat
+    lines = readable_lines(*(warning(0, "n1", "failed", **{name: value}) for value in values))
+    assert ("more time" in lines[-1]) == repeat
 
 
 def test_following_reports_a_repeat_although_no_line_comes_after_it():
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
     log = ReadableLog(output, ("n1", "n2"))
-    link = Link()
+    journal = JournalStream()
     screens = []
 
     def meanwhile(seconds):
         screens.append(out.getvalue())
         if len(screens) <= 2:
-            link.send(warning(0, f"n{len(screens)}", "disk full"))
+            journal.send(warning(0, f"n{len(screens)}", "disk full"))
         if len(screens) == TICK + 1:
-            link.close()
+            journal.close()
 
-    log.show(follow({"all": link}, nobody, meanwhile, log.write_counts))
+    log.show(follow({"all": journal}, fail_on_loss, meanwhile, log.write_counts))
     assert "n1 warn  disk full" in screens[1]
     assert "n2 1 more time: disk full" in screens[TICK]

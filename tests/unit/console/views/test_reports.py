@@ -33,7 +33,7 @@ STATUS = Status(
     unhealthy=("n3",),
 )
 
-SHOWN = """\
+STATUS_TEXT = """\
 demo is degraded: see n3 below
 demo, cluster id c1, etcd 3.6.14, leader n1
 NODE  MEMBER ID  ROLE         VERSION  DB SIZE  IN USE  TERM  INDEX  LAG  ALARMS   CERT DAYS  ERROR
@@ -47,7 +47,7 @@ no spare member: one more failure stops the cluster
 
 
 def test_status_is_one_table() -> None:
-    assert reports.status_table(STATUS).text(plain) == SHOWN
+    assert reports.status_table(STATUS).text(plain) == STATUS_TEXT
 
 
 def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
@@ -209,12 +209,12 @@ def test_health_names_the_url_that_it_asked_if_that_is_another() -> None:
 
 
 def test_check_lists_failures_last() -> None:
-    found = (
+    findings = (
         Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
         Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
         Finding("n2", "clock", Grade.WARN, "0.7 s ahead"),
     )
-    assert reports.findings_table(found).text(plain) == (
+    assert reports.findings_table(findings).text(plain) == (
         "NODE  CHECK  RESULT  MESSAGE\n"
         "n1    ssh    pass    ops@10.0.0.11\n"
         "n2    clock  warn    0.7 s ahead\n"
@@ -222,15 +222,17 @@ def test_check_lists_failures_last() -> None:
         "1 passed, 1 warned, 1 failed on n1"
     )
     assert (
-        reports.findings_table(found[1:2]).text(ansi).endswith("\x1b[32m1 passed, 0 warned, 0 failed\x1b[0m")
+        reports.findings_table(findings[1:2])
+        .text(ansi)
+        .endswith("\x1b[32m1 passed, 0 warned, 0 failed\x1b[0m")
     )
 
 
 def test_suggested_inventory_lines_keep_their_indentation() -> None:
     """Indentation matters in YAML. The JSON has these lines too."""
     lines = ("settings:", "  heartbeat-interval: 200")
-    found = (Finding("n1", "latency", Grade.WARN, "far", lines), Finding("n2", "ssh", Grade.PASS, "in"))
-    shown = reports.findings_table(found).text(plain).splitlines()
-    assert shown[-3:] == [*lines, "1 passed, 1 warned, 0 failed"]
-    rows: Any = document(found)["result"]
+    findings = (Finding("n1", "latency", Grade.WARN, "far", lines), Finding("n2", "ssh", Grade.PASS, "in"))
+    table_lines = reports.findings_table(findings).text(plain).splitlines()
+    assert table_lines[-3:] == [*lines, "1 passed, 1 warned, 0 failed"]
+    rows: Any = document(findings)["result"]
     assert [row.get("lines") for row in rows] == [None, list(lines)]

@@ -13,7 +13,7 @@ from etcdctl_remote.values import untrusted
 DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/prometheuses.monitoring.coreos.com"
 
 
-def shown(name, width):
+def render_usage(name, width):
     keys = tuple(Share(key, keys=1, live=1 << 20, history=1 << 30, writes=12_345) for key in (name, b"/a"))
     tree = Share(b"", keys=2, live=2 << 20, history=2 << 30, writes=24_690, below=keys)
     usage = Usage(3 << 30, tree.live, tree.history, free=0, revision=1, tree=tree, largest=keys, rewritten=())
@@ -23,7 +23,7 @@ def shown(name, width):
 @pytest.mark.parametrize("width", [60, 80, 100])
 @pytest.mark.parametrize("name", [DEFINITION, b"k" * 200, b"/\xff" * 40], ids=["path", "word", "binary"])
 def test_a_long_key_continues_within_its_column(name, width):
-    text = shown(name, width)
+    text = render_usage(name, width)
     assert max(map(len, text.splitlines())) <= width
     _, prefixes, largest = text.split("\n\n")
     assert prefixes.split()[:4] == ["PREFIX", "KEYS", "LIVE", "HISTORY"]
@@ -35,7 +35,7 @@ def test_a_long_key_continues_within_its_column(name, width):
 @pytest.mark.parametrize("width", [60, 80])
 @pytest.mark.parametrize("word", ["日本語", "e\u0301"], ids=["wide", "combining"])
 def test_columns_are_aligned_by_cells_instead_of_characters(word, width):
-    text = shown(f"/{word * 20}".encode(), width)
+    text = render_usage(f"/{word * 20}".encode(), width)
     assert max(map(cell_len, text.splitlines())) <= width
     rows = [row for row in text.split("\n\n")[1].splitlines() if "MiB" in row]
     assert len(rows) == 3
@@ -48,4 +48,4 @@ def test_a_name_is_not_cut_inside_a_character():
 
 
 def test_a_pipe_gets_a_long_key_on_one_line():
-    assert DEFINITION.decode() in shown(DEFINITION, None)
+    assert DEFINITION.decode() in render_usage(DEFINITION, None)
