@@ -14,36 +14,36 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-THEIRS = replace(INSTALLERS["percona"], version="3.6.18", nodes=3)
+INSTALLER = replace(INSTALLERS["percona"], version="3.6.18", nodes=3)
 RUN_TIMER = "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*/ && ls *.db"
 """Runs the timer's service. It sleeps first, because backups are named by the second."""
 
 
-def write(node, first, last):
+def write_keys(node, first, last):
     execute(node, 'for n in $(seq "$1" "$2"); do etcdctl.sh put "/key/$n" v; done', str(first), str(last))
 
 
-def count(node):
+def count_keys(node):
     return execute(node, "etcdctl.sh get /key/ --prefix --keys-only").count("/key/")
 
 
-def write_theirs(node, first, last):
+def write_keys_attached(node, first, last):
     for number in range(first, last + 1):
-        installers.etcdctl(node, THEIRS, "put", f"/key/{number}", "v")
+        installers.etcdctl(node, INSTALLER, "put", f"/key/{number}", "v")
 
 
-def count_theirs(node):
-    return installers.etcdctl(node, THEIRS, "get", "/key/", "--prefix", "--keys-only").count("/key/")
+def count_keys_attached(node):
+    return installers.etcdctl(node, INSTALLER, "get", "/key/", "--prefix", "--keys-only").count("/key/")
 
 
-def advised(lab):
+def status_and_command(lab):
     """Return what `status` reports, and the first command that it advises."""
     print(drive.run(lab, "status").out)  # shown if the test then fails
     status = drive.document(lab, "status")
     return status, next_command(status["advice"], lab).text
 
 
-def best(status):
+def best_copy(status):
     (name,) = (copy["name"] for copy in status["copies"] if copy["best"])
     return name
 
@@ -52,31 +52,31 @@ def best(status):
 def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
-    write(n1, 1, 3)
+    write_keys(n1, 1, 3)
     execute(n1, "systemctl stop etcd")
-    write(n2, 4, 20)
+    write_keys(n2, 4, 20)
     backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
-    write(n2, 21, 25)
+    write_keys(n2, 21, 25)
     for node in (n2, n3):
         execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
     for node in (n2, n3):
         execute(node, "systemctl start --no-block etcd")
 
-    def damaged():
+    def damage_advice():
         return [line for line in drive.document(lab3, "status")["advice"] if "member/snap/db" in line]
 
-    until(lambda: len(damaged()) == 2, "both failed starts", pause=1.0)
+    until(lambda: len(damage_advice()) == 2, "both failed starts", pause=1.0)
 
-    status, command = advised(lab3)
+    status, command = status_and_command(lab3)
     revisions = {copy["name"]: copy["revision"] for copy in status["copies"]}
-    assert (best(status) in ("n2", "n3"), command) == (True, "recover")
+    assert (best_copy(status) in ("n2", "n3"), command) == (True, "recover")
     assert revisions["n2"] - 22 == revisions[backup] - 17 == revisions["n1"]
     done = answered(lab3, "recover")
     print(done)
     drive.assert_line(done, "database damaged, log sound", "best")
     drive.assert_line(done, backup, "drilled")
     assert "No acknowledged write is lost" in done.err
-    assert [count(node) for node in lab3.nodes] == [25] * 3
+    assert [count_keys(node) for node in lab3.nodes] == [25] * 3
 
 
 @pytest.mark.preinstalled
@@ -84,7 +84,7 @@ def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
     execute(n1, "systemctl stop etcd")
-    write(n2, 1, 5)
+    write_keys(n2, 1, 5)
     backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
     for node in (n2, n3):
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
@@ -92,10 +92,10 @@ def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
     refused = drive.run(lab3, "recover", "--confirm", lab3.name, "-o", "json")
     assert (refused.code, refused.json()["error_code"]) == (4, "newer-data")
     assert f"{backup} (revision" in drive.must(lab3, "recover", "--node", "n1", "-n").out
-    _, command = advised(lab3)
+    _, command = status_and_command(lab3)
     assert command == "restore --from latest"
     assert answered(lab3, *command.split()).code == 0
-    assert [count(node) for node in lab3.nodes] == [5] * 3
+    assert [count_keys(node) for node in lab3.nodes] == [5] * 3
 
 
 @pytest.mark.preinstalled
@@ -103,19 +103,19 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     lab = lab_factory(1)
     (node,) = lab.nodes
     drive.deploy(lab)
-    write(node, 1, 3)
+    write_keys(node, 1, 3)
     drive.must(lab, "backup")
     drive.must(lab, "backup.schedule", "-y")
-    write(node, 4, 10)
+    write_keys(node, 4, 10)
     newest = f"n1:{execute(node, RUN_TIMER).split()[-1]}"
     execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
     assert f"`restore --from {newest}`" in drive.run(lab, "start", "-y").err
     assert f"{newest} (revision 11) is newer" in drive.must(lab, "restore", "--from", "latest", "-n").out
-    status, command = advised(lab)
-    assert (best(status), command) == (newest, f"restore --from {newest}")
+    status, command = status_and_command(lab)
+    assert (best_copy(status), command) == (newest, f"restore --from {newest}")
     assert answered(lab, *command.split()).code == 0
-    assert count(node) == 10
+    assert count_keys(node) == 10
 
 
 @pytest.mark.preinstalled
@@ -123,31 +123,31 @@ def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_facto
     lab = lab_factory(1)
     (node,) = lab.nodes
     drive.deploy(lab)
-    write(node, 1, 3)
+    write_keys(node, 1, 3)
     drive.must(lab, "backup")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     drive.must(lab, "backup.schedule", "-y")
-    write(node, 4, 6)
+    write_keys(node, 4, 6)
     execute(node, RUN_TIMER)
-    write(node, 7, 10)
+    write_keys(node, 7, 10)
     execute(node, f"systemctl stop etcd; {power_damage.EMPTY_DATABASE}; systemctl start --no-block etcd")
     power_damage.advised_command(lab, "member/snap/db")
 
-    status, command = advised(lab)
-    assert (best(status), command) == ("n1", "recover")
+    status, command = status_and_command(lab)
+    assert (best_copy(status), command) == ("n1", "recover")
     assert answered(lab, command).code == 0
-    assert count(node) == 10
+    assert count_keys(node) == 10
     (folder,) = execute(node, "cd /var/lib/etcd; ls -d moved-aside.* | tail -n 1").split()
     assert f"n1:{folder} has 10 keys" in drive.must(lab, "restore", "--from", f"n1:{folder}", "-n").out
 
 
 def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_path):
     n1, n2, n3 = lab3.nodes
-    with installed(lab3, THEIRS, tmp_path):
+    with installed(lab3, INSTALLER, tmp_path):
         adopting.attach(lab3)
-        write_theirs(n1, 1, 4)
+        write_keys_attached(n1, 1, 4)
         drive.must(lab3, "backup")
-        write_theirs(n1, 5, 8)
+        write_keys_attached(n1, 5, 8)
         for node in (n3, n1, n2):
             execute(node, "systemctl stop etcd")
         for node in (n1, n2):
@@ -158,21 +158,21 @@ def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_p
             refused = drive.run(lab3, *words, "--confirm", lab3.name, "-o", "json")
             assert (refused.code, refused.json().get("error_code")) == (4, "newer-data"), refused
             assert "`recover --node n3`" in refused.json()["hint"]
-        status, command = advised(lab3)
+        status, command = status_and_command(lab3)
         assert (status["state"], command) == ("degraded", "recover --node n3")
         assert "never-started" not in status["advice_codes"]
         attached.obey(lab3, command)
-        assert [count_theirs(node) for node in lab3.nodes] == [8] * 3
+        assert [count_keys_attached(node) for node in lab3.nodes] == [8] * 3
         attached.await_healthy(lab3)
 
 
 def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, tmp_path):
     n1, n2, n3 = lab3.nodes
-    with installed(lab3, THEIRS, tmp_path):
+    with installed(lab3, INSTALLER, tmp_path):
         adopting.attach(lab3)
-        write_theirs(n1, 1, 3)
+        write_keys_attached(n1, 1, 3)
         execute(n1, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
-        write_theirs(n2, 4, 8)
+        write_keys_attached(n2, 4, 8)
         for node in (n2, n3):
             execute(node, "systemctl stop etcd")
         adopting.edit(lab3, nodes={"n1": n1.address}, attach=None)
@@ -186,9 +186,9 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
 def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
-    write(n1, 1, 3)
+    write_keys(n1, 1, 3)
     execute(n1, "systemctl stop etcd")
-    write(n2, 4, 20)
+    write_keys(n2, 4, 20)
     execute(n3, "systemctl stop etcd; rm -r /var/lib/etcd/member")
     execute(n2, "systemctl stop etcd")
     backup = drive.run(lab3, "backup", "-o", "json").json()
@@ -196,7 +196,7 @@ def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
     execute(n2, "rm -r /var/lib/etcd/member")
 
     assert drive.run(lab3, "recover", "--confirm", lab3.name).code == 4
-    status, command = advised(lab3)
-    assert (best(status), command) == (backup["name"], f"restore --from {backup['name']}")
+    status, command = status_and_command(lab3)
+    assert (best_copy(status), command) == (backup["name"], f"restore --from {backup['name']}")
     assert answered(lab3, *command.split()).code == 0
-    assert [count(node) for node in lab3.nodes] == [20] * 3
+    assert [count_keys(node) for node in lab3.nodes] == [20] * 3

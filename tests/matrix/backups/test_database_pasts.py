@@ -1,4 +1,4 @@
-"""Our readers agree with a real etcd on loopback, after each thing that a task can do to its database."""
+"""Our readers of etcd's database agree with a real etcd on loopback, after each change that a task can make to it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE, until
 
 PEER = "http://127.0.0.1:1"
-RAISED = ("--bump-revision=1000000000", "--mark-compacted")
+RAISE_REVISION = ("--bump-revision=1000000000", "--mark-compacted")
 
 
 class Member:
@@ -59,11 +59,11 @@ class Member:
     def etcdctl(self, *words, check=True):
         return self.run("etcdctl", f"--endpoints={self.client}", *self.login, *words, check=check)
 
-    def everything(self):
+    def all_keys(self):
         return json.loads(self.etcdctl("get", "/", "--prefix", "-w", "json"))
 
     def write(self):
-        """Leave a new key, a rewritten one, an empty one with a lease, and as the last write a deletion."""
+        """Write a new key, an existing key, and an empty key with a lease. The last write is a deletion."""
         number = next(self.numbers)
         self.etcdctl("put", f"/new/{number}", "x" * 9000)
         self.etcdctl("put", "/again", number)
@@ -72,48 +72,50 @@ class Member:
         self.etcdctl("del", "/gone")
 
     def compact(self):
-        self.etcdctl("compact", "--physical", self.everything()["header"]["revision"])
+        self.etcdctl("compact", "--physical", self.all_keys()["header"]["revision"])
 
     def restore(self, version, snapshot):
         self.stop()
         self.data.rename(self.folder / f"moved-aside.{next(self.numbers)}")
-        tool, *raised = ("etcdctl",) if version.startswith("3.4") else ("etcdutl", *RAISED)
-        member = ("--name=n1", f"--initial-cluster=n1={PEER}", f"--initial-advertise-peer-urls={PEER}")
-        self.run(tool, "snapshot", "restore", snapshot, f"--data-dir={self.data}", *member, *raised)
+        tool, *revision_flags = ("etcdctl",) if version.startswith("3.4") else ("etcdutl", *RAISE_REVISION)
+        member_flags = ("--name=n1", f"--initial-cluster=n1={PEER}", f"--initial-advertise-peer-urls={PEER}")
+        self.run(
+            tool, "snapshot", "restore", snapshot, f"--data-dir={self.data}", *member_flags, *revision_flags
+        )
         self.start(version)
 
-    def assert_read(self):
-        """Check a new snapshot, and return it."""
+    def checked_snapshot(self):
+        """Save a snapshot, assert that our readers agree with etcd about it, and return its path."""
         path = self.folder / f"{next(self.numbers)}.db"
         self.etcdctl("snapshot", "save", path)
-        assert_holds(path, self.everything())
+        assert_readers_agree(path, self.all_keys())
         return path
 
-    def assert_read_after_upkeep(self):
-        self.assert_read()
+    def checked_snapshot_after_upkeep(self):
+        self.checked_snapshot()
         self.write()
-        before = History.read("before", self.assert_read())
+        before = History.read("before", self.checked_snapshot())
         self.compact()
-        self.assert_read()
+        self.checked_snapshot()
         self.etcdctl("defrag")
-        after = self.assert_read()
+        after = self.checked_snapshot()
         assert list(differences(before, History.read("after", after))) == []
         return after
 
 
-def assert_holds(path, answer):
+def assert_readers_agree(path, answer):
     revision = answer["header"]["revision"]
-    wanted = {
-        b64decode(each["key"]): (b64decode(each.get("value", "")), "lease" in each)
-        for each in answer.get("kvs", ())
+    expected = {
+        b64decode(entry["key"]): (b64decode(entry.get("value", "")), "lease" in entry)
+        for entry in answer.get("kvs", ())
     }
-    found = keys_in_backup(path, lambda key: True)
-    assert {each.key: (each.value, each.leased) for each in found} == wanted
-    measured = usage(path)
-    old = old_keys.in_file(path)
-    assert (measured.tree.keys, old.count) == (len(wanted), len(wanted))
-    assert old.leased == {key for key, (_, leased) in wanted.items() if leased}
-    assert (measured.revision, History.read("n1", path).last) == (revision, revision)
+    keys = keys_in_backup(path, lambda key: True)
+    assert {entry.key: (entry.value, entry.leased) for entry in keys} == expected
+    key_usage = usage(path)
+    patroni_view = old_keys.in_file(path)
+    assert (key_usage.tree.keys, patroni_view.count) == (len(expected), len(expected))
+    assert patroni_view.leased == {key for key, (_, leased) in expected.items() if leased}
+    assert (key_usage.revision, History.read("n1", path).last) == (revision, revision)
 
 
 @pytest.fixture
@@ -125,10 +127,10 @@ def member(programs, tmp_path):
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_a_database_is_read_after_two_restores_an_undo_and_a_recovery(member, version, tmp_path):
     member.start(version)
-    first = member.assert_read_after_upkeep()
+    first = member.checked_snapshot_after_upkeep()
     member.restore(version, first)
-    member.restore(version, member.assert_read())
-    member.assert_read_after_upkeep()
+    member.restore(version, member.checked_snapshot())
+    member.checked_snapshot_after_upkeep()
 
     # An undo and a recovery both restore the snapshot of a temporary etcd: on old data, and on a killed member's.
     for data in (min(tmp_path.glob("moved-aside.*")), None):
@@ -137,8 +139,8 @@ def test_a_database_is_read_after_two_restores_an_undo_and_a_recovery(member, ve
         member.stop()
         member.data = data or member.data
         member.start(version, "--force-new-cluster")
-        member.restore(version, member.assert_read())
-        member.assert_read_after_upkeep()
+        member.restore(version, member.checked_snapshot())
+        member.checked_snapshot_after_upkeep()
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
@@ -147,24 +149,24 @@ def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member
     member.write()
     until(lambda: not member.etcdctl("put", "/large", "x" * 100_000, check=False))
     assert "NOSPACE" in member.etcdctl("alarm", "list")
-    assert stored_cluster(member.assert_read()).has_alarm
+    assert stored_cluster(member.checked_snapshot()).has_alarm
     member.compact()
     for words in ("defrag", "alarm disarm", "user add root:x", "user grant-role root root", "auth enable"):
         member.etcdctl(*words.split())
     member.login = ("--user=root:x",)
-    stored = stored_cluster(member.assert_read_after_upkeep())
+    stored = stored_cluster(member.checked_snapshot_after_upkeep())
     assert (stored.auth, stored.minor) == (True, int(version.split(".")[1]))
     assert not stored.has_alarm
     member.etcdctl("auth", "disable")
     member.login = ()
 
-    answer = member.everything()
+    answer = member.all_keys()
     member.stop()
     raw = shutil.copy(member.data / "member/snap/db", tmp_path / "raw.db")
     append_checksum(raw)
-    assert_holds(raw, answer)
+    assert_readers_agree(raw, answer)
     member.restore(version, raw)
-    stored = stored_cluster(member.assert_read())
+    stored = stored_cluster(member.checked_snapshot())
     assert (stored.auth, stored.peer_urls) == (False, {PEER})
 
 
@@ -179,7 +181,7 @@ def test_a_snapshot_whose_passwords_are_lost_gets_our_login(member, version, use
     edited = tmp_path / "edited.db"
     where = str(member.data), "root", str(max(member.release.glob("etcd?tl")))
     step = EditSnapshot(
-        "n1", "edit", member.assert_read(), edited, lambda _: (), *where, Login(user, Secret(b"y"))
+        "n1", "edit", member.checked_snapshot(), edited, lambda _: (), *where, Login(user, Secret(b"y"))
     )
     step.run(LocalHost("n1"), ignore_progress)
     member.restore(version, edited)
@@ -196,18 +198,18 @@ def test_a_restored_database_is_read_after_each_upgrade_and_downgrade(member):
 
     oldest, *newer = sorted(FOR_TESTS)
     member.start(oldest)
-    member.assert_read_after_upkeep()
+    member.checked_snapshot_after_upkeep()
     for version in newer:
         member.stop()
         member.start(version)
         wait_for_storage(version)
-        member.restore(version, member.assert_read_after_upkeep())
+        member.restore(version, member.checked_snapshot_after_upkeep())
         member.write()
     for version in reversed(newer[:-1]):
         member.etcdctl("downgrade", "enable", version[:3])
         wait_for_storage(version)
-        member.assert_read()
+        member.checked_snapshot()
         member.stop()
         member.start(version)
-        member.assert_read_after_upkeep()
+        member.checked_snapshot_after_upkeep()
         until(lambda: not status().get("downgradeInfo", {}).get("enabled"), status)

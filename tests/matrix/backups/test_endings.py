@@ -23,7 +23,7 @@ DECLARED = {
 }
 
 
-def restore(lab, backup):
+def restore_command(lab, backup):
     return "restore", "--from", backup, "--confirm", lab.name
 
 
@@ -36,7 +36,7 @@ def undo(lab):
     return drive.must(lab, "restore", "--undo", "--confirm", lab.name)
 
 
-def values(lab, *keys):
+def common_values(lab, *keys):
     (same_everywhere,) = {tuple(drive.get(node, key) for key in keys) for node in lab.nodes}
     return same_everywhere
 
@@ -54,7 +54,7 @@ def test_start_gives_restored_data_the_auth_and_the_passwords_of_today(lab3):
     before_auth = drive.document(lab3, "backup")["name"]
     clients.declare(lab3, True, **DECLARED)
     drive.must(lab3, "deploy", "--confirm", lab3.name)
-    kill_after(lab3, SWAPPED, *restore(lab3, before_auth))
+    kill_after(lab3, SWAPPED, *restore_command(lab3, before_auth))
     drive.must(lab3, "start", "-y")
     assert clients.auth_state(n1)[0]
     assert "permission denied" in clients.ask(lab3, n1, "app", "put", "/service/a", "1")
@@ -62,7 +62,7 @@ def test_start_gives_restored_data_the_auth_and_the_passwords_of_today(lab3):
 
     old_passwords = drive.document(lab3, "backup")["name"]
     drive.must(lab3, "rotate-certs", "--passwords", "-y")
-    kill_after(lab3, SWAPPED, *restore(lab3, old_passwords))
+    kill_after(lab3, SWAPPED, *restore_command(lab3, old_passwords))
     drive.must(lab3, "start", "-y")
     assert clients.ask(lab3, n1, "pg", "put", "/service/a", "1") == "OK"
     assert_finished(lab3)
@@ -73,27 +73,27 @@ def test_a_rerun_two_hours_later_keeps_the_writes_and_the_undo(lab3, step):
     saved_cluster.restore(lab3)
     backup = drive.document(lab3, "backup")["name"]
     drive.put(lab3.nodes[0], "original", "yes")
-    kill_after(lab3, step, *restore(lab3, backup))
+    kill_after(lab3, step, *restore_command(lab3, backup))
     execute(lab3.nodes[0], "until etcdctl.sh put since yes; do sleep 0.2; done")
     assert "restore-unfinished" in drive.document(lab3, "status")["advice_codes"]
-    done = clocks.run(lab3, timedelta(hours=2), *restore(lab3, backup))
+    done = clocks.run(lab3, timedelta(hours=2), *restore_command(lab3, backup))
     assert done.code == 0, done
-    assert values(lab3, "original", "since") == ("", "yes")
+    assert common_values(lab3, "original", "since") == ("", "yes")
     assert_finished(lab3)
     undo(lab3)
-    assert values(lab3, "original", "since") == ("yes", "")
+    assert common_values(lab3, "original", "since") == ("yes", "")
 
 
 def test_an_undo_of_a_restore_that_was_still_preparing_leaves_the_earlier_one_alone(lab3):
     saved_cluster.restore(lab3)
     backup = drive.document(lab3, "backup")["name"]
     drive.put(lab3.nodes[0], "original", "yes")
-    drive.must(lab3, *restore(lab3, backup))
+    drive.must(lab3, *restore_command(lab3, backup))
     drive.put(lab3.nodes[0], "since", "yes")
-    kill_after(lab3, "restore *", *restore(lab3, backup))
-    nothing = undo(lab3)
-    assert values(lab3, "original", "since") == ("", "yes")
-    drive.assert_line(nothing, f"a further `restore --undo` would reach the restore of {backup}")
+    kill_after(lab3, "restore *", *restore_command(lab3, backup))
+    first_undo = undo(lab3)
+    assert common_values(lab3, "original", "since") == ("", "yes")
+    drive.assert_line(first_undo, f"a further `restore --undo` would reach the restore of {backup}")
     assert "etcdctl-remote.restored" not in execute(lab3.nodes[0], "ls /var/lib/etcd")
     drive.assert_line(undo(lab3), f"this undoes the restore of {backup}, which started", "min ago")
-    assert values(lab3, "original", "since") == ("yes", "")
+    assert common_values(lab3, "original", "since") == ("yes", "")

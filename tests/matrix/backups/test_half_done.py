@@ -1,4 +1,4 @@
-"""Members lose their data while another change is half done. That change never blocks the way back."""
+"""Members lose their data while another change is half done. That change never blocks the repair."""
 
 import re
 import shlex
@@ -38,8 +38,8 @@ def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_
     paused = drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
     drive.put(lab.nodes[0], "during", "the upgrade")
     health = drive.must(lab, "health")
-    releases = invariants.running_releases(lab)
-    *older, upgraded = sorted(releases, key=releases.get)
+    versions = invariants.running_releases(lab)
+    *older, upgraded = sorted(versions, key=versions.get)
     for name in older[:2]:
         lose_data(lab.node(name))
     assert "mixed-versions" in drive.document(lab, "status")["advice_codes"]
@@ -71,7 +71,9 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
         assert drive.run(lab3, "all", take_over, "after", "adopt", "-y", program=CUT).code == KILLED
         drive.must(lab3, "etcdctl", "-c", "put during adoption")
         managers = adopting.managers(lab3, installer)
-        replaced, survivor = (node for node, who in zip(lab3.nodes, managers, strict=True) if who == "theirs")
+        replaced, survivor = (
+            node for node, manager in zip(lab3.nodes, managers, strict=True) if manager == "theirs"
+        )
 
         execute(replaced, 'systemctl stop "$1"', installer.unit)
         started = drive.must(lab3, "start", "-y")
@@ -102,7 +104,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         steps = drive.must(lab3, "adopt", "-n", "-o", "json").json()["stages"][0]["steps"]
         titles = [step["step"] for step in steps if step["host"] == "n1"]
         assert drive.run(lab3, "n1", str(len(titles) - 1), "after", "adopt", "-y", program=CUT).code == KILLED
-        # The hosts are prepared at the same time, so the kill alone leaves no host behind for certain.
+        # The hosts are prepared at the same time, so after the kill each may have our files. Remove those of n3.
         paths = load(lab3.inventory).paths
         execute(lab3.node("n3"), 'sleep 1; rm -f "$@"', Layout.STAGED_UNIT, paths.identity, paths.marker)
         installers.etcdctl(lab3.node("n2"), installer, "put", "during", "adoption")
@@ -111,16 +113,16 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         lose_data(lab3.node("n3"), installer.data, installer.unit)
 
         refused = drive.run(lab3, "recover", *confirm)
-        printed = re.search(r"`[^`]*?(attach --cluster [^`]+)`", refused.err)
-        assert printed, refused
-        *attach, _, file_name = shlex.split(printed[1])
-        attached = Path(file_name)
-        drive.must(lab3, *attach, inventory=attached)
-        with attached.open("a", encoding="utf-8") as file:
+        attach_command = re.search(r"`[^`]*?(attach --cluster [^`]+)`", refused.err)
+        assert attach_command, refused
+        *attach, _, file_name = shlex.split(attach_command[1])
+        attached_inventory = Path(file_name)
+        drive.must(lab3, *attach, inventory=attached_inventory)
+        with attached_inventory.open("a", encoding="utf-8") as file:
             yaml.safe_dump({"release": {"archive": releases.pattern()}}, file)
-        status = drive.run(lab3, "status", inventory=attached)
+        status = drive.run(lab3, "status", inventory=attached_inventory)
         assert "recover" in status.out + status.err, status
-        drive.must(lab3, "recover", *confirm, inventory=attached)
+        drive.must(lab3, "recover", *confirm, inventory=attached_inventory)
         assert "adoption" in installers.etcdctl(lab3.node("n1"), installer, "get", "during")
 
         drive.must(lab3, "adopt", "--undo", "-y")

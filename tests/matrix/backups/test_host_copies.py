@@ -1,4 +1,4 @@
-"""`--from NODE:NAME` takes what only a host has."""
+"""`--from NODE:NAME` restores a backup or a data folder that exists only on a host."""
 
 import re
 
@@ -17,27 +17,25 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     drive.deploy(lab)
     drive.must(lab, "backup.schedule", "--every", "24h", "-y")
     drive.put(node, "/early", "1")
-    timers = (
-        "n1:"
-        + execute(node, "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*; ls *.db").split()[-1]
-    )
+    run_timer = "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*; ls *.db"
+    timer_backup = "n1:" + execute(node, run_timer).split()[-1]
     drive.put(node, "/late", "2")
 
-    done = drive.must(lab, "restore", "--from", timers, *confirm)
-    drive.assert_line(done, f"{timers} passed a test restore")
-    drive.assert_line(done, f"the origin of {timers} is not verified")
+    done = drive.must(lab, "restore", "--from", timer_backup, *confirm)
+    drive.assert_line(done, f"{timer_backup} passed a test restore")
+    drive.assert_line(done, f"the origin of {timer_backup} is not verified")
     assert (drive.get(node, "/early"), drive.get(node, "/late")) == ("1", "")
 
     unknown = drive.run(lab, "usage", "--from", "n1:other")
-    assert (unknown.code, timers in unknown.err) == (2, True), unknown
-    (inside,) = re.findall(r"n1:moved-aside\.\w+", unknown.err)
-    only_yes = drive.run(lab, "restore", "--from", inside, "--key", "/late", "-y")
+    assert (unknown.code, timer_backup in unknown.err) == (2, True), unknown
+    (moved_aside,) = re.findall(r"n1:moved-aside\.\w+", unknown.err)
+    only_yes = drive.run(lab, "restore", "--from", moved_aside, "--key", "/late", "-y")
     assert (only_yes.code, "--yes is not enough" in only_yes.err) == (2, True), only_yes
-    drive.must(lab, "restore", "--from", inside, "--key", "/late", *confirm)
+    drive.must(lab, "restore", "--from", moved_aside, "--key", "/late", *confirm)
     assert drive.get(node, "/late") == "2"
 
     drive.put(node, "/last", "3")
     drive.must(lab, "destroy", *confirm)
-    beside = "n1:" + execute(node, "cd /var/lib; ls -d etcd.2*").strip()
-    drive.must(lab, "restore", "--from", beside, *confirm)
+    destroyed_data = "n1:" + execute(node, "cd /var/lib; ls -d etcd.2*").strip()
+    drive.must(lab, "restore", "--from", destroyed_data, *confirm)
     assert drive.get(node, "/last") == "3"

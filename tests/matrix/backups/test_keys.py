@@ -16,7 +16,7 @@ from tests.cluster.slow_line import slow_line
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def keys(lab):
+def all_keys(lab):
     words = execute(lab.nodes[0], "etcdctl.sh get --prefix /").split()
     return dict(zip(words[::2], words[1::2], strict=True))
 
@@ -39,21 +39,21 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     pids = drive.pids(lab3)
     words = ("restore", "--from", "latest", "--prefix", "/app/")
 
-    shown = drive.must(lab3, *words, "-n").out
-    assert "missing: 3; with another value: 1; unchanged: 0; only in the cluster, and kept: 1" in shown
-    assert "+/app/a\n" in shown
-    assert list(drive.lines_with(shown, "lease", "/app/lock"))
-    assert keys(lab3) == newer
+    output = drive.must(lab3, *words, "-n").out
+    assert "missing: 3; with another value: 1; unchanged: 0; only in the cluster, and kept: 1" in output
+    assert "+/app/a\n" in output
+    assert list(drive.lines_with(output, "lease", "/app/lock"))
+    assert all_keys(lab3) == newer
     assert drive.run(lab3, *words, "--overwrite", "-y").code == 2
 
     forced = (*words, "--overwrite", "--confirm", lab3.name)
     assert drive.run(lab3, "any", "0", "after", *forced, program=CUT).code == KILLED
-    assert keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
+    assert all_keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
     assert "nothing to do" in drive.must(lab3, *words).out
     drive.must(lab3, *forced)
     drive.must(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
     old = dict.fromkeys(("/app/a", "/app/b", "/app/c", "/app/changed", "/other"), "old")
-    assert keys(lab3) == {**old, "/app/new": "new"}
+    assert all_keys(lab3) == {**old, "/app/new": "new"}
     assert drive.pids(lab3) == pids
 
     execute(node, 'etcdctl.sh compact "$1"', str(int(revision) + 1))
@@ -65,30 +65,30 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
 def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     drive.edit(lab3, settings=f"{{quota-backend-bytes: {full_database.QUOTA}MB}}")
     drive.deploy(lab3)
-    ask = database_load.GatewayClient(lab3.nodes[0], database_load.trusted(lab3.nodes[0], tmp_path))
+    gateway = database_load.GatewayClient(lab3.nodes[0], database_load.trusted(lab3.nodes[0], tmp_path))
     drive.put(lab3.nodes[0], "gone", "a secret value")
     drive.must(lab3, "backup")
     execute(lab3.nodes[0], "etcdctl.sh del gone")
-    full_database.overfill(ask, "again", 1)
-    ask.close()
+    full_database.overfill(gateway, "again", 1)
+    gateway.close()
     assert "`usage`" in drive.must(lab3, "status").out
-    found = drive.document(lab3, "usage", "--node", "n2")
-    assert found["size"] == pytest.approx(database_load.sizes(lab3)["n2"][0], rel=0.02)
-    assert found["history"] > 20 * found["live"]
-    assert [(each["name"], each["keys"]) for each in found["tree"]["below"]] == [("again/", 100)]
-    shown = drive.must(lab3, "usage", "--from", "latest").out
-    assert "gone" in shown
-    assert "secret" not in shown
+    usage = drive.document(lab3, "usage", "--node", "n2")
+    assert usage["size"] == pytest.approx(database_load.sizes(lab3)["n2"][0], rel=0.02)
+    assert usage["history"] > 20 * usage["live"]
+    assert [(prefix["name"], prefix["keys"]) for prefix in usage["tree"]["below"]] == [("again/", 100)]
+    output = drive.must(lab3, "usage", "--from", "latest").out
+    assert "gone" in output
+    assert "secret" not in output
     assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == 4
 
 
 def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3, tmp_path):
-    """The value needs 35 s to the member, and 19 s back."""
+    """On the slow line, the value takes 35 s to reach the member, and 19 s to be read back."""
     drive.deploy(lab3)
     node = lab3.nodes[0]
     digest = "etcdctl.sh get /large | sha256sum"
     execute(node, "head -c 1400000 /dev/urandom | etcdctl.sh put /large")
-    wanted = execute(node, digest)
+    expected_digest = execute(node, digest)
     drive.edit(lab3, backup=f"{{to: [{tmp_path}/plain]}}")
     drive.must(lab3, "backup")
     (snapshot,) = (tmp_path / "plain").glob("*.db")
@@ -101,11 +101,11 @@ def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3
 
     execute(node, "etcdctl.sh del /large")
     drive.must(lab3, "restore", "--from", str(tmp_path / "etcd.zip"), "--confirm", lab3.name)
-    assert execute(node, digest) == wanted
+    assert execute(node, digest) == expected_digest
 
     execute(node, "etcdctl.sh del /large")
     with slow_line(lab3, down=600e3, up=320e3):
         drive.must(
             lab3, "restore", "--from", str(tmp_path / "etcd.gz"), "--prefix", "/", "--confirm", lab3.name
         )
-    assert execute(node, digest) == wanted
+    assert execute(node, digest) == expected_digest

@@ -13,7 +13,7 @@ from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
 
-ONLY_ONE = {"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}}
+KEEP_ONLY_LAST = {"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}}
 START_EMPTY = (
     'systemctl stop etcd; mv /var/lib/etcd/member "$(mktemp -d /var/lib/etcd/old.XXXX)"; systemctl start etcd'
 )
@@ -21,7 +21,7 @@ RUN_TIMER = "sleep 1; systemctl start etcd-backup; ls /var/backups/etcd-*/*.db"
 """Runs the timer's service. It sleeps first, because backups are named by the second."""
 
 
-def stored(lab):
+def backup_names(lab):
     return {path.name for path in lab.state.glob("backups/*.db")}
 
 
@@ -33,18 +33,18 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
     installer = replace(INSTALLERS["percona"], version="3.6.18")
     with installed(lab, installer, tmp_path):
         adopting.attach(lab)
-        adopting.edit(lab, backup=ONLY_ONE)
+        adopting.edit(lab, backup=KEEP_ONLY_LAST)
         only_attached = folders.copy(lab, tmp_path / "only-attached")
         only_health = folders.copy(lab, tmp_path / "only-health")
-        good = drive.document(lab, "backup")["name"]
+        good_backup = drive.document(lab, "backup")["name"]
         execute(node, START_EMPTY)
 
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
         assert attached.status(only_attached)["advice_codes"] == ["revision-fell"]
         restore, accept = re.findall("`(.+?)`", status["advice"][0])
-        by_health = re.findall("`(.+?)`", attached.run(lab, "health", 1).out)
-        assert by_health == [restore, "backup.list", accept]
+        health_commands = re.findall("`(.+?)`", attached.run(lab, "health", 1).out)
+        assert health_commands == [restore, "backup.list", accept]
         attached.run(only_health, "health", 1)
         for number in range(3):  # the last one is past the old revision
             assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
@@ -52,12 +52,12 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         for folder in (only_attached, only_health):
             assert "has since risen" in attached.status(folder)["advice"][0]
         attached.run(lab, "backup.prune --yes")
-        assert f"{lab.name} from {good}" in attached.run(lab, "restore --from latest -n").out
+        assert f"{lab.name} from {good_backup}" in attached.run(lab, "restore --from latest -n").out
 
         attached.run(lab, accept)
         attached.await_healthy(lab)
         attached.run(lab, "backup.prune --yes")
-        assert good in stored(lab)
+        assert good_backup in backup_names(lab)
         attached.obey(lab, restore)
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
         attached.await_healthy(lab)
@@ -68,7 +68,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
 def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version):
     lab = lab_factory(1, version=version)
     (node,) = lab.nodes
-    adopting.edit(lab, backup=ONLY_ONE)
+    adopting.edit(lab, backup=KEEP_ONLY_LAST)
     drive.deploy(lab)
     execute(node, 'for n in 1 $(seq 31); do etcdctl.sh put "/app/$n" value; done; etcdctl.sh del /app/31')
     full = drive.document(lab, "backup", "--no-drill")["name"]
@@ -78,7 +78,7 @@ def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version
 
     first, second, third = (drive.document(lab, "backup") for _ in range(3))
     drive.must(lab, "backup.prune", "--yes")
-    assert stored(lab) == {full, first["name"], third["name"]}
+    assert backup_names(lab) == {full, first["name"], third["name"]}
     assert (first["warning_codes"], second["warning_codes"]) == (["fewer-keys"], [])
     assert f"less than half of the 30 in {full}" in drive.must(lab, "backup.list", "--check").out
     assert f"--from {full}" in drive.must(lab, "restore", "--from", "latest", "-n").out

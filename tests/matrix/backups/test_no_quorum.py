@@ -12,17 +12,20 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 KILL = "systemctl kill -s KILL etcd; systemctl stop etcd"
 
 
-def unconfirmed(lab):
+def take_unconfirmed_backup(lab):
     done = drive.run(lab, "backup", "-o", "json")
     assert done.code == 1, done
-    saved = done.json()
-    assert (saved["agreement"]["verdict"], saved["problem_codes"]) == ("unconfirmed", ["backup-unconfirmed"])
-    assert saved["drilled"]
-    return saved
+    backup = done.json()
+    assert (backup["agreement"]["verdict"], backup["problem_codes"]) == (
+        "unconfirmed",
+        ["backup-unconfirmed"],
+    )
+    assert backup["drilled"]
+    return backup
 
 
-def restored(lab, saved):
-    done = drive.must(lab, "restore", "--from", saved["name"], "--confirm", lab.name)
+def value_after_restore(lab, backup):
+    done = drive.must(lab, "restore", "--from", backup["name"], "--confirm", lab.name)
     assert "unconfirmed" in done.out + done.err
     return drive.get(lab.nodes[0], "last")
 
@@ -38,13 +41,13 @@ def test_stopped_member_with_the_last_write_is_preferred_to_a_running_one(lab3):
     execute(n1, KILL)
     execute(n2, KILL)
     execute(n3, "systemctl start --no-block etcd")
-    saved = unconfirmed(lab3)
-    assert saved["node"] != "n3"
-    assert execute(lab3.node(saved["node"]), "ls /var/lib/etcd/member").split() == ["snap", "wal"]
+    backup = take_unconfirmed_backup(lab3)
+    assert backup["node"] != "n3"
+    assert execute(lab3.node(backup["node"]), "ls /var/lib/etcd/member").split() == ["snap", "wal"]
     planned = drive.must(lab3, "restore", "--from", "latest", "-n").out
     assert confirmed in planned
-    assert f"`restore --from {saved['name']}`" in planned
-    assert restored(lab3, saved) == "acknowledged"
+    assert f"`restore --from {backup['name']}`" in planned
+    assert value_after_restore(lab3, backup) == "acknowledged"
 
 
 def test_last_running_member_is_saved_and_keeps_running(lab3):
@@ -53,10 +56,10 @@ def test_last_running_member_is_saved_and_keeps_running(lab3):
     for node in lab3.nodes[1:]:
         execute(node, f"{KILL}; rm -r /var/lib/etcd/member")
     before = drive.pids(lab3)
-    saved = unconfirmed(lab3)
+    backup = take_unconfirmed_backup(lab3)
     assert drive.pids(lab3) == before
     assert drive.run(lab3, "backup.list", "--check").code == 1
-    assert restored(lab3, saved) == "acknowledged"
+    assert value_after_restore(lab3, backup) == "acknowledged"
 
 
 def test_database_file_is_saved_if_no_log_is_left(lab3):
@@ -65,6 +68,6 @@ def test_database_file_is_saved_if_no_log_is_left(lab3):
     drive.must(lab3, "stop", "--confirm", lab3.name)
     for node in lab3.nodes:
         execute(node, "rm -r /var/lib/etcd/member/wal")
-    saved = unconfirmed(lab3)
-    assert "any later write is lost" in saved["agreement"]["why"]
-    assert restored(lab3, saved) == "acknowledged"
+    backup = take_unconfirmed_backup(lab3)
+    assert "any later write is lost" in backup["agreement"]["why"]
+    assert value_after_restore(lab3, backup) == "acknowledged"

@@ -21,21 +21,21 @@ WATCH = """rm -rf /run/watch; mkdir /run/watch; cd /run/watch; n=0; while [ $((n
   setsid etcdctl.sh watch --prefix '' >$n 2>&1 </dev/null & done
 until [ $(grep -l PUT * | wc -l) = "$1" ]; do etcdctl.sh put watched now >/dev/null; done; date +%s"""
 """Starts watches on separate connections, and waits until each has received an event."""
-HEARD = """cd /run/watch; tries=60
+AWAIT_COMPACTED = """cd /run/watch; tries=60
 until [ $(grep -l 'revision has been compacted' * | wc -l) = "$1" ]; do
   [ $((tries -= 1)) -gt 0 ] || { tail -n 3 *; exit 1; }; sleep 1
 done"""
 """Waits until every watcher has been told to list again. A client that lost its member reconnects slowly."""
-KILLED = "journalctl -q -u etcd.service --no-pager -o cat --since \"@$1\" | grep -c 'status=9/KILL'"
+COUNT_KILLS = "journalctl -q -u etcd.service --no-pager -o cat --since \"@$1\" | grep -c 'status=9/KILL'"
 
 
-def watched(lab: Lab, *words: str) -> None:
+def run_under_watchers(lab: Lab, *words: str) -> None:
     """Run a task while clients watch. It must not wait for them, and each must be told to list again."""
     began = each(lab.nodes, lambda node: execute(node, WATCH, str(WATCHERS)).strip())
     done = drive.must(lab, *words)
     for node, since in zip(lab.nodes, began, strict=True):
-        assert execute(node, KILLED, since).strip() == "1", f"{node.name} was given its seven seconds"
-        execute(node, HEARD, str(WATCHERS))
+        assert execute(node, COUNT_KILLS, since).strip() == "1", f"{node.name} was given its seven seconds"
+        execute(node, AWAIT_COMPACTED, str(WATCHERS))
     invariants.assert_consistent(lab.nodes)
     assert "restart" not in done.err
 
@@ -48,19 +48,19 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     clients.equip(lab3, tmp_path)
     drive.document(lab3, "backup")
     drive.put(first, "after", "the backup")
-    with clients.writing(lab3, tmp_path, retry=True, pause=PACE, wait=1.0) as seen:
-        watched(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    record_property(SUMMARY_LINE, f"restore under watchers: {clients.summary(seen)}")
+    with clients.writing(lab3, tmp_path, retry=True, pause=PACE, wait=1.0) as writes:
+        run_under_watchers(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+    record_property(SUMMARY_LINE, f"restore under watchers: {clients.summary(writes)}")
     assert drive.get(third, "after") == ""
 
     drive.put(first, "since", "the restore")
-    watched(lab3, "restore", "--undo", "--confirm", lab3.name)
+    run_under_watchers(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert (drive.get(third, "after"), drive.get(third, "since")) == ("the backup", "")
     drive.assert_converged(lab3)
 
-    again = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
-    assert again.code == 4, again
-    (copy,) = re.findall(r"`restore --from (\S+-undone)`", again.err)
+    second_undo = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
+    assert second_undo.code == 4, second_undo
+    (copy,) = re.findall(r"`restore --from (\S+-undone)`", second_undo.err)
     drive.must(lab3, "restore", "--from", copy, "--confirm", lab3.name)
     assert drive.get(third, "since") == "the restore"
     invariants.assert_consistent(lab3.nodes)

@@ -17,33 +17,33 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     drive.deploy(lab3)
     clients.equip(lab3, tmp_path)
     drive.put(lab3.nodes[0], "before", "kept")
-    with clients.writing_on(lab3, tmp_path, pause=0.06) as seen:
-        saved = drive.document(lab3, "backup")
-    assert saved["drilled"]
+    with clients.writing_on(lab3, tmp_path, pause=0.06) as writes:
+        backup = drive.document(lab3, "backup")
+    assert backup["drilled"]
     drive.put(lab3.nodes[0], "after", "the backup")
 
     execute(lab3.nodes[0], "etcdctl.sh del before")
     drive.must(lab3, "restore", "--from", "latest", "--key", "before", "-y")
     assert (drive.get(lab3.nodes[1], "before"), drive.get(lab3.nodes[1], "after")) == ("kept", "the backup")
 
-    restored(lab3)
+    restore_latest(lab3)
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    holds(lab3, before="kept", after="the backup")
-    assert not clients.lost(lab3, seen)
+    assert_values(lab3, before="kept", after="the backup")
+    assert not clients.lost(lab3, writes)
 
     each(lab3.nodes, lambda node: execute(node, drive.BLANK))
     drive.fails(lab3, 4, "restore --from latest", task="recover")
-    restored(lab3)
+    restore_latest(lab3)
 
 
-def restored(lab: Lab) -> None:
+def restore_latest(lab: Lab) -> None:
     """Restore the latest backup, which `--yes` alone must not do."""
     assert drive.run(lab, "restore", "--from", "latest", "-y").code == 2
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    holds(lab, before="kept", after="")
+    assert_values(lab, before="kept", after="")
 
 
-def holds(lab: Lab, *, before: str, after: str) -> None:
+def assert_values(lab: Lab, *, before: str, after: str) -> None:
     """Assert that every member has these values, and that nothing is left to do."""
     assert {(drive.get(node, "before"), drive.get(node, "after")) for node in lab.nodes} == {(before, after)}
     invariants.assert_consistent(lab.nodes)

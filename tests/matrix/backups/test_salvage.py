@@ -10,7 +10,7 @@ from tests.cluster import drive, power_damage, saved_cluster
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def write(node, first, last):
+def write_keys(node, first, last):
     execute(
         node,
         'for n in $(seq "$1" "$2"); do etcdctl.sh put "/key/$n" "value-$n-of-the-test"; done',
@@ -19,12 +19,12 @@ def write(node, first, last):
     )
 
 
-def count(node):
+def count_keys(node):
     return execute(node, "etcdctl.sh get /key/ --prefix --keys-only").count("/key/")
 
 
-def damage(node, how):
-    execute(node, f"systemctl stop etcd; {how}; systemctl start --no-block etcd")
+def damage(node, damage_script):
+    execute(node, f"systemctl stop etcd; {damage_script}; systemctl start --no-block etcd")
 
 
 def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory):
@@ -33,7 +33,7 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
     drive.edit(lab, settings="{snapshot-count: 5}")
     drive.deploy(lab)
     keys = 0
-    for how, file in (
+    for damage_script, file in (
         (power_damage.EMPTY_DATABASE, "member/snap/db"),
         (power_damage.OLD_DATABASE, "member/snap/db"),
         (power_damage.CHANGED_LOG, "member/wal"),
@@ -41,19 +41,19 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
         execute(
             node, "systemctl stop etcd; cp /var/lib/etcd/member/snap/db /srv/old.db; systemctl start etcd"
         )
-        write(node, keys + 1, keys + 15)
+        write_keys(node, keys + 1, keys + 15)
         keys += 15
-        damage(node, how)
+        damage(node, damage_script)
         done = drive.must(lab, *power_damage.advised_command(lab, file))
         assert re.search(
             rf"{keys} keys at revision \d+ can be recovered. No acknowledged write is lost", done.err
         ), done
-        assert count(node) == keys
+        assert count_keys(node) == keys
 
     # The cluster now stems from a restore, so its log alone has only a part of the keys.
-    write(node, 46, 50)
+    write_keys(node, 46, 50)
     drive.must(lab, "backup")
-    write(node, 51, 60)
+    write_keys(node, 51, 60)
     damage(node, power_damage.EMPTY_DATABASE)
     command = power_damage.advised_command(lab, "member/snap/db")
     backups = lab.inventory.parent / "backups"
@@ -67,28 +67,28 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
     backups.rename(backups.with_name("partial"))
     hidden.rename(backups)
     assert "60 keys at revision" in drive.must(lab, *command).err
-    assert count(node) == 60
+    assert count_keys(node) == 60
     drive.assert_converged(lab)
 
 
 def test_three_damaged_members_are_saved_and_recovered(lab3):
     saved_cluster.restore(lab3)
-    write(lab3.nodes[0], 1, 10)
+    write_keys(lab3.nodes[0], 1, 10)
     drive.must(lab3, "stop", "--confirm", lab3.name)
-    for node, how in zip(
+    for node, damage_script in zip(
         lab3.nodes, (power_damage.ZEROED_ROOT, power_damage.CHANGED_LOG, power_damage.NO_LOG), strict=True
     ):
-        damage(node, how)
+        damage(node, damage_script)
     power_damage.advised_command(lab3, "member/wal")
     command = power_damage.advised_command(lab3, "member/snap/db")
-    saved = drive.run(lab3, "backup")
-    assert (saved.code, "were salvaged" in saved.err, "test restore passed" in saved.out) == (
+    backup = drive.run(lab3, "backup")
+    assert (backup.code, "were salvaged" in backup.err, "test restore passed" in backup.out) == (
         1,
         True,
         True,
-    ), saved
+    ), backup
     done = drive.must(lab3, *command)
-    print(saved, done)
+    print(backup, done)
     assert "No acknowledged write is lost" in done.err
-    assert [count(node) for node in lab3.nodes] == [10] * 3
+    assert [count_keys(node) for node in lab3.nodes] == [10] * 3
     drive.assert_converged(lab3)

@@ -1,4 +1,4 @@
-"""No snapshot holds the keys of the v2 API, and each task that makes one says so."""
+"""No snapshot holds the keys of the v2 API, and each task that makes a snapshot says so."""
 
 import pytest
 
@@ -11,7 +11,7 @@ SET_LEADER = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl -
 --ca-file=ca.crt --cert-file=etcdctl.crt --key-file=etcdctl.key set /service/pg/leader pg1"""
 
 
-def test_backup_and_salvage_say_that_they_hold_none(lab_factory):
+def test_backup_and_salvage_warn_that_they_hold_no_v2_keys(lab_factory):
     lab = lab_factory(1, version="3.5.37")
     (node,) = lab.nodes
     drive.edit(lab, settings="{enable-v2: true}")
@@ -20,6 +20,6 @@ def test_backup_and_salvage_say_that_they_hold_none(lab_factory):
     backup = drive.must(lab, "backup")
     execute(node, "systemctl stop etcd")
     salvage = drive.must(lab, "recover", "--salvage", "--dry-run")
-    said = [done.out + done.err for done in (backup, salvage)]
-    assert ["none of the keys of the v2 API" in text for text in said] == [True, True], said
-    assert "No acknowledged write is lost" not in said[1]
+    outputs = [done.out + done.err for done in (backup, salvage)]
+    assert ["none of the keys of the v2 API" in text for text in outputs] == [True, True], outputs
+    assert "No acknowledged write is lost" not in outputs[1]

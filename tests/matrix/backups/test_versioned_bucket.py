@@ -22,7 +22,7 @@ from tests.unit import program
 from tests.unit.backups.manifests import NOW, manifest
 
 BACKUPS = [manifest(NOW - timedelta(hours=hours)) for hours in (2, 1, 0)]
-OLDEST, MIDDLE, NEWEST = (each.name for each in BACKUPS)
+OLDEST, MIDDLE, NEWEST = (backup.name for backup in BACKUPS)
 INVENTORY = """
 cluster: demo
 version: "3.6.14"
@@ -42,7 +42,7 @@ def endpoint():
 @pytest.fixture
 def s3(endpoint, tmp_path, monkeypatch):
     """Return Amazon's own client, with the tester's cloud credentials hidden."""
-    for name in [each for each in os.environ if each.startswith("AWS_")]:
+    for name in [variable for variable in os.environ if variable.startswith("AWS_")]:
         monkeypatch.delenv(name)
     for name, value in {**KEYS, "HOME": str(tmp_path)}.items():
         monkeypatch.setenv(name, value)
@@ -50,29 +50,29 @@ def s3(endpoint, tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def filled(s3, endpoint, tmp_path):
-    """Store three backups in a bucket, and write the inventory."""
+def fill_bucket(s3, endpoint, tmp_path):
+    """Return a function that stores three backups in a bucket, and writes the inventory."""
 
     def fill(bucket):
         url = f"s3://{bucket}/{tmp_path.name}/a%20b?endpoint={endpoint}"
         (tmp_path / "inventory.yaml").write_text(INVENTORY % url)
         store = open_backup_store(url, tmp_path)
-        for each in BACKUPS:
-            (tmp_path / "content").write_text(each.name)
-            store.put(each.name, tmp_path / "content", lambda count: None)
-            store_manifest(store, each)
+        for backup in BACKUPS:
+            (tmp_path / "content").write_text(backup.name)
+            store.put(backup.name, tmp_path / "content", lambda count: None)
+            store_manifest(store, backup)
         return store
 
     return fill
 
 
-def said(folder, *words):
+def output_of(folder, *words):
     done = program.run(*words, folder=folder, program=program.PROGRAM)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
-def obey(s3, text):
+def run_advised_delete(s3, text):
     """Send the request of the `aws` command in a message."""
     words = shlex.split(re.search(r"`(aws s3api delete-objects [^`]*)`", text)[1])
     flags = dict(zip(words[3::2], words[4::2], strict=True))
@@ -86,60 +86,62 @@ def delete(store, *backups):
             store.remove(name)
 
 
-def test_pruning_a_plain_bucket_deletes(filled, tmp_path):
-    filled("backups")
-    assert said(tmp_path, "backup.prune", "--yes").strip().endswith("2 backups (48 B) deleted")
-    assert "marker" not in said(tmp_path, "backup.list")
+def test_pruning_a_plain_bucket_deletes(fill_bucket, tmp_path):
+    fill_bucket("backups")
+    assert output_of(tmp_path, "backup.prune", "--yes").strip().endswith("2 backups (48 B) deleted")
+    assert "marker" not in output_of(tmp_path, "backup.list")
 
 
-def test_pruning_a_locked_bucket_frees_nothing(filled, tmp_path):
-    filled(LOCKED)
-    assert "would be hidden by delete markers, which frees no space" in said(tmp_path, "backup.prune", "-n")
-    pruned = json.loads(said(tmp_path, "backup.prune", "--yes", "--output", "json"))
-    assert [(each["name"], each["still_stored"]) for each in pruned["deleted"]] == [
+def test_pruning_a_locked_bucket_frees_nothing(fill_bucket, tmp_path):
+    fill_bucket(LOCKED)
+    assert "would be hidden by delete markers, which frees no space" in output_of(
+        tmp_path, "backup.prune", "-n"
+    )
+    pruned = json.loads(output_of(tmp_path, "backup.prune", "--yes", "--output", "json"))
+    assert [(backup["name"], backup["still_stored"]) for backup in pruned["deleted"]] == [
         (OLDEST, True),
         (MIDDLE, True),
     ]
-    listed = said(tmp_path, "backup.list")
-    assert f"still stored behind delete markers: 2 backups (48 B), the newest is {MIDDLE}" in listed
-    assert "aws s3api" not in listed
+    listing = output_of(tmp_path, "backup.list")
+    assert f"still stored behind delete markers: 2 backups (48 B), the newest is {MIDDLE}" in listing
+    assert "aws s3api" not in listing
 
 
-def test_versioning_enabled_after_the_backups_is_noticed(s3, filled, tmp_path):
+def test_versioning_enabled_after_the_backups_is_noticed(s3, fill_bucket, tmp_path):
     """Those objects have no version ID, but a delete keeps them too."""
     s3.create_bucket(Bucket="later")
-    filled("later")
+    fill_bucket("later")
     s3.put_bucket_versioning(Bucket="later", VersioningConfiguration={"Status": "Enabled"})
-    assert "frees no space" in said(tmp_path, "backup.prune", "--yes")
+    assert "frees no space" in output_of(tmp_path, "backup.prune", "--yes")
 
 
-def test_advice_recovers_a_backup_behind_two_delete_markers(s3, filled):
-    store = filled(LOCKED)
+def test_advice_recovers_a_backup_behind_two_delete_markers(s3, fill_bucket):
+    store = fill_bucket(LOCKED)
     delete(store, OLDEST, MIDDLE)
     store.remove(OLDEST)
     with pytest.raises(UsageError, match="still stored behind a delete marker") as caught:
         find_named([store], OLDEST, Provenance())
-    obey(s3, caught.value.hint)
+    run_advised_delete(s3, caught.value.hint)
     assert find_named([store], OLDEST, Provenance()).best_first[0].manifest == BACKUPS[0]
     assert MIDDLE not in store.sizes()
 
 
 @pytest.mark.parametrize("file", [NEWEST, f"{NEWEST}.json"])
-def test_latest_warns_of_a_newer_hidden_backup(s3, filled, file, tmp_path):
-    store = filled(LOCKED)
+def test_latest_warns_of_a_newer_hidden_backup(s3, fill_bucket, file, tmp_path):
+    store = fill_bucket(LOCKED)
     store.remove(file)
     copies = find_latest([store], "demo", NOW, Provenance())
     assert copies.best_first[0].name == MIDDLE
-    assert re.search("`aws.*`", said(tmp_path, "backup.list"))[0] in copies.notes[0]
-    obey(s3, copies.notes[0])
+    assert re.search("`aws.*`", output_of(tmp_path, "backup.list"))[0] in copies.notes[0]
+    run_advised_delete(s3, copies.notes[0])
     assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST
 
 
-def test_an_emptied_bucket_gives_its_newest_backup_back(s3, filled):
-    """What object lock is for: an intruder deleted everything."""
-    store = filled(LOCKED)
+def test_an_emptied_bucket_gives_its_newest_backup_back(s3, fill_bucket):
+    """An intruder has deleted everything. Object lock exists for this case."""
+    store = fill_bucket(LOCKED)
     delete(store, "demo")
     with pytest.raises(Refused, match="behind a delete marker") as caught:
         find_latest([store], "demo", NOW, Provenance())
-    obey(s3, str(caught.value))
+    run_advised_delete(s3, str(caught.value))
     assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST

@@ -15,12 +15,12 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 HOUR = timedelta(hours=1)
 YEAR = timedelta(days=365)
-DAMAGED = (
+DAMAGED_LINES = (
     b'[1]\nnull\n{"run": 5, "event": "start"}\n' + b"\0" * 5000 + b"\n" + '{"run": "x"}\n'.encode("utf-16")
 )
 
 
-def saved(lab: Lab, ahead: timedelta, value: str, expected: str) -> str:
+def write_and_back_up(lab: Lab, ahead: timedelta, value: str, expected: str) -> str:
     """Write a value, take a backup with a clock that is `ahead`, and return the backup's name."""
     drive.put(lab.nodes[0], "last", value)
     done = clocks.run(lab, ahead, "backup")
@@ -33,18 +33,18 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     lab = lab3
     saved_cluster.restore(lab)
     store = tmp_path / "store"
-    other = tmp_path / "other"
+    other_store = tmp_path / "other"
     keep = "{last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}"
-    drive.edit(lab, backup=f"{{to: [{store}, {other}], keep: {keep}}}")
-    first = saved(lab, 0 * HOUR, "first", "store the backup … done")
-    second = saved(lab, 2 * HOUR, "second", "is 2 h ahead of the clocks of the hosts")
-    last = saved(lab, -3 * YEAR, "last", "is 1095 d behind the clocks of the hosts")
+    drive.edit(lab, backup=f"{{to: [{store}, {other_store}], keep: {keep}}}")
+    first = write_and_back_up(lab, 0 * HOUR, "first", "store the backup … done")
+    second = write_and_back_up(lab, 2 * HOUR, "second", "is 2 h ahead of the clocks of the hosts")
+    last = write_and_back_up(lab, -3 * YEAR, "last", "is 1095 d behind the clocks of the hosts")
     assert last < first < second, "by their dates"
-    damage(lab, store, last)
+    damage_manifest_and_journal(lab, store, last)
 
     pruned = drive.must(lab, "backup.prune", "-y")
     drive.assert_line(pruned, f"keeping {last}: {last}.json is not a backup manifest: it is empty")
-    assert {path.name for path in other.glob("*.db")} == {last}
+    assert {path.name for path in other_store.glob("*.db")} == {last}
     for ahead in (-2 * HOUR, 3 * YEAR):
         refused = clocks.run(lab, ahead, "rotate-certs", "-y")
         assert refused.code == 4, refused
@@ -56,23 +56,23 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     drive.assert_line(done, f"{store}: its copy of {last} was skipped")
     assert drive.get(lab.nodes[1], "last") == "last"
 
-    running = drive.pids(lab)
-    disk = (lab.state / "certs" / lab.name / "current").readlink()
+    pids = drive.pids(lab)
+    generation = (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert refused.code == 4, refused
     drive.assert_line(refused, "this computer's clock (", "nothing was issued; nothing was changed")
-    assert (drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()) == (running, disk)
+    assert (drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()) == (pids, generation)
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert drive.get(lab.nodes[1], "last") == "lost"
     assert "restore --undo  done" in drive.must(lab, "audit").out
     drive.assert_converged(lab)
 
 
-def damage(lab: Lab, store: Path, name: str) -> None:
+def damage_manifest_and_journal(lab: Lab, store: Path, name: str) -> None:
     """Empty a manifest in one store, and damage the journal. All tasks must still work, and those that read it must warn."""
     (store / f"{name}.json").write_bytes(b"")
     with beside(lab.inventory).open("ab") as journal:
-        journal.write(DAMAGED)
+        journal.write(DAMAGED_LINES)
     drive.must(lab, "members")
     for words in (("defrag", "-n"), ("audit",)):
         drive.assert_line(drive.must(lab, *words), "skipped a damaged line of the journal")

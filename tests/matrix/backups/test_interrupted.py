@@ -1,0 +1,211 @@
+"""A backup, a restore, an undo or a recovery is interrupted, and a later run finishes it."""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+from contextlib import suppress
+
+import pytest
+
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.plan.journal_entries import beside
+from tests.cluster import drive, invariants, saved_cluster
+from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
+from tests.cluster.matrix import STOPPED
+from tests.journals import read, runs
+from tests.lab import faults
+from tests.matrix.backups.backup_folder import backup_files
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+DATABASE = "/var/lib/etcd/member/snap/db"
+
+
+def kill_at(lab: Lab, cut: Cut, *words: str) -> None:
+    """Run a task, and kill it at the point that `cut` names."""
+    done = drive.run(lab, *cut.words, *words, program=CUT)
+    assert done.code == KILLED, done
+
+
+@pytest.mark.timeout(900)
+def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    first, second, third = lab3.nodes
+    drive.put(first, "before", "kept")
+    backup_name = drive.document(lab3, "backup")["name"]
+    for cut in cuts(last_run(lab3), "after"):
+        names = backup_files(lab3)
+        kill_at(lab3, cut, "backup")
+        for name in backup_files(lab3) - names:
+            assert json.loads(
+                (lab3.inventory.parent / "backups" / f"{name.removesuffix('.json')}.json").read_text()
+            )
+    drive.document(lab3, "backup")
+
+    drive.put(first, "after", "the backup")
+    restore = ("restore", "--from", backup_name, "--confirm", lab3.name)
+    for _ in range(2):  # the first restore after a deploy also rewrites the unit, so it has more steps
+        drive.must(lab3, *restore)
+        host_cuts = [
+            cut
+            for cut in cuts(last_run(lab3), "after")
+            if cut.host != "laptop" and "test restore" not in cut.step
+        ]
+        drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+    cut_by_step = {cut.step: cut for cut in host_cuts if cut.host == lab3.nodes[cut.number % 3].name}
+
+    def check(cut: Cut) -> None:
+        kill_at(lab3, cut, *restore)
+        # After a finished restore, the next one would move its data aside.
+        if "that the task has finished" not in cut.step:
+            drive.must(lab3, *restore)
+        assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
+        invariants.assert_consistent(lab3.nodes)
+        drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+        assert (drive.get(second, "before"), drive.get(second, "after")) == ("kept", "the backup")
+        drive.assert_converged(lab3)
+
+    at_each(list(cut_by_step.values()), check)
+    _kill_and_rerun_undo(lab3, restore)
+    _end_a_killed_restore_with_start(lab3, restore)
+
+
+def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
+    """Kill an undo, and let the next one finish it, even if all data is back and no member runs yet.
+
+    Steps are chosen by title, because their number depends on which host has the newest data.
+    """
+    undo = ("restore", "--undo", "--confirm", lab.name)
+    drive.must(lab, *restore)
+    drive.must(lab, *undo)
+    undo_cuts = [
+        cut for cut in cuts(last_run(lab), "after") if re.match("move|start|record.*has ended", cut.step)
+    ]
+    cut_by_step = {cut.step: cut for cut in undo_cuts}
+    assert len(cut_by_step) == 3
+
+    def check(cut: Cut) -> None:
+        drive.must(lab, *restore)
+        done = drive.run(lab, "all", cut.step, "after", *undo, program=CUT)
+        assert done.code == KILLED, done
+        rerun = drive.run(lab, *undo)
+        ended = cut.step.endswith("has ended") and "is in use again: see `status`" in rerun.err
+        assert ended or rerun.code == 0, rerun
+        assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
+        drive.assert_converged(lab)
+
+    at_each(list(cut_by_step.values()), check)
+
+
+def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None:
+    """Kill a restore after the swap, with all members stopped.
+
+    `status` must name both ways to finish, and must not advise deleting the old data.
+    """
+    done = drive.run(lab, "all", "write /etc/etcd/identity", "after", *restore, program=CUT)
+    assert done.code == KILLED, done
+    advice = drive.document(lab, "status")["advice"]
+    assert "has not finished: run `start` to end it and keep the current data" in advice[0]
+    assert not any("rm -r" in line for line in advice)
+    drive.must(lab, "start", "-y")
+    assert {drive.get(node, "after") for node in lab.nodes} == {""}
+    assert execute(lab.nodes[0], "cat /etc/etcd/before-restore").endswith(" done\n")
+    drive.must(lab, "restore", "--undo", "--confirm", lab.name)
+    assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
+
+
+@pytest.mark.timeout(900)
+def test_killed_recover_is_finished_by_a_rerun(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    drive.put(lab3.nodes[0], "after", "the backup")
+    _kill_and_rerun_recover(lab3)
+
+
+def _kill_and_rerun_recover(lab: Lab) -> None:
+    """Lose two of three members, and kill `recover` halfway. The next run must complete it."""
+    others = lab.nodes[1:]
+    recover = ("recover", "--confirm", lab.name)
+    for _ in range(2):  # a recovery has one more step if it finds the record of an earlier one
+        each(others, lambda node: execute(node, drive.BLANK))
+        drive.must(lab, *recover)
+    cut_by_step = {
+        cut.step: cut for cut in cuts(last_run(lab), "after") if cut.host == lab.nodes[cut.number % 3].name
+    }
+    for step, cut in cut_by_step.items():
+        each(others, lambda node: execute(node, drive.BLANK))
+        kill_at(lab, cut, *recover)
+        rerun = drive.run(lab, *recover)
+        ended = (
+            "that the task has finished" in step
+            and "has a quorum, so there is nothing to recover" in rerun.err
+        )
+        assert ended or rerun.code == 0, (cut, rerun)
+        assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}, cut
+        invariants.assert_consistent(lab.nodes)
+
+
+def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    first, _, third = lab3.nodes
+    backup_name = drive.document(lab3, "backup")["name"]
+    drive.put(first, "after", "the backup")
+    execute(third, f"setsid flock {DATABASE} sleep 300 >/dev/null 2>&1 & echo $! >/run/held")
+    done = drive.run(lab3, "restore", "--from", backup_name, "--confirm", lab3.name)
+    assert done.code == 1, done
+    drive.assert_line(done, "n3", f"{DATABASE} is locked", "its data was not touched")
+    execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")
+    each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
+    status = drive.document(lab3, "status")
+    assert "has not finished: run `start` to end it" in status["advice"][0]
+    for task in ("deploy", "restart", "defrag"):
+        drive.fails(lab3, 4, "has not finished", "nothing was changed", task=task)
+    drive.put(first, "since", "the reboot")
+    drive.assert_line(
+        drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`"
+    )
+    execute(third, "systemctl stop etcd")
+    drive.must(lab3, "replace-node", "--name", "n3", "-y")
+    assert {drive.get(node, "since") for node in lab3.nodes} == {"the reboot"}
+    drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+    assert {drive.get(node, "after") for node in lab3.nodes} == {"the backup"}
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
+
+
+def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    drive.shorten_connect_timeout(lab3)
+    first, second, third = lab3.nodes
+    drive.put(first, "before", "kept")
+    backup_name = drive.document(lab3, "backup")["name"]
+    drive.put(first, "after", "the backup")
+    restore = ("restore", "--from", backup_name, "--confirm", lab3.name)
+    earlier_runs = len(runs(read(beside(lab3.inventory))))
+    process = drive.start(lab3, *restore)
+    drive.await_event(lab3, process, "stage", "Switch to the new data", runs=earlier_runs)
+    faults.power_off(third)
+    done = drive.finish(process)
+    assert done.code in STOPPED, done
+    drive.assert_line(done, "it continues from here", "`restore --undo`")
+    third.handle().start()
+    execute_once_up(third, "systemctl is-active ssh")  # the boot does not finish before there is a quorum
+    drive.must(lab3, *restore)
+    assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
+    invariants.assert_consistent(lab3.nodes)
+    drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+    assert drive.get(second, "after") == "the backup"
+    drive.assert_converged(lab3)
+
+
+def execute_once_up(node: LabNode, command: str) -> None:
+    """Run a command on a booting node as soon as that is possible."""
+    for _ in range(100):
+        with suppress(Failed):
+            execute(node, command)
+            return
+        time.sleep(0.2)
+    raise AssertionError(f"{node.name} does not come up")

@@ -1,0 +1,136 @@
+"""Where backups are stored and restored: full disks, an encrypted folder, SFTP, S3, and other hosts."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pyrage
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab, each
+from tests.cluster import drive, invariants, saved_cluster, secrets
+from tests.contract.object_stores import KEYS, moto
+from tests.lab import faults
+from tests.matrix.backups.backup_folder import backup_files
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def test_full_disks_are_refused_while_the_members_keep_running(
+    lab_factory: drive.Factory, tmp_path: Path
+) -> None:
+    lab = lab_factory(3, disks={"/var/lib/etcd": 600})
+    second = lab.nodes[1]
+    drive.deploy(lab)
+    drive.put(second, "before", "kept")
+    backup = drive.document(lab, "backup")
+    faults.fill(second, "/var/lib/etcd", leave_kb=100 << 10)
+    pids = drive.pids(lab)
+    done = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    assert (done.code, drive.pids(lab)) == (4, pids), done
+    drive.assert_line(done, "n2", "KiB free", "the existing data is unchanged")
+    faults.free(second, "/var/lib/etcd")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    assert drive.get(second, "before") == "kept"
+    invariants.assert_consistent(lab.nodes)
+
+    small = tmp_path / "small"
+    small.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16k", "none", str(small)], check=True)
+    try:
+        done = drive.run(lab, "backup", env={"XDG_CACHE_HOME": str(small)})
+    finally:
+        subprocess.run(["umount", str(small)], check=True)
+    assert done.code == 1, done
+    drive.assert_line(done, "are free", "are needed")
+    assert {name for name in backup_files(lab) if not name.startswith(backup["name"])} == set()
+
+
+def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: Lab, tmp_path: Path) -> None:
+    saved_cluster.restore(lab3)
+    age_key = pyrage.x25519.Identity.generate()
+    secrets.opened_by(age_key)
+    identity = tmp_path / "identity.txt"
+    identity.write_text(f"{age_key}\n", "utf-8")
+    elsewhere = tmp_path / "elsewhere"
+    drive.edit(lab3, backup=f"{{to: {elsewhere}, encrypt: [{age_key.to_public()}], identity: {identity}}}")
+    drive.put(lab3.nodes[0], "before", "kept")
+    backup = drive.document(lab3, "backup", "--with-pki")
+    assert sorted(path.name for path in elsewhere.iterdir()) == sorted(
+        [".gitignore", backup["name"], backup["pki"], f"{backup['name']}.json"]
+    )
+    assert all(path.read_bytes().startswith(b"age-encryption.org/v1") for path in elsewhere.glob("*.age"))
+    each(lab3.nodes, lambda node: execute(node, drive.BLANK))
+    shutil.rmtree(lab3.inventory.parent / "certs")
+
+    drive.assert_line(drive.run(lab3, "restore", "--from", "latest", "-n"), "a dry run writes nothing")
+    done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+    drive.assert_line(done, f"certs/{lab3.name}", "restored")
+    assert drive.get(lab3.nodes[2], "before") == "kept"
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
+
+
+def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tmp_path: Path) -> None:
+    saved_cluster.restore(lab3)
+    first = lab3.nodes[0]
+    nas = lab3.nodes[2]
+    ssh = tmp_path / "ssh"
+    ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
+    ssh.chmod(0o755)
+    (tmp_path / "config").write_text(f"IdentityFile {lab3.key}\nUserKnownHostsFile {lab3.known_hosts}\n")
+    with moto() as port:
+        env = {**KEYS, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+        bucket = f"s3://backups/etcd?endpoint=http://127.0.0.1:{port}"
+        locations = ("backups", f"sftp://ops@{nas.address}/~/backups", bucket)
+        drive.edit(lab3, backup=f"{{to: {json.dumps(locations)}}}")
+        drive.put(first, "before", "kept")
+        done = drive.run(lab3, "backup", "-o", "json", env=env)
+        assert done.code == 0, done
+        backup = done.json()
+        assert len(backup["stored"]) == 3
+        assert drive.run(lab3, "backup.list", "--check", env=env).code == 0
+        assert drive.run(lab3, "backup.verify", env=env).out.count("restored") == 3
+        drive.put(first, "after", "the backup")
+        address = f"s3://backups/etcd/{backup['name']}?endpoint=http://127.0.0.1:{port}"
+        done = drive.run(lab3, "restore", "--from", address, "--confirm", lab3.name, env=env)
+        assert done.code == 0, done
+    assert (drive.get(nas, "before"), drive.get(nas, "after")) == ("kept", "")
+    done = drive.run(lab3, "backup", env=env)
+    assert done.code == 1, "the object store has died"
+    drive.assert_line(done, "could not be stored in s3://backups/etcd")
+    assert done.out.count("stored in") == 2
+
+
+def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
+    lab = lab_factory(4)
+    old = replace(lab, nodes=lab.nodes[:1])
+    new = replace(lab, nodes=lab.nodes[1:])
+    text = lab.inventory.read_text("utf-8")
+
+    def list_only(part: Lab) -> None:
+        node_names = {node.name for node in part.nodes}
+        lines = text.splitlines(keepends=True)
+        kept_lines = [
+            line for line in lines if not (match := re.match(r"  (n\d): ", line)) or match[1] in node_names
+        ]
+        lab.inventory.write_text("".join(kept_lines), "utf-8")
+
+    list_only(old)
+    drive.deploy(old)
+    drive.put(old.nodes[0], "before", "kept")
+    drive.document(old, "backup")
+    execute(old.nodes[0], drive.BLANK)
+    list_only(new)
+    done = drive.must(new, "restore", "--from", "latest", "--confirm", lab.name)
+    drive.assert_line(done, "none of these hosts", "two live clusters")
+    assert [drive.get(node, "before") for node in new.nodes] == ["kept"] * 3
+    invariants.assert_consistent(new.nodes)
+    drive.assert_converged(new)
