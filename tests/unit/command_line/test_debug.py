@@ -1,4 +1,4 @@
-"""`--debug` turns on our own log wherever it stands, and no library's."""
+"""`--debug` turns on our own log, and no library's, at any position on the command line."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ ns.add_task(library)
 
 @pytest.fixture
 def folder(tmp_path):
-    """Has an inventory whose host refuses the connection."""
+    """Return a folder with an inventory whose host refuses the connection."""
     inventory = f'cluster: prod\nversion: "3.6.18"\nnodes: {{n1: 127.0.0.1}}\nssh: {{port: {free_port()}}}\n'
     (tmp_path / "inventory.yaml").write_text(inventory)
     return tmp_path
 
 
-def logged(stderr):
+def debug_lines(stderr):
     return [match[1] for match in map(LINE.fullmatch, stderr.splitlines()) if match]
 
 
@@ -48,16 +48,16 @@ def logged(stderr):
         ("-d", "-i", "inventory.yaml", *ETCDCTL),
     ],
 )
-def test_the_flag_adds_only_our_lines_wherever_it_stands(words, folder):
+def test_debug_flag_in_any_position_adds_only_our_lines(words, folder):
     plain = run(*ETCDCTL, folder=folder)
-    done = run(*words, folder=folder)
-    first, start, end = logged(done.stderr)
+    process = run(*words, folder=folder)
+    first, start, end = debug_lines(process.stderr)
     assert re.fullmatch(r"laptop \| etcdctl-remote \S+, Python 3\S+, .*: etcdctl", first)
     assert re.fullmatch(r"n1 \| #1 start login as \S+@127.0.0.1:\d+ by paramiko, directly", start)
     assert re.fullmatch(r"n1 \| #1 end login .*: \w+.* \(\d+\.\d{3} s\)", end)
-    others = [line for line in done.stderr.splitlines() if not LINE.fullmatch(line)]
-    assert (done.returncode, done.stdout, others) == (3, plain.stdout, plain.stderr.splitlines())
-    assert "hunter2" not in done.stderr
+    others = [line for line in process.stderr.splitlines() if not LINE.fullmatch(line)]
+    assert (process.returncode, process.stdout, others) == (3, plain.stdout, plain.stderr.splitlines())
+    assert "hunter2" not in process.stderr
 
 
 @pytest.mark.slow
@@ -71,24 +71,24 @@ def test_invoke_also_prints_its_own_lines_if_the_flag_comes_first(folder):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("words", "env", "shown"),
+    ("words", "env", "logs_token"),
     [
         (("-d", "audit", "library"), {}, False),
         (("audit", "library"), {"INVOKE_DEBUG": "1"}, False),
         (("-d", "library"), {}, True),
     ],
 )
-def test_libraries_stay_silent_under_invoke_if_a_task_is_ours(words, env, shown, folder):
+def test_libraries_stay_silent_under_invoke_if_a_task_is_ours(words, env, logs_token, folder):
     """hpack logs the headers of gRPC, and one of them is etcd's token."""
     (folder / "tasks.py").write_text(TASKS_FILE)
-    done = run(*words, folder=folder, env=env, program=(sys.executable, "-m", "invoke"))
-    assert (done.returncode, "a token" in done.stderr) == (0, shown), done.stderr
+    process = run(*words, folder=folder, env=env, program=(sys.executable, "-m", "invoke"))
+    assert (process.returncode, "a token" in process.stderr) == (0, logs_token), process.stderr
 
 
 @pytest.mark.parametrize(
     "words",
     [("-v", "health"), ("health", "-vvv"), ("health", "--verbose"), ("--verbose",), ("health", "--debgu")],
 )
-def test_other_spellings_name_the_flag(words, tmp_path):
-    done = run(*words, folder=tmp_path)
-    assert (done.returncode, "`--debug`" in done.stderr) == (2, True), done.stderr
+def test_verbose_or_a_misspelt_flag_suggests_debug(words, tmp_path):
+    process = run(*words, folder=tmp_path)
+    assert (process.returncode, "`--debug`" in process.stderr) == (2, True), process.stderr

@@ -1,4 +1,4 @@
-"""The whole line is read before the first task runs. The tasks are the real ones, but are only recorded."""
+"""The whole line is read before the first task runs. Calls of the real tasks are recorded, not run."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ QUESTION = "Run the line as you typed it? [y/N]"
 WARNING = "warning: this line may not do what you meant"
 CONTEXTS = {name: each for each in all_tasks().to_contexts() for name in (each.name, *each.aliases)}
 NAMES = {id(all_tasks()[name]): name for name in all_tasks().task_names}
-READERS = {
+READ_ONLY_TASKS = {
     "health", "status", "may", "logs", "audit", "check", "plan", "overview", "diagnose", "usage", "compare",
     "members", "versions", "help", "completion", "backup.list", "certs", "certs.list", "alarms", "alarms.list",
     "lab.list",
@@ -69,8 +69,8 @@ def folder(tmp_path, monkeypatch):
     return tmp_path
 
 
-def enter(line, answer=None, *, plain_invoke=False):
-    """Run a line as a script does, or as a person who gives this answer."""
+def run_line(line, answer=None, *, plain_invoke=False):
+    """Run a command line without a terminal or, with `answer`, on a terminal where the user types that answer."""
     ran = []
     stream = io.StringIO if answer is None else Terminal
     stderr = stream()
@@ -87,13 +87,13 @@ def enter(line, answer=None, *, plain_invoke=False):
             program = Program(namespace=all_tasks(), executor_class=PlainExecutor)
         try:
             program.run(["etcdctl-remote", *shlex.split(line)])
-        except SystemExit as ended:
-            return Outcome(ran, ended.code, stderr.getvalue())
+        except SystemExit as stop:
+            return Outcome(ran, stop.code, stderr.getvalue())
     return Outcome(ran, 0, stderr.getvalue())
 
 
 class PlainExecutor(Executor):
-    """Invoke's own, as released versions used it."""
+    """Invoke's unmodified executor, which released versions used."""
 
 
 @pytest.mark.parametrize(
@@ -119,12 +119,12 @@ class PlainExecutor(Executor):
     ],
 )
 def test_a_person_gets_the_line_that_was_meant_and_nothing_runs(folder, typed, meant):
-    outcome = enter(typed, "n")
+    outcome = run_line(typed, "n")
     assert (outcome.ran, outcome.code, outcome.meant) == ([], 4, meant)
 
 
 def test_the_question_names_the_cluster_of_each_task(folder):
-    text = enter("restart -y health -i staging.yaml", "").text
+    text = run_line("restart -y health -i staging.yaml", "").text
     assert "1. `restart -y` acts on the cluster prod (inventory.yaml)" in text
     assert "2. `health -i staging.yaml` only reads the cluster staging (staging.yaml)" in text
 
@@ -142,23 +142,23 @@ def test_the_question_names_the_cluster_of_each_task(folder):
     ],
 )
 def test_a_plain_chain_asks_nothing(folder, line):
-    outcome = enter(line, "n")
+    outcome = run_line(line, "n")
     assert (len(outcome.ran), outcome.text) == (2, "")
 
 
 def test_the_environment_decides_which_inventory_is_the_default(folder, monkeypatch):
     monkeypatch.setenv(ENVIRONMENT, "staging.yaml")
-    assert enter("restart -y health -i staging.yaml", "n").names == ["restart", "health"]
-    assert "acts on the cluster staging" in enter("restart -y health -i inventory.yaml", "n").text
+    assert run_line("restart -y health -i staging.yaml", "n").names == ["restart", "health"]
+    assert "acts on the cluster staging" in run_line("restart -y health -i inventory.yaml", "n").text
 
 
 def test_an_inventory_in_a_pipe_is_left_for_its_task(folder):
     os.mkfifo("pipe.yaml")
-    assert "only reads pipe.yaml" in enter("restart -y health -i pipe.yaml").text
+    assert "only reads pipe.yaml" in run_line("restart -y health -i pipe.yaml").text
 
 
 def test_a_repeated_read_runs_again_and_a_repeated_change_is_skipped_with_a_warning(folder):
-    outcome = enter("health deploy -y health deploy -y")
+    outcome = run_line("health deploy -y health deploy -y")
     assert outcome.names == ["health", "deploy", "health"]
     assert "`deploy` is repeated with the same flags, and runs only once" in outcome.text
 
@@ -166,28 +166,28 @@ def test_a_repeated_read_runs_again_and_a_repeated_change_is_skipped_with_a_warn
 @pytest.mark.slow
 def test_a_repeated_change_runs_again_if_invoke_is_configured_so(folder):
     (folder / "tasks.py").write_text("from etcdctl_remote.tasks import namespace\n")
-    done = run("--no-dedupe", *2 * ["monitoring", "--out", "files"], folder=folder, program=CHECKOUT[:3])
+    twice = run("--no-dedupe", *2 * ["monitoring", "--out", "files"], folder=folder, program=CHECKOUT[:3])
     once = run("monitoring", "--out", "files", folder=folder)
-    assert (done.stdout, "repeated" in done.stderr) == (2 * once.stdout, False)
+    assert (twice.stdout, "repeated" in twice.stderr) == (2 * once.stdout, False)
     assert "files" in once.stdout
 
 
 def test_only_the_listed_tasks_count_as_reading():
-    assert {name for name in CONTEXTS if not task_of(name, all_tasks()).writes} == READERS
+    assert {name for name in CONTEXTS if not task_of(name, all_tasks()).writes} == READ_ONLY_TASKS
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("program", [LOADED, CHECKOUT], ids=["installed", "invoke"])
 def test_words_after_two_dashes_exit_2(folder, program):
-    done = run(
+    process = run(
         "monitoring", "--out", "files", "-o", "json", "--", "--dry-run", folder=folder, program=program
     )
-    assert (done.returncode, json.loads(done.stdout)["error_code"]) == (2, "usage")
+    assert (process.returncode, json.loads(process.stdout)["error_code"]) == (2, "usage")
     assert not (folder / "files").exists()
 
 
 def test_words_after_two_dashes_exit_2_without_a_task_too(folder):
-    assert enter("-- restart").code == 2
+    assert run_line("-- restart").code == 2
 
 
 @pytest.mark.slow
@@ -209,16 +209,16 @@ def test_a_real_shell_asks_for_a_typed_line_and_only_warns_in_a_script(folder, p
     if not shutil.which("tmux"):
         pytest.skip("`scripts/setup test` installs tmux")
     line = f"{program} monitoring --out files audit -i staging.yaml"
-    with screen(folder, 200, 50) as shown:
+    with screen(folder, 200, 50) as terminal:
         for typed in (line, f"{line} 2>&1 | cat"):
-            shown.type(f"clear; {typed}; echo end''ed", "Enter")
-            shown.wait_for(QUESTION)
-            shown.type("n", "Enter")
-            shown.wait_for("ended")
-            shown.run("true")
+            terminal.type(f"clear; {typed}; echo end''ed", "Enter")
+            terminal.wait_for(QUESTION)
+            terminal.type("n", "Enter")
+            terminal.wait_for("ended")
+            terminal.run("true")
             assert not (folder / "files").exists()
         (folder / "script").write_text(f"{line}\necho done\n")
-        text = shown.run("sh script")
+        text = terminal.run("sh script")
     assert (WARNING in text, QUESTION in text, (folder / "files").exists()) == (True, False, True)
 
 
@@ -230,13 +230,13 @@ FLAGS = {
     "node": ["--node n1"],
     "output": ["-o text"],
 }
-LIKELY = ["certs", "backup", "restore", "may", "restart", "stop", "help", "health", "deploy"]
+LIKELY_TASKS = ["certs", "backup", "restore", "may", "restart", "stop", "help", "health", "deploy"]
 
 
 @st.composite
 def calls(draw):
     """A real task, with some of the flags that it takes."""
-    name = draw(st.sampled_from(LIKELY) | st.sampled_from(sorted(CONTEXTS)))
+    name = draw(st.sampled_from(LIKELY_TASKS) | st.sampled_from(sorted(CONTEXTS)))
     offered = [flag for flag in FLAGS if flag in CONTEXTS[name].args]
     flags = {flag: draw(st.sampled_from(FLAGS[flag])) for flag in offered if draw(st.booleans())}
     return name, flags
@@ -246,12 +246,12 @@ def is_doubtful(chain):
     """Restate the rule on the generated calls instead of the parsed ones."""
 
     def changes(name, flags):
-        return name not in READERS and "dry_run" not in flags
+        return name not in READ_ONLY_TASKS and "dry_run" not in flags
 
     inventories = [flags.get("inventory") for name, flags in chain if "inventory" in CONTEXTS[name].args]
     return any(changes(*call) for call in chain) and any(
         [
-            None in inventories and any(given and "./" not in given for given in inventories),
+            None in inventories and any(inventory and "./" not in inventory for inventory in inventories),
             any("dry_run" in flags for _, flags in chain),
             any(name == "help" for name, _ in chain),
             *(
@@ -278,16 +278,16 @@ chains = st.lists(calls(), min_size=2, max_size=4).filter(
 @given(chain=chains)
 def test_a_doubtful_line_changes_nothing_before_the_question(folder, chain):
     line = " ".join(word for name, flags in chain for word in (name, *flags.values()))
-    released = enter(line, plain_invoke=True)
-    script = enter(line)
-    declined = enter(line, "n")
+    released = run_line(line, plain_invoke=True)
+    script = run_line(line)
+    declined = run_line(line, "n")
     assert len(released.ran) == len(chain)
     assert (script.ran, WARNING in script.text) == (released.ran, is_doubtful(chain))
     if not is_doubtful(chain):
         assert (declined.ran, declined.text) == (released.ran, "")
         return
     assert (declined.ran, declined.code) == ([], 4)
-    accepted = enter(line, "y")
+    accepted = run_line(line, "y")
     assert (accepted.ran, accepted.text.count(QUESTION)) == (released.ran, 1)
-    corrected = enter(declined.meant, "n")
+    corrected = run_line(declined.meant, "n")
     assert (corrected.code, QUESTION in corrected.text, "--confirm" in declined.meant) == (0, False, False)

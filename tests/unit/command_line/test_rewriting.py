@@ -32,26 +32,26 @@ INVENTORY = 'cluster: prod\nversion: "3.6.18"\nnodes: {alpha: 10.0.0.11, beta: 1
         ("-i a.yaml", "-i a.yaml"),
     ],
 )
-def test_typed_forms_become_invokes(typed, meant):
+def test_typed_forms_are_rewritten_to_the_syntax_of_invoke(typed, meant):
     assert rewritten(typed.split()) == meant.split()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("program", [LOADED, CHECKOUT])
 def test_a_repeatable_flag_without_a_value_does_not_select_everything(program, tmp_path):
-    done = run(
+    process = run(
         "restore", "--from", "latest", "--prefix", "--confirm", "prod", folder=tmp_path, program=program
     )
-    assert done.returncode != 0
-    assert "--prefix needed value" in done.stderr
+    assert process.returncode != 0
+    assert "--prefix needed value" in process.stderr
 
 
 @pytest.mark.parametrize("program", [LOADED, CHECKOUT])
 @pytest.mark.slow
-def test_both_programs_take_these_forms(program, tmp_path):
+def test_installed_program_and_invoke_accept_the_rewritten_forms(program, tmp_path):
     (tmp_path / "a.yaml").write_text(INVENTORY)
-    done = run("-i", "a.yaml", "backup", "list", folder=tmp_path, program=program)
-    assert (done.returncode, "there is no drilled backup" in done.stdout) == (0, True), done.stderr
+    process = run("-i", "a.yaml", "backup", "list", folder=tmp_path, program=program)
+    assert (process.returncode, "there is no drilled backup" in process.stdout) == (0, True), process.stderr
 
 
 @pytest.fixture
@@ -98,10 +98,10 @@ def test_completion_offers(folder, typed, offered):
 def test_the_tab_key_completes_nodes_and_files(folder, shell, load):
     if not all(map(shutil.which, ("tmux", shell.split()[0]))):
         pytest.skip("`scripts/setup test` installs tmux and the shells")
-    with screen(folder, 200, shell=shell, HOME=str(folder)) as shown:
-        shown.type(f"{load}; echo load''ed", "Enter")
-        shown.wait_for("loaded")
-        shown.type("etcdctl-remote -i oth", "Tab")
-        shown.wait_for("-i other.yaml")
-        shown.type("restart --node d", "Tab")
-        shown.wait_for("--node delta")
+    with screen(folder, 200, shell=shell, HOME=str(folder)) as terminal:
+        terminal.type(f"{load}; echo load''ed", "Enter")
+        terminal.wait_for("loaded")
+        terminal.type("etcdctl-remote -i oth", "Tab")
+        terminal.wait_for("-i other.yaml")
+        terminal.type("restart --node d", "Tab")
+        terminal.wait_for("--node delta")
