@@ -20,8 +20,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout
 
 RESTORE = ("restore", "--from", "latest")
 UNDO = ("restore", "--undo")
-SECONDS = 15
-"""The bound of `status`."""
+STATUS_SECONDS = 15
+"""The time limit of `status`."""
 
 
 def kill_after(lab, hosts, step, *words):
@@ -29,20 +29,20 @@ def kill_after(lab, hosts, step, *words):
     assert done.code == KILLED, done
 
 
-def timed(lab, *words):
+def run_timed(lab, *words):
     began = time.monotonic()
     done = drive.run(lab, *words)
     return done, time.monotonic() - began
 
 
-def values(nodes, *keys):
+def common_values(nodes, *keys):
     (same_everywhere,) = {tuple(drive.get(node, key) for key in keys) for node in nodes}
     return same_everywhere
 
 
 @pytest.mark.alone
 def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
-    """It is the first host, which tasks ask first."""
+    """The absent host is n1, because tasks ask it first."""
     n1, n2, _ = lab3.nodes
     drive.shorten_connect_timeout(lab3)
     clients.declare(lab3, True, web={"kind": "gateway", "hosts": ["n2"], "prefix": "/app/"})
@@ -58,15 +58,15 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     assert clients.read(lab3, n2, "web", "endpoints") == endpoints
 
     faults.power_on_with_stuck_etcd(n1)
-    status, status_seconds = timed(lab3, "status", "-o", "json")
-    started, start_seconds = timed(lab3, "start", "-y")
+    status, status_seconds = run_timed(lab3, "status", "-o", "json")
+    started, start_seconds = run_timed(lab3, "start", "-y")
     assert "restore-unfinished" not in status.json()["advice_codes"]
     drive.assert_line(started, "n1 is not started", "`replace-node --name n1")
     assert follow(lab3) == ["replace-node --name n1"]
-    assert values(lab3.nodes, "original", "since") == ("yes", "yes")
+    assert common_values(lab3.nodes, "original", "since") == ("yes", "yes")
     assert drive.run(lab3, *UNDO, "--confirm", lab3.name).code == 4
     print(f"status took {status_seconds:.1f} s, and start {start_seconds:.1f} s")
-    assert max(status_seconds, start_seconds) < SECONDS
+    assert max(status_seconds, start_seconds) < STATUS_SECONDS
 
 
 def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
@@ -85,7 +85,7 @@ def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
     assert advice_codes(lab3) == []
     drive.must(lab3, "start", "-y")
     assert len({execute(node, "cat /etc/etcd/before-restore") for node in (n1, n2, n3)}) == 1
-    assert values(lab3.nodes, "original", "since") == ("yes", "yes")
+    assert common_values(lab3.nodes, "original", "since") == ("yes", "yes")
     drive.assert_converged(lab3)
 
 
@@ -106,10 +106,10 @@ def test_a_restore_that_a_release_gave_up_does_not_return_with_a_host(lab3, form
     assert "restore-unfinished" not in advice_codes(lab3)
     drive.must(lab3, "deploy", "-y")
     assert "restore-unfinished" not in drive.must(lab3, "status", program=program).out
-    assert values(lab3.nodes, "original") == ("yes",)
+    assert common_values(lab3.nodes, "original") == ("yes",)
 
 
-def with_client_on_its_own_host(lab):
+def declare_client_on_its_own_host(lab):
     """Deploy one member on n1 and a client on n2."""
     host = lab.node("n2")
     drive.name_only(lab, "n1")
@@ -120,7 +120,7 @@ def with_client_on_its_own_host(lab):
 
 def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory):
     lab = lab_factory(2)
-    host = with_client_on_its_own_host(lab)
+    host = declare_client_on_its_own_host(lab)
     n1 = lab.node("n1")
     drive.deploy(lab)
     drive.must(lab, "backup")
@@ -144,7 +144,7 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
 @pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
 def test_a_restore_that_a_release_left_open_for_a_client_is_not_done_again(lab_factory, former):
     lab = lab_factory(2)
-    host = with_client_on_its_own_host(lab)
+    host = declare_client_on_its_own_host(lab)
     n1 = lab.node("n1")
     program = compatibility.program(former)
     drive.must(lab, "deploy", "-y", program=program)

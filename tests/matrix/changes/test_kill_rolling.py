@@ -15,7 +15,7 @@ from tests.cluster.traffic import traffic
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-SLOW = """
+SLOW_STOP = """
 mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Service]\nExecStop=/bin/sleep 2\n' >/etc/systemd/system/etcd.service.d/slow.conf
 """
@@ -24,15 +24,15 @@ printf '[Service]\nExecStop=/bin/sleep 2\n' >/etc/systemd/system/etcd.service.d/
 
 @pytest.mark.timeout(900)
 def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> None:
-    execute(lab3.nodes[0], SLOW)
+    execute(lab3.nodes[0], SLOW_STOP)
     drive.deploy(lab3)
     drive.edit(lab3, settings="{heartbeat-interval: 101}")
     drive.deploy(lab3)
-    everything = [cut for cut in cuts(last_run(lab3), "during") if cut.host == lab3.nodes[0].name]
-    assert len(everything) == 3
+    first_host_cuts = [cut for cut in cuts(last_run(lab3), "during") if cut.host == lab3.nodes[0].name]
+    assert len(first_host_cuts) == 3
 
     def check(cut: Cut) -> None:
-        interval = 102 + everything.index(cut)
+        interval = 102 + first_host_cuts.index(cut)
         drive.edit(lab3, settings=f"{{heartbeat-interval: {interval}}}")
         before = drive.started(lab3)
         killed_at(lab3, cut)
@@ -41,5 +41,5 @@ def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> 
         assert restarts == dict.fromkeys(before, 1)
 
     with traffic(lab3, lab3.nodes[1]) as client:
-        at_each(everything, check)
-    assert client.acknowledged > 5 * len(everything)
+        at_each(first_host_cuts, check)
+    assert client.acknowledged > 5 * len(first_host_cuts)

@@ -16,24 +16,24 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_cluster_recovers_from_lost_quorum_cut_link_and_power_cut(lab3: Lab) -> None:
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
-    a_lost_quorum(lab3)
-    a_cut_link(lab3)
-    a_power_cut(lab3)
-    stopped_for_good(lab3)
+    lose_quorum(lab3)
+    cut_link(lab3)
+    cut_power(lab3)
+    stop_and_destroy(lab3)
 
 
-def a_lost_quorum(lab: Lab) -> None:
+def lose_quorum(lab: Lab) -> None:
     """`deploy` refuses and names `start`."""
     each(lab.nodes[1:], lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, "/var/lib/etcd/"):
         drive.fails(lab, 4, "lost its quorum", "→ run `start`")
         assert "there is no quorum" in drive.must(lab, "status").out
     drive.must(lab, "start", "-y")
-    serves(lab)
+    assert_serves(lab)
 
 
-def a_cut_link(lab: Lab) -> None:
-    """Nobody restarts while a member is cut off from the others."""
+def cut_link(lab: Lab) -> None:
+    """No member is restarted while a member is cut off from the others."""
     faults.close(lab.node("n3"), 2380)
     pids = drive.pids(lab)
     for node in ("n1", "n2"):
@@ -41,29 +41,29 @@ def a_cut_link(lab: Lab) -> None:
         assert done.code == 4, done
     assert drive.pids(lab) == pids
     faults.rejoin(lab)
-    serves(lab)
+    assert_serves(lab)
 
 
-def a_power_cut(lab: Lab) -> None:
+def cut_power(lab: Lab) -> None:
     """All hosts reboot at once; each comes back as the member it was."""
     each(lab.nodes, faults.reboot)
-    serves(lab)
+    assert_serves(lab)
 
 
-def stopped_for_good(lab: Lab) -> None:
+def stop_and_destroy(lab: Lab) -> None:
     """`stop` and `destroy` need `--confirm`. A destroy keeps the data under another name."""
     for words in (("stop", "-y"), ("destroy", "-y")):
         assert drive.run(lab, *words).code == 2
     drive.must(lab, "stop", "--confirm", lab.name)
     drive.must(lab, "start", "-y")
-    serves(lab)
+    assert_serves(lab)
     drive.must(lab, "destroy", "--confirm", lab.name)
-    kept = each(lab.nodes, lambda node: execute(node, "grep -l precious -r /var/lib/etcd.*/member"))
-    assert all(kept)
+    kept_files = each(lab.nodes, lambda node: execute(node, "grep -l precious -r /var/lib/etcd.*/member"))
+    assert all(kept_files)
 
 
-def serves(lab: Lab) -> None:
-    """Every member has the key, and nothing is left to do."""
+def assert_serves(lab: Lab) -> None:
+    """Assert that every member has the key, and that nothing is left to do."""
     healthy(lab)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)

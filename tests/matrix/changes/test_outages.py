@@ -68,13 +68,13 @@ def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path:
 
 
 def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tmp_path: Path) -> None:
-    alone = tmp_path / "inventory.yaml"
-    alone.write_text(re.sub(r"^  n[23]: .*\n", "", lab.inventory.read_text(), flags=re.M))
+    inventory = tmp_path / "inventory.yaml"
+    inventory.write_text(re.sub(r"^  n[23]: .*\n", "", lab.inventory.read_text(), flags=re.M))
     shutil.copytree(lab.state / "certs", tmp_path / "certs")
     execute(lab.nodes[0], "systemctl stop etcd")
     try:
         with drive.untouched(lab, DATA):
-            done = drive.run(lab, "recover", "--confirm", lab.name, inventory=alone)
+            done = drive.run(lab, "recover", "--confirm", lab.name, inventory=inventory)
         assert done.code == 4, done
         drive.assert_line(done, f"would keep running as a second {lab.name}: n2, n3;")
         drive.assert_line(done, "n3: ", "responds to n1, and has n1 in its member list")
@@ -84,12 +84,12 @@ def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tm
 
 def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> None:
     """The hosts' marker names their cluster, whichever certificates lie beside the inventory."""
-    other = tmp_path / "inventory.yaml"
-    other.write_text(lab.inventory.read_text().replace(f"cluster: {lab.name}", "cluster: other"))
+    inventory = tmp_path / "inventory.yaml"
+    inventory.write_text(lab.inventory.read_text().replace(f"cluster: {lab.name}", "cluster: other"))
     shutil.copytree(lab.state / "certs" / lab.name, tmp_path / "certs" / "other")
     certs = drive.folder(tmp_path / "certs")
     with drive.untouched(lab, DATA):
-        done = drive.fails(lab, 4, "nothing was changed", inventory=other)
+        done = drive.fails(lab, 4, "nothing was changed", inventory=inventory)
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", f"member of the cluster {lab.name}", "not of other")
     assert drive.folder(tmp_path / "certs") == certs
@@ -100,7 +100,7 @@ def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> No
 
 def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
     node = lab.node("n2")
-    known = lab.known_hosts.read_text()
+    known_hosts_text = lab.known_hosts.read_text()
     before = _fingerprint(node, "ecdsa")
     execute(
         node, "mkdir /root/kept && cp -p /etc/ssh/ssh_host_*_key* /root/kept && rm /etc/ssh/ssh_host_*_key*"
@@ -111,34 +111,35 @@ def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
         drive.assert_line(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
         (command,) = re.findall(r"`(ssh-keygen -lf \S+)` on the host's console", done.err)
         assert _fingerprint(node, "ecdsa") in execute(node, command)
-        assert lab.known_hosts.read_text() == known
+        assert lab.known_hosts.read_text() == known_hosts_text
     finally:
         execute(node, "mv -f /root/kept/* /etc/ssh/ && rmdir /root/kept && systemctl restart ssh")
 
 
 def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path: Path) -> None:
-    known = tmp_path / "known_hosts"
-    other = lab.inventory.with_name("accept.yaml")
+    known_hosts = tmp_path / "known_hosts"
+    inventory = lab.inventory.with_name("accept.yaml")
     text = lab.inventory.read_text()
-    other.write_text(text.replace(f"known_hosts: {lab.known_hosts}", f"known_hosts: {known}"))
-    done = drive.fails(lab, 3, "is unknown", "accept-new", inventory=other)
+    inventory.write_text(text.replace(f"known_hosts: {lab.known_hosts}", f"known_hosts: {known_hosts}"))
+    done = drive.fails(lab, 3, "is unknown", "accept-new", inventory=inventory)
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", _fingerprint(node, "ed25519"))
-    assert not known.exists()
-    accepting = f"known_hosts: {known}, host_keys: accept-new"
-    other.write_text(text.replace(f"known_hosts: {lab.known_hosts}", accepting))
-    drive.must(lab, "plan", inventory=other)
-    assert not known.exists(), "a plan changes nothing, here neither"
-    drive.must(lab, "deploy", "-y", inventory=other)
-    noted = known.read_text().splitlines()
-    assert sorted(line.split()[0] for line in noted) == sorted(node.address for node in lab.nodes)
-    known.write_text("\n".join([_swapped(noted[0], noted[1]), *noted[1:]]) + "\n")
-    drive.fails(lab, 3, "has changed", inventory=other)
-    other.unlink()
+    assert not known_hosts.exists()
+    accepting = f"known_hosts: {known_hosts}, host_keys: accept-new"
+    inventory.write_text(text.replace(f"known_hosts: {lab.known_hosts}", accepting))
+    drive.must(lab, "plan", inventory=inventory)
+    assert not known_hosts.exists(), "a plan changes nothing, here neither"
+    drive.must(lab, "deploy", "-y", inventory=inventory)
+    entries = known_hosts.read_text().splitlines()
+    assert sorted(line.split()[0] for line in entries) == sorted(node.address for node in lab.nodes)
+    known_hosts.write_text("\n".join([_with_key_of(entries[0], entries[1]), *entries[1:]]) + "\n")
+    drive.fails(lab, 3, "has changed", inventory=inventory)
+    inventory.unlink()
 
 
-def _swapped(line: str, other: str) -> str:
-    return " ".join([line.split()[0], *other.split()[1:]])
+def _with_key_of(line: str, other_line: str) -> str:
+    """Return a line of known_hosts with the key of another line."""
+    return " ".join([line.split()[0], *other_line.split()[1:]])
 
 
 def _fingerprint(node: LabNode, kind: str) -> str:
@@ -156,7 +157,7 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
         for node in down:
             drive.assert_line(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
-    assert _healthy(lab) == {"n1": False, "n2": False, "n3": False}
+    assert _health_by_node(lab) == {"n1": False, "n2": False, "n3": False}
     unhealthy = lab.nodes[0]
     sudo = "/usr/local/sbin/sudo"
     execute(unhealthy, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
@@ -221,20 +222,20 @@ def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
 
 def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> None:
     leader = drive.document(lab, "status")["leader"]
-    alone = next(node for node in lab.nodes if node.name != leader)
-    rest = [node for node in lab.nodes if node != alone]
+    isolated = next(node for node in lab.nodes if node.name != leader)
+    rest = [node for node in lab.nodes if node != isolated]
     peer = rest[0]
-    faults.isolate(lab, alone)
+    faults.isolate(lab, isolated)
     try:
         _await_members(rest)
-        assert _healthy(lab) == {node.name: node != alone for node in lab.nodes}
+        assert _health_by_node(lab) == {node.name: node != isolated for node in lab.nodes}
         status = drive.document(lab, "status")
         assert status["tolerates"] == 0
         drive.edit(lab, settings='{snapshot-count: "20000"}')
         with drive.untouched(lab, DATA):
-            done = drive.fails(lab, 4, f"{alone.name} is running but disconnected from its peers")
+            done = drive.fails(lab, 4, f"{isolated.name} is running but disconnected from its peers")
         drive.assert_line(
-            done, f"{peer.name}:", f"port 2380 of {peer.name}", f"from {alone.name}", "a firewall drops"
+            done, f"{peer.name}:", f"port 2380 of {peer.name}", f"from {isolated.name}", "a firewall drops"
         )
         assert done.seconds < 30, str(done)
     finally:
@@ -255,7 +256,7 @@ def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
         execute(root, f"etcdctl.sh {words}")
     try:
         assert "permission denied" in execute(root, "etcdctl.sh get precious 2>&1 || true")
-        assert _healthy(lab) == {"n1": True, "n2": True, "n3": True}
+        assert _health_by_node(lab) == {"n1": True, "n2": True, "n3": True}
         status = drive.document(lab, "status")
         assert (status["tolerates"], status["advice"]) == (1, [])
         assert "nothing to do" in drive.deploy(lab).out
@@ -269,20 +270,20 @@ def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
             execute(root, f"etcdctl.sh --user=root:secret {words} || etcdctl.sh {words} || true")
 
 
-# -- what tests share ------------------------------------------------------------------------
+# -- shared helpers --------------------------------------------------------------------------
 
 
 def _members(lab: Lab) -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = drive.document(lab, "status")["members"]
-    return found
+    members: list[dict[str, Any]] = drive.document(lab, "status")["members"]
+    return members
 
 
-def _healthy(lab: Lab) -> dict[str, bool]:
+def _health_by_node(lab: Lab) -> dict[str, bool]:
     """Return each node's health according to `health`, and assert that the exit code agrees."""
     done = drive.run(lab, "health", "-o", "json")
-    found = {endpoint["node"]: endpoint["healthy"] for endpoint in done.json()["endpoints"]}
-    assert done.code == (0 if all(found.values()) else 1), str(done)
-    return found
+    health = {endpoint["node"]: endpoint["healthy"] for endpoint in done.json()["endpoints"]}
+    assert done.code == (0 if all(health.values()) else 1), str(done)
+    return health
 
 
 def _await_members(members: Sequence[LabNode]) -> None:

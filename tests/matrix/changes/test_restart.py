@@ -11,11 +11,11 @@ from tests.cluster.killing import CUT, KILLED, last_run
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-FRESH = "-p tcp --dport 2380 --syn -j REJECT --reject-with tcp-reset"
+REJECT_NEW_PEERS = "-p tcp --dport 2380 --syn -j REJECT --reject-with tcp-reset"
 """An iptables rule that rejects new connections to the peer port."""
 
 
-def changed(before: dict[str, int], after: dict[str, int]) -> list[str]:
+def restarted_nodes(before: dict[str, int], after: dict[str, int]) -> list[str]:
     """List the nodes whose process ID has changed."""
     return [name for name, pid in after.items() if pid != before[name]]
 
@@ -24,7 +24,7 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
     saved_cluster.restore(lab3)
     before = drive.pids(lab3)
     document = drive.document(lab3, "restart", "-y")
-    assert sorted(changed(before, drive.pids(lab3))) == ["n1", "n2", "n3"]
+    assert sorted(restarted_nodes(before, drive.pids(lab3))) == ["n1", "n2", "n3"]
     assert document["canary"]["lost"] == 0
     steps = [entry["step"] for entry in last_run(lab3) if entry["event"] == "done"]
     drive.assert_converged(lab3)
@@ -32,23 +32,23 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
     before = drive.pids(lab3)
     first = str(steps.index("restart etcd"))
     assert drive.run(lab3, "any", first, "after", "restart", "-y", program=CUT).code == KILLED
-    half = drive.pids(lab3)
-    assert len(changed(before, half)) == 1
+    after_kill = drive.pids(lab3)
+    assert len(restarted_nodes(before, after_kill)) == 1
     drive.must(lab3, "restart", "-y", "--again")
-    assert sorted(changed(half, drive.pids(lab3))) == ["n1", "n2", "n3"]
+    assert sorted(restarted_nodes(after_kill, drive.pids(lab3))) == ["n1", "n2", "n3"]
 
 
 def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
-    two = lab3.nodes[1]
-    free = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
-    assert (free["answer"], [member["counts"] for member in free["members"]]) == ("yes", [True] * 3)
-    named = drive.run(lab3, "may", "--act", "stop", "--node", "n1", "-o", "json")
-    assert (named.code, named.json()["answer"]) == (4, "confirm")
-    execute(two, "systemctl stop etcd")
-    shut = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
-    assert shut.code == 4
-    assert "n2 does not respond" in shut.json()["refusals"][0]
+    n2 = lab3.nodes[1]
+    allowed = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
+    assert (allowed["answer"], [member["counts"] for member in allowed["members"]]) == ("yes", [True] * 3)
+    needs_confirmation = drive.run(lab3, "may", "--act", "stop", "--node", "n1", "-o", "json")
+    assert (needs_confirmation.code, needs_confirmation.json()["answer"]) == (4, "confirm")
+    execute(n2, "systemctl stop etcd")
+    while_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
+    assert while_down.code == 4
+    assert "n2 does not respond" in while_down.json()["refusals"][0]
     before = drive.pids(lab3)
     refused = drive.run(lab3, "restart", "-y", "--node", "n1")
     assert refused.code == 4
@@ -57,17 +57,17 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     assert drive.pids(lab3) == before
     drive.fails(lab3, 4, "n2: etcd is not running: run `start`", task="restart")
     drive.must(lab3, "start", "-y")
-    execute(two, "shutdown -r +30")
-    going = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
-    execute(two, "shutdown -c")
-    assert going.code == 4
-    assert "n2 is shutting down" in going.json()["refusals"][0]
-    _behind_a_closed_port(lab3, two)
+    execute(n2, "shutdown -r +30")
+    while_shutting_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
+    execute(n2, "shutdown -c")
+    assert while_shutting_down.code == 4
+    assert "n2 is shutting down" in while_shutting_down.json()["refusals"][0]
+    _assert_closed_peer_port_is_refused(lab3, n2)
 
 
-def _behind_a_closed_port(lab: Lab, node: LabNode) -> None:
+def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
     """A firewall blocks only new peer connections, so all members serve until the first one restarts."""
-    execute(node, f"iptables -w -I INPUT {FRESH}")
+    execute(node, f"iptables -w -I INPUT {REJECT_NEW_PEERS}")
     before = drive.pids(lab)
     for task in ("restart", "deploy"):
         if task == "deploy":
@@ -81,20 +81,20 @@ def _behind_a_closed_port(lab: Lab, node: LabNode) -> None:
             task=task,
         )
     assert drive.pids(lab) == before
-    execute(node, f"iptables -w -D INPUT {FRESH}")
+    execute(node, f"iptables -w -D INPUT {REJECT_NEW_PEERS}")
     drive.deploy(lab)
-    assert len(changed(before, drive.pids(lab))) == 3
+    assert len(restarted_nodes(before, drive.pids(lab))) == 3
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("words", "message"),
     [
         (("restart", "--node", "n9"), "n9: no such node in the inventory"),
         (("may", "--act", "jump", "--node", "n1"), "one of: stop, restart, remove"),
         (("may",), "--node is missing"),
     ],
 )
-def test_bad_input_exits_2_with_a_hint(lab3: Lab, words: tuple[str, ...], said: str) -> None:
+def test_bad_input_exits_2_with_a_hint(lab3: Lab, words: tuple[str, ...], message: str) -> None:
     done = drive.run(lab3, *words)
     assert done.code == 2, done
-    assert said in done.err
+    assert message in done.err

@@ -28,26 +28,26 @@ DROPIN = "/etc/systemd/system/etcd.service.d/10-op.conf"
 class Outage:
     """A period in which a member was down, in microseconds. All nodes share one clock."""
 
-    gone: int
-    back: int
+    stopped_at: int
+    ready_at: int
     node: str
 
 
 def outages(lab: Lab, since: float) -> list[Outage]:
     """Read from each node's journal when systemd stopped etcd and when it was ready again."""
-    found = []
+    periods = []
     for node in lab.nodes:
         text = execute(node, "journalctl --sync; journalctl -q -u etcd.service _PID=1 -o json --no-pager")
         entries = [json.loads(line) for line in text.splitlines()]
-        logged = [(int(entry["__REALTIME_TIMESTAMP"]), entry["MESSAGE"].split()[0]) for entry in entries]
-        gone = [at for at, word in logged if word == "Stopping" and at > since * 1e6]
-        back = [at for at, word in logged if word == "Started" and at > since * 1e6]
-        assert len(gone) == len(back) == 1, logged
-        found.append(Outage(gone[0], back[0], node.name))
-    return sorted(found)
+        events = [(int(entry["__REALTIME_TIMESTAMP"]), entry["MESSAGE"].split()[0]) for entry in entries]
+        stops = [moment for moment, word in events if word == "Stopping" and moment > since * 1e6]
+        starts = [moment for moment, word in events if word == "Started" and moment > since * 1e6]
+        assert len(stops) == len(starts) == 1, events
+        periods.append(Outage(stops[0], starts[0], node.name))
+    return sorted(periods)
 
 
-def planned_restarts(lab: Lab, diff: str) -> list[str]:
+def planned_restarts(lab: Lab, diff_line: str) -> list[str]:
     """Return the order in which the plan restarts members, and assert that each one's diff has this line."""
     plan = drive.run(lab, "plan", "-o", "json")
     assert plan.code == 5
@@ -61,25 +61,25 @@ def planned_restarts(lab: Lab, diff: str) -> list[str]:
             if step["host"] == host
             for line in step["diff"].splitlines()
         ]
-        assert diff in lines
+        assert diff_line in lines
     return restarts
 
 
-def may_dump(node: LabNode) -> str:
+def core_limit(node: LabNode) -> str:
     """Return the core file limit of the running etcd."""
     limits = execute(node, 'grep "core file" "/proc/$(systemctl show -P MainPID etcd)/limits"')
     return limits.split()[4]
 
 
-def went_one_by_one(lab: Lab, since: float) -> None:
+def assert_restarted_one_by_one(lab: Lab, since: float) -> None:
     """Assert that the last plan's restarts happened in its order, no two members down at once."""
-    gone = outages(lab, since)
-    assert [outage.node for outage in gone] == restarts_in(last_plan(lab))
-    for one, other in pairwise(gone):
-        assert one.back <= other.gone, "two members were down at once"
+    periods = outages(lab, since)
+    assert [outage.node for outage in periods] == restarts_in(last_plan(lab))
+    for earlier, later in pairwise(periods):
+        assert earlier.ready_at <= later.stopped_at, "two members were down at once"
 
 
-def refuses_what_systemd_would_ignore(lab: Lab) -> None:
+def assert_bad_unit_options_are_refused(lab: Lab) -> None:
     """Every option that systemd would ignore is reported for every node, and nothing changes."""
     drive.edit(lab, service="{MemoryMax: lots, Foo: 1}")
     with drive.untouched(lab, "/var/lib/etcd"):
@@ -95,9 +95,9 @@ def refuses_what_systemd_would_ignore(lab: Lab) -> None:
 
 def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
-    two = lab3.nodes[1]
+    n2 = lab3.nodes[1]
     drive.edit(lab3, settings="{heartbeat-interval: 150}", service="{LimitCORE: 4096}")
-    drive.edit_node(lab3, "n2", f"{{address: {two.address}, settings: {{snapshot-count: 7777}}}}")
+    drive.edit_node(lab3, "n2", f"{{address: {n2.address}, settings: {{snapshot-count: 7777}}}}")
 
     def plans() -> tuple[list[str], str]:
         return planned_restarts(lab3, "+  --heartbeat-interval=150 \\"), drive.run(lab3, "plan").out
@@ -111,28 +111,28 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     before = drive.pids(lab3)
     starts = drive.started(lab3)
     since = time.time()
-    with traffic(lab3, lab3.nodes[0]) as seen:
+    with traffic(lab3, lab3.nodes[0]) as client:
         drive.deploy(lab3)
     after = drive.pids(lab3)
     assert all(after[name] not in (0, before[name]) for name in before)
     assert drive.started(lab3) == {name: count + 1 for name, count in starts.items()}
-    went_one_by_one(lab3, since)
-    assert seen.acknowledged > 10
-    assert seen.longest_gap < 10
+    assert_restarted_one_by_one(lab3, since)
+    assert client.acknowledged > 10
+    assert client.longest_gap < 10
     assert canaries.last_report(lab3)["lost"] == 0
     canaries.assert_cleaned_up(lab3)
     for node in lab3.nodes:
         line = execute(node, 'tr "\\0" "\\n" </proc/$(systemctl show -P MainPID etcd)/cmdline')
         assert "--heartbeat-interval=150" in line.splitlines()
-        assert ("--snapshot-count=7777" in line.splitlines()) == (node == two)
-        assert may_dump(node) == "4096"
+        assert ("--snapshot-count=7777" in line.splitlines()) == (node == n2)
+        assert core_limit(node) == "4096"
     assert "nothing to do" in drive.deploy(lab3).out
-    refuses_what_systemd_would_ignore(lab3)
-    refuses_what_etcd_would_not_take(lab3)
+    assert_bad_unit_options_are_refused(lab3)
+    assert_bad_settings_are_refused(lab3)
     assert drive.pids(lab3) == after
 
 
-def refuses_what_etcd_would_not_take(lab: Lab) -> None:
+def assert_bad_settings_are_refused(lab: Lab) -> None:
     """A trial start beside the running members rejects an unknown cipher suite, and a log file that etcd does not own."""
     log = "/var/log/etcd/theirs.log"
     execute(lab.nodes[2], 'install -d -o etcd -g etcd -m 750 /var/log/etcd; touch "$1"', log)
@@ -145,17 +145,17 @@ def refuses_what_etcd_would_not_take(lab: Lab) -> None:
 
 
 def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: Lab) -> None:
-    """The old process has our digest too, and must not pass for the restarted one."""
+    """The old process has our digest too, and must not be mistaken for the restarted one."""
     saved_cluster.restore(lab3)
     for node in lab3.nodes:
         execute(node, "sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service")
         execute(node, "systemctl daemon-reload; systemctl restart etcd")
     drive.must(lab3, "health")
     since = time.time()
-    with traffic(lab3, lab3.nodes[0]) as seen:
+    with traffic(lab3, lab3.nodes[0]) as client:
         drive.deploy(lab3)
-    went_one_by_one(lab3, since)
-    assert seen.acknowledged > 10
+    assert_restarted_one_by_one(lab3, since)
+    assert client.acknowledged > 10
     assert "nothing to do" in drive.deploy(lab3).out
 
 
@@ -177,7 +177,7 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     assert (after["n1"] != before["n1"], after["n2"] != before["n2"]) == (True, True)
     assert after["n3"] == before["n3"], "a member without the drop-in was restarted"
     assert {p: line for p, line in drive.all_files(lab3).items() if p.endswith(DROPIN)} == drop_ins
-    assert may_dump(lab3.nodes[0]) == "4096"
+    assert core_limit(lab3.nodes[0]) == "4096"
     assert "nothing to do" in drive.deploy(lab3).out
     assert drive.pids(lab3) == after
 
@@ -214,29 +214,29 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     saved_cluster.restore(lab3)
     since = time.time()
     done = drive.must(lab3, "restart", "-y", "-o", "json")
-    seen = canaries.last_report(lab3)
-    outage = {gone.node: (gone.back - gone.gone) / 1e6 for gone in outages(lab3, since)}
-    assert (seen["lost"], seen["stale"], seen["why"]) == (0, 0, "")
-    assert seen["acknowledged"] > 20
-    led = elections(lab3, since)
-    assert led.followers == ("n1", "n2", "n3"), "nobody restarts while it leads"
-    assert seen["leader_changes"] == len(led.terms), led
-    assert len(led.handed) == 1 or led.by_themselves, led
-    for name, seconds in outage.items():
-        assert seconds - canaries.SEES < seen["stops"][name] < seconds + 2, (seen, outage)
-    assert done.json()["canary"]["longest_gap"] == seen["longest_gap"]
+    report = canaries.last_report(lab3)
+    downtimes = {period.node: (period.ready_at - period.stopped_at) / 1e6 for period in outages(lab3, since)}
+    assert (report["lost"], report["stale"], report["why"]) == (0, 0, "")
+    assert report["acknowledged"] > 20
+    history = elections(lab3, since)
+    assert history.followers == ("n1", "n2", "n3"), "nobody restarts while it leads"
+    assert report["leader_changes"] == len(history.terms), history
+    assert len(history.handed) == 1 or history.by_themselves, history
+    for name, seconds in downtimes.items():
+        assert seconds - canaries.SEES < report["stops"][name] < seconds + 2, (report, downtimes)
+    assert done.json()["canary"]["longest_gap"] == report["longest_gap"]
     canaries.assert_cleaned_up(lab3)
-    gaps = [seen["longest_gap"]]
-    while gaps[-1] > 2 * seen["election_timeout"]:
+    gaps = [report["longest_gap"]]
+    while gaps[-1] > 2 * report["election_timeout"]:
         assert len(gaps) < 3, gaps
         drive.must(lab3, "restart", "-y")
         gaps.append(canaries.last_report(lab3)["longest_gap"])
 
     leader = drive.document(lab3, "status")["leader"]
     follower = next(node for node in lab3.nodes if node.name != leader)
-    before = len(runs(read(beside(lab3.inventory))))
+    earlier_runs = len(runs(read(beside(lab3.inventory))))
     process = drive.start(lab3, "restart", "-y", "--node", follower.name, "--again")
-    drive.await_event(lab3, process, "step", "restart etcd", runs=before)
+    drive.await_event(lab3, process, "step", "restart etcd", runs=earlier_runs)
     execute(
         next(node for node in lab3.nodes if node.name == leader),
         "systemctl kill -s STOP etcd; sleep 2.5; systemctl kill -s CONT etcd",
@@ -265,7 +265,7 @@ def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: L
     faults.rejoin(lab3)
     since = time.time()
     drive.deploy(lab3)
-    went_one_by_one(lab3, since)
+    assert_restarted_one_by_one(lab3, since)
     assert (canaries.last_report(lab3)["lost"], canaries.last_report(lab3)["why"]) == (0, "")
     assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
     assert {url.rpartition(":")[2] for url in invariants.member_list(lab3.nodes[0]).values()} == {"12380"}

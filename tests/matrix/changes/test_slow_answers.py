@@ -80,5 +80,5 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
         assert adopting.managers(lab3, installer) == ["ours"] * 3
 
         with faults.frozen(adopted, "etcd.service"):
-            again = drive.run(lab3, "adopt", "--dry-run")
-        assert step not in again.out + again.err, again
+            dry_run = drive.run(lab3, "adopt", "--dry-run")
+        assert step not in dry_run.out + dry_run.err, dry_run
