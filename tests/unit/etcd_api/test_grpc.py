@@ -1,4 +1,4 @@
-"""A member that stops or is slow, played from frames on a fake clock."""
+"""gRPC with a member that stops or is slow, simulated with HTTP/2 frames and a fake clock."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ PING = frame.PingFrame().serialize()
 STOPPING = frame.GoAwayFrame(last_stream_id=2**31 - 1).serialize() + PING
 
 
-class Line:
-    """A tunnel with a fake clock, on which each piece takes this many seconds."""
+class FakeTunnel:
+    """A tunnel with a fake clock. Receiving each piece takes `seconds`."""
 
     def __init__(self, pieces, seconds):
         self.pieces = iter(pieces)
@@ -44,15 +44,15 @@ class Line:
 @pytest.fixture
 def member(monkeypatch):
     def connect(pieces, seconds=0, **options):
-        line = Line(pieces, seconds)
+        tunnel = FakeTunnel(pieces, seconds)
         for module in (grpc, stream):
-            monkeypatch.setattr(module, "time", line)
-        return grpc.Grpc(line, None, "etcd", 10, **options)
+            monkeypatch.setattr(module, "time", tunnel)
+        return grpc.Grpc(tunnel, None, "etcd", 10, **options)
 
     return connect
 
 
-def cut(data, size):
+def split_bytes(data, size):
     return [data[at : at + size] for at in range(0, len(data), size)]
 
 
@@ -61,7 +61,7 @@ def answer(value):
     body = protobuf.message({2: protobuf.message({5: value})})
     frames = [
         frame.HeadersFrame(1, encode({":status": "200"}), flags=["END_HEADERS"]),
-        *(frame.DataFrame(1, each) for each in cut(struct.pack(">BI", 0, len(body)) + body, 16384)),
+        *(frame.DataFrame(1, each) for each in split_bytes(struct.pack(">BI", 0, len(body)) + body, 16384)),
         frame.HeadersFrame(1, encode({"grpc-status": "0"}), flags=["END_HEADERS", "END_STREAM"]),
     ]
     return b"".join(each.serialize() for each in frames)
@@ -73,7 +73,7 @@ def value_from(etcd, key=b"a"):
 
 @pytest.mark.parametrize("size", [1, 20, 1000])
 def test_an_answer_before_a_goaway_counts_and_the_next_request_learns_of_the_stop(member, size):
-    etcd = member(cut(answer(b"x") + STOPPING, size))
+    etcd = member(split_bytes(answer(b"x") + STOPPING, size))
     assert value_from(etcd) == text(b"x")
     with pytest.raises(Closing):
         value_from(etcd)
@@ -86,7 +86,7 @@ def test_an_invalid_frame_is_not_taken_for_a_stop(member):
 
 def test_a_large_answer_may_take_minutes(member):
     value = bytes(1_500_000)
-    assert value_from(member(cut(answer(value), 10_000), seconds=1)) == text(value)
+    assert value_from(member(split_bytes(answer(value), 10_000), seconds=1)) == text(value)
 
 
 def test_a_member_may_be_silent_only_while_a_large_request_travels(member):
@@ -95,7 +95,9 @@ def test_a_member_may_be_silent_only_while_a_large_request_travels(member):
         value_from(member([answer(b"x")], seconds=16))
 
 
-@pytest.mark.parametrize("pieces", [cut(answer(bytes(100_000)), 1000), [PING] * 20], ids=["data", "pings"])
+@pytest.mark.parametrize(
+    "pieces", [split_bytes(answer(bytes(100_000)), 1000), [PING] * 20], ids=["data", "pings"]
+)
 def test_a_trickle_times_out(member, pieces):
     with pytest.raises(TimeoutError, match="not finished after 15 s"):
         value_from(member(pieces, seconds=1))
@@ -103,4 +105,4 @@ def test_a_trickle_times_out(member, pieces):
 
 def test_an_answer_beyond_the_limit_is_refused(member):
     with pytest.raises(ConnectionError, match="larger than 1 MiB"):
-        value_from(member(cut(answer(bytes(1 << 20)), 65536), limit=1 << 20))
+        value_from(member(split_bytes(answer(bytes(1 << 20)), 65536), limit=1 << 20))

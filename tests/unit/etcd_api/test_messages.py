@@ -1,4 +1,4 @@
-"""What a member sends by gRPC is data: any bytes give an answer or a ValueError."""
+"""A member's gRPC response is untrusted: any bytes decode to an answer or raise ValueError."""
 
 from __future__ import annotations
 
