@@ -17,7 +17,7 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-SOURCE = ("--root-password", "env:ROOT_PASSWORD")
+PASSWORD_FLAG = ("--root-password", "env:ROOT_PASSWORD")
 WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
 PIGSTY = replace(
     INSTALLERS["kubespray"], version="3.6.18", user="etcd", settings={"client-cert-auth": "false"}
@@ -44,11 +44,11 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             installers.etcdctl(node, installer, *words)
         assert "password of etcd's root user is required" in adopting.look(lab).err
         monkeypatch.setenv("ROOT_PASSWORD", "wrong")
-        assert "does not accept that password" in adopting.look(lab, *SOURCE).err
+        assert "does not accept that password" in adopting.look(lab, *PASSWORD_FLAG).err
         monkeypatch.setenv("ROOT_PASSWORD", "se:c ret")
-        assert adopting.look(lab, *SOURCE).code == 0
+        assert adopting.look(lab, *PASSWORD_FLAG).code == 0
         before = adopting.files(lab)
-        done = drive.must(lab, "adopt", "-y", *SOURCE)
+        done = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
         declared_clients.assert_canary_ran(done)
         assert as_root("user", "list") == ["etcdctl-remote", "root"]
         drive.must(lab, "adopt", "--undo", "-y")
@@ -58,7 +58,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             set(),
         )
 
-        drive.must(lab, "adopt", "-y", *SOURCE)
+        drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
         assert "se:c ret" not in done.err + "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
         assert ("--client-cert-auth=false" in execute(node, "systemctl cat etcd")) is (installer is PIGSTY)
         drive.assert_converged(lab)
@@ -90,10 +90,10 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
     with installed(lab, PIGSTY, tmp_path):
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
             installers.etcdctl(survivor, PIGSTY, *words.split())
-        assert adopting.look(lab, *SOURCE, task=task).code == 0
+        assert adopting.look(lab, *PASSWORD_FLAG, task=task).code == 0
         adopting.edit(lab, release={"archive": releases.pattern()})
         if task == "adopt":
-            drive.must(lab, "adopt", "-y", *SOURCE)
+            drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
         each(others, lambda node: execute(node, WIPE))
 
         def error_of_the_survivor():
@@ -104,24 +104,24 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
         if task == "attach":  # only the survivor's data then says how many members there were
             nodes = yaml.safe_load(lab.inventory.read_text())["nodes"]
             adopting.edit(
-                lab, nodes={survivor.name: nodes[survivor.name]}, attach={"root_password": SOURCE[1]}
+                lab, nodes={survivor.name: nodes[survivor.name]}, attach={"root_password": PASSWORD_FLAG[1]}
             )
         drive.must(lab, "recover", "--confirm", lab.name)
         assert drive.must(lab, "status", "-o", "json").json()["state"] == "healthy"
-        read = installers.etcdctl(survivor, PIGSTY, "--user=root:secret", "get", "precious")
-        assert read.split() == ["precious", "kept"]
+        output = installers.etcdctl(survivor, PIGSTY, "--user=root:secret", "get", "precious")
+        assert output.split() == ["precious", "kept"]
 
 
 def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factory, tmp_path, monkeypatch):
     lab = lab_factory(2, version=PIGSTY.version)
     old, new = lab.nodes
     inventory = lab.inventory.read_text()
-    theirs = replace(lab, nodes=(old,))
-    with installed(theirs, PIGSTY, tmp_path):
+    old_lab = replace(lab, nodes=(old,))
+    with installed(old_lab, PIGSTY, tmp_path):
         for words in ("user add root:lost", "user grant-role root root", "auth enable"):
             installers.etcdctl(old, PIGSTY, *words.split())
         monkeypatch.setenv("ROOT_PASSWORD", "wrong")
-        refusal = adopting.look(theirs, *SOURCE).err
+        refusal = adopting.look(old_lab, *PASSWORD_FLAG).err
         assert "`restore --from saved.db --foreign -i NEW_INVENTORY`" in refusal
         database = execute(old, "systemctl stop etcd; base64 /var/lib/etcd/member/snap/db")
     (tmp_path / "db").write_bytes(base64.b64decode(database))

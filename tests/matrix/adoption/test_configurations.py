@@ -14,7 +14,7 @@ from tests.cluster.installers import installed
 
 pytestmark = pytest.mark.cluster
 
-SAID = {
+NOTES = {
     "kubespray": "left out: experimental-initial-corrupt-check",
     "hard-way": "only etcdutl was needed",
     "kubeasz": "OOMScoreAdjust from -999 to -900",
@@ -27,7 +27,7 @@ SAID = {
 
 
 @pytest.mark.parametrize("name", CONFIGURATIONS)
-def test_it_is_adopted_and_given_back(lab_factory, tmp_path, name):
+def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
     installer = CONFIGURATIONS[name]
     lab = lab_factory(1, version=installer.version)
     (node,) = lab.nodes
@@ -37,7 +37,7 @@ def test_it_is_adopted_and_given_back(lab_factory, tmp_path, name):
             execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.look(lab).err)[1])
         before = adopting.files(lab), adopting.member_list(lab, installer)
         adopting.written(lab)
-        assert SAID.get(name, "Nice from 0 to -10") in drive.must(lab, "adopt", *confirm).err
+        assert NOTES.get(name, "Nice from 0 to -10") in drive.must(lab, "adopt", *confirm).err
         assert adopting.managers(lab, installer) == ["ours"]
         assert "GOMAXPROCS" not in lab.inventory.read_text()
         drive.assert_converged(lab)
@@ -63,12 +63,12 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
     )
     lab = lab_factory(version=installer.version)
     confirm = ("--confirm", lab.name)
-    others = ("/var/lib/etcd/default/member/snap/db", "/var/lib/etcd/.notes", f"{wal}/README")
+    foreign_files = ("/var/lib/etcd/default/member/snap/db", "/var/lib/etcd/.notes", f"{wal}/README")
 
     def run(*words):
         drive.must(lab, *words, *confirm)
         for node in lab.nodes:
-            assert execute(node, 'stat -c %U:%s "$@"', *others).split() == ["root:7"] * 3, words
+            assert execute(node, 'stat -c %U:%s "$@"', *foreign_files).split() == ["root:7"] * 3, words
 
     def values():
         return {drive.get(node, "precious") for node in lab.nodes}
@@ -76,7 +76,9 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
     with installed(lab, installer, tmp_path):
         for node in lab.nodes:
             execute(
-                node, 'chmod 755 /srv; for file do mkdir -p "${file%/*}"; echo theirs >"$file"; done', *others
+                node,
+                'chmod 755 /srv; for file do mkdir -p "${file%/*}"; echo theirs >"$file"; done',
+                *foreign_files,
             )
         adopting.written(lab)
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
@@ -91,8 +93,8 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         adopting.edit(lab, user="etcd")
         run("deploy")
         run("adopt", "--finish")
-        wanted = "systemctl daemon-reload; systemctl show -p WantedBy --value etcd"
-        assert execute(lab.nodes[0], wanted).split() == ["multi-user.target"]
+        show_wanted_by = "systemctl daemon-reload; systemctl show -p WantedBy --value etcd"
+        assert execute(lab.nodes[0], show_wanted_by).split() == ["multi-user.target"]
         run("upgrade", "--to", upgraded)
         execute(lab.node("n2"), "chmod 755 /var/lib/etcd")
         run("replace-node", "--name", "n2")
@@ -151,11 +153,11 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
 def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(lab_factory, tmp_path):
     installer = CONFIGURATIONS["binary-kubernetes"]
     lab = lab_factory(2, version=installer.version)
-    theirs = replace(lab, nodes=lab.nodes[:1])
+    old_lab = replace(lab, nodes=lab.nodes[:1])
     new = lab.nodes[1]
     confirm = ("--confirm", lab.name)
-    with installed(theirs, installer, tmp_path):
-        inventory, _ = adopting.written(theirs)
+    with installed(old_lab, installer, tmp_path):
+        inventory, _ = adopting.written(old_lab)
         drive.must(lab, "adopt", *confirm, "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
         drive.must(lab, "check")
         adopting.edit(lab, nodes=inventory["nodes"] | {new.name: new.address})
@@ -168,7 +170,7 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
         drive.assert_converged(lab)
 
 
-def test_advice_for_a_log_of_root_gives_away_no_other_file(lab_factory, tmp_path):
+def test_advice_for_a_log_that_root_owns_changes_the_owner_of_no_other_file(lab_factory, tmp_path):
     installer = CONFIGURATIONS["binary-kubernetes"]
     wal = "/var/lib/etcd/wal"
     lab = lab_factory(1, version=installer.version)
@@ -187,7 +189,7 @@ def test_advice_for_a_log_of_root_gives_away_no_other_file(lab_factory, tmp_path
         assert drive.get(node, "precious") == "kept"
 
 
-def test_a_ca_replacement_calls_no_register_lost_that_never_existed(lab_factory, tmp_path):
+def test_a_ca_replacement_does_not_report_a_lost_register_if_there_never_was_one(lab_factory, tmp_path):
     installer = CONFIGURATIONS["pigsty"]
     lab = lab_factory(1, version=installer.version)
     with installed(lab, installer, tmp_path):

@@ -1,4 +1,4 @@
-"""A cluster without TLS is adopted, and led all the way to TLS while it serves."""
+"""A cluster without TLS is adopted, and moved to TLS step by step while it serves."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.cluster
 INSTALLER = INSTALLERS["percona"]
 
 
-def adopted(lab):
+def adopt(lab):
     inventory, _ = adopting.written(lab)
     assert inventory["tls"] == {"clients": "off", "peers": "off"}
     drive.must(lab, "adopt", "-y")
@@ -30,9 +30,9 @@ def schemes(lab, key):
     return {url.partition(":")[0] for member in members for url in member[key]}
 
 
-def deploy(lab, clients, peers="on", *more):
+def deploy(lab, clients, peers="on", *flags):
     adopting.edit(lab, tls={"clients": clients, "peers": peers})
-    return drive.run(lab, "deploy", "-y", *more)
+    return drive.run(lab, "deploy", "-y", *flags)
 
 
 @pytest.mark.parametrize("version", ["3.5.37", "3.7.5"])
@@ -42,9 +42,9 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
     lab = lab_factory(version=version)
     installer = replace(INSTALLER, version=version)
     with installed(lab, installer, tmp_path):
-        adopted(lab)
+        adopt(lab)
         assert drive.document(lab, "status")["advice_codes"] == ["no-tls", "no-tls"]
-        with adopting.traffic(lab, installer, tmp_path) as seen:
+        with adopting.traffic(lab, installer, tmp_path) as writes:
             assert deploy(lab, "off").code == 0
             assert (schemes(lab, "peerURLs"), schemes(lab, "clientURLs")) == ({"https"}, {"http"})
             adopting.edit(lab, clients={"app": {}})
@@ -52,16 +52,16 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
             assert schemes(lab, "clientURLs") == {"http"}
             assert "http:" not in (lab.state / f"clients/{lab.name}/app/current/endpoints").read_text()
             refused = deploy(lab, "on")
-        record_property(SUMMARY_LINE, f"to TLS on {version}: {clients.summary(seen)}")
+        record_property(SUMMARY_LINE, f"to TLS on {version}: {clients.summary(writes)}")
         with socket.create_connection((lab.nodes[0].address, 2379)) as idle:
-            here = idle.getsockname()[0]
-        assert (refused.code, f"n1: http from {here}\n" in refused.err) == (4, True), refused
+            own_address = idle.getsockname()[0]
+        assert (refused.code, f"n1: http from {own_address}\n" in refused.err) == (4, True), refused
         assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == 4
         clients.equip(lab, tmp_path)
-        with clients.writing_on(lab, tmp_path) as seen:
+        with clients.writing_on(lab, tmp_path) as writes:
             done = deploy(lab, "on")
         assert done.code == 0, done
-        invariants.nothing_lost(lab, seen)
+        invariants.nothing_lost(lab, writes)
         assert (schemes(lab, "clientURLs"), drive.document(lab, "status")["advice"]) == ({"https"}, [])
         drive.assert_converged(lab)
         assert deploy(lab, "both").code == 2, "a step back needs the cluster's name"
@@ -70,7 +70,7 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
 
 def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_path):
     with installed(lab3, INSTALLER, tmp_path):
-        adopted(lab3)
+        adopt(lab3)
         with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
             refused = deploy(lab3, "on")
             assert (refused.code, f"n2: http from {idle.getsockname()[0]} (silent" in refused.err) == (
@@ -92,7 +92,7 @@ def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_pat
 
 def test_a_person_sees_the_plain_clients_and_can_lock_them_out(lab3, tmp_path):
     with installed(lab3, INSTALLER, tmp_path):
-        adopted(lab3)
+        adopt(lab3)
         adopting.edit(lab3, tls={"clients": "on", "peers": "off"})
         with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
             declined = terminal.run(lab3, "deploy", "-y", answers=[("Type the name", "y")])
@@ -107,15 +107,15 @@ def test_a_person_sees_the_plain_clients_and_can_lock_them_out(lab3, tmp_path):
 def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp_path):
     """Between the update and the restart, the other members cannot reach that member."""
     with installed(lab3, INSTALLER, tmp_path):
-        adopted(lab3)
+        adopt(lab3)
         adopting.edit(lab3, tls={"clients": "off", "peers": "on"})
-        moves = [
+        titles = [
             step["step"]
             for stage in drive.run(lab3, "plan", "-o", "json").json()["stages"]
             for step in stage["steps"]
         ]
         # Find the step by its number, because after an election another member moves first.
-        first = next(str(number) for number, step in enumerate(moves) if "https://" in step)
+        first = next(str(number) for number, step in enumerate(titles) if "https://" in step)
         with adopting.traffic(lab3, INSTALLER, tmp_path, wait=1.0):
             assert drive.run(lab3, "any", first, "after", "deploy", "-y", program=CUT).code == KILLED
             assert schemes(lab3, "peerURLs") == {"http", "https"}
@@ -124,10 +124,10 @@ def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp
         drive.assert_converged(lab3)
 
 
-def test_two_schemes_on_an_old_patch_name_the_upgrade(lab_factory, tmp_path):
+def test_two_schemes_are_refused_on_an_old_patch_with_advice_to_upgrade(lab_factory, tmp_path):
     lab = lab_factory(version="3.4.23")
     with installed(lab, replace(INSTALLER, version="3.4.23"), tmp_path):
-        adopted(lab)
+        adopt(lab)
         with drive.untouched(lab, "/var/lib/etcd/"):
             done = deploy(lab, "both", "off")
         assert (done.code, "`upgrade --to 3.4." in done.err) == (4, True), done
@@ -142,20 +142,20 @@ def test_a_new_cluster_always_has_tls(lab3):
 @pytest.mark.alone
 @pytest.mark.timeout(1200)
 def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_property):
-    """Patroni itself restarts once, for its new protocol. PostgreSQL goes on meanwhile."""
+    """Patroni itself restarts once, for its new protocol. PostgreSQL keeps running meanwhile."""
     plain = {"hosts": [f"{node.address}:2379" for node in lab3.nodes]}
     with (
         installed(lab3, INSTALLER, tmp_path),
         postgres.folder() as base,
-        postgres.serving(base, plain) as running,
+        postgres.serving(base, plain) as patroni,
     ):
         out = base / "given"
         out.mkdir(mode=0o755)
-        since = running.ask("select pg_postmaster_start_time()")
-        adopted(lab3)
+        start_time = patroni.ask("select pg_postmaster_start_time()")
+        adopt(lab3)
         assert deploy(lab3, "both").code == 0
         issued = drive.document(lab3, "certs.issue", "--kind", "patroni", "--out", str(out))
-        running.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
+        patroni.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
         refused = deploy(lab3, "on")
         assert (refused.code, "`tls.clients: preferred`" in refused.err) == (4, True), refused
         refused = deploy(lab3, "preferred")
@@ -166,8 +166,8 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
             lambda: deploy(lab3, "on").code == 0, 12 * postgres.TTL, lambda: deploy(lab3, "on").err
         )
         time.sleep(postgres.TTL + 10)
-        assert running.ask("select pg_is_in_recovery()") == "False"
-        assert running.ask("select pg_postmaster_start_time()") == since
-        assert "demot" not in running.log, running.log
-        assert running.longest_gap < 2, postgres.summary(running)
-        record_property(SUMMARY_LINE, f"PostgreSQL on the way to TLS: {postgres.summary(running)}")
+        assert patroni.ask("select pg_is_in_recovery()") == "False"
+        assert patroni.ask("select pg_postmaster_start_time()") == start_time
+        assert "demot" not in patroni.log, patroni.log
+        assert patroni.longest_gap < 2, postgres.summary(patroni)
+        record_property(SUMMARY_LINE, f"PostgreSQL on the way to TLS: {postgres.summary(patroni)}")

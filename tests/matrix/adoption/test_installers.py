@@ -12,8 +12,8 @@ from tests.reporting import SUMMARY_LINE
 
 pytestmark = pytest.mark.cluster
 
-NEXT = {"3.4.23": "3.5.37", "3.5.37": "3.6.18", "3.6.18": "3.7.5"}
-TO_KNOW = {
+NEXT_VERSION = {"3.4.23": "3.5.37", "3.5.37": "3.6.18", "3.6.18": "3.7.5"}
+NOTES = {
     "ansible-role": ("`enable-v2` stays on", "/etc/etcd/ca-etcd-key.pem"),
     "etcdadm": ("/etc/etcd/pki/ca.key", "set `user: etcd`"),
     "debian": ("sudo rm /var/lib/dpkg/info/etcd-server.p*",),
@@ -23,7 +23,7 @@ TO_KNOW = {
 }
 
 
-def flags(node):
+def command_line(node):
     return execute(node, r"tr '\0' '\n' </proc/$(pgrep -x etcd)/cmdline").split()
 
 
@@ -34,7 +34,7 @@ def test_an_installation_is_adopted_and_every_task_works(
     lab_factory, release, tmp_path, record_property, name
 ):
     installer = INSTALLERS[name]
-    release(NEXT[installer.version])
+    release(NEXT_VERSION[installer.version])
     lab = lab_factory(installer.nodes, version=installer.version)
     with installed(lab, installer, tmp_path):
         members = adopting.member_list(lab, installer)
@@ -42,29 +42,29 @@ def test_an_installation_is_adopted_and_every_task_works(
             adopting.written(lab)
             assert drive.must(lab, "adopt", "-n").out.count("Take over") == installer.nodes
         assert not (lab.state / "certs").exists()
-        with adopting.traffic(lab, installer, tmp_path) as seen:
+        with adopting.traffic(lab, installer, tmp_path) as writes:
             done = drive.must(lab, "adopt", "-y")
-        record_property(SUMMARY_LINE, f"adopt {name}: {clients.summary(seen)}")
-        assert max(one.longest_gap for one in seen.values()) < 2 * adopting.ELECTION_TIMEOUT
+        record_property(SUMMARY_LINE, f"adopt {name}: {clients.summary(writes)}")
+        assert max(client.longest_gap for client in writes.values()) < 2 * adopting.ELECTION_TIMEOUT
         assert [
-            words for words in (*TO_KNOW[name], "never run the old playbook") if words not in done.err
+            words for words in (*NOTES[name], "never run the old playbook") if words not in done.err
         ] == []
         assert adopting.managers(lab, installer) == ["ours"] * installer.nodes
         assert adopting.member_list(lab, installer) == members
-        nothing_else_changed(lab, installer)
+        assert_old_settings(lab, installer)
         drive.assert_converged(lab)
         assert "nothing to do" in drive.must(lab, "adopt", "-y").out
-        finish(lab, installer)
-        every_task_works(lab, installer)
+        finish_adoption(lab, installer)
+        assert_every_task_works(lab, installer)
 
 
-def nothing_else_changed(lab, installer):
+def assert_old_settings(lab, installer):
     """Assert that user, listeners and settings are the old ones, and that none of our defaults was added."""
     node = lab.nodes[0]
-    given = dict(flag.removeprefix("--").partition("=")[::2] for flag in flags(node))
+    flags = dict(flag.removeprefix("--").partition("=")[::2] for flag in command_line(node))
     assert execute(node, "ps -o user= -C etcd").strip() == installer.user
     clients = installer.clients.format(scheme=installer.scheme, address=node.address)
-    assert {*given["listen-client-urls"].split(",")} == {*clients.split(",")}
+    assert {*flags["listen-client-urls"].split(",")} == {*clients.split(",")}
     for setting in (
         "auto-compaction-retention",
         "enable-v2",
@@ -72,25 +72,25 @@ def nothing_else_changed(lab, installer):
         "pre-vote",
         "feature-gates",
     ):
-        assert given.get(setting) == installer.settings.get(setting)
+        assert flags.get(setting) == installer.settings.get(setting)
     assert list((lab.state / "certs").glob("*/ca/*/*.key")) == [] or not installer.ca
 
 
-def finish(lab, installer):
+def finish_adoption(lab, installer):
     """Finish the adoption.
 
     The old settings are deleted unless a package owns them; old certificates and etcdctl still work.
     """
     drive.must(lab, "adopt", "--finish", "-y")
-    left = execute(
+    remaining = execute(
         lab.nodes[0], 'ls -d "$@" 2>/dev/null; :', installer.config, "/var/lib/etcdctl-remote/adoption"
     )
-    assert left.split() == ([installer.config] if installer.style == "package" else [])
+    assert remaining.split() == ([installer.config] if installer.style == "package" else [])
     assert installers.etcdctl(lab.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
     assert drive.run(lab, "adopt", "--undo", "-y").code == 4
 
 
-def every_task_works(lab, installer):
+def assert_every_task_works(lab, installer):
     assert drive.document(lab, "status")["state"] == "healthy"
     for words in (("health",), ("check",), ("certs",), ("backup",), ("restart", "-y")):
         drive.must(lab, *words)
@@ -98,14 +98,14 @@ def every_task_works(lab, installer):
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     drive.must(lab, "rotate-certs", "--ca", "--confirm", lab.name)
     adopting.edit(lab, release={"archive": releases.pattern()})
-    drive.must(lab, "upgrade", "--to", NEXT[installer.version], "--confirm", lab.name)
-    assert set(invariants.running_releases(lab).values()) == {NEXT[installer.version]}
+    drive.must(lab, "upgrade", "--to", NEXT_VERSION[installer.version], "--confirm", lab.name)
+    assert set(invariants.running_releases(lab).values()) == {NEXT_VERSION[installer.version]}
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)
 
 
 def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
-    """With the imported key, certificates can be issued at once; the old clients write until the old CA goes."""
+    """With the imported key, certificates can be issued at once; the old clients write until the old CA is dropped."""
     installer = INSTALLERS["etcdadm"]
     with installed(lab3, installer, tmp_path):
         inventory, _ = adopting.written(lab3)

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.cluster
 TAKE_OVER = "move the old {} aside, and restart etcd from our unit"
 
 
-def on_another_computer(lab):
+def delete_store(lab):
     """Delete the certificate store, as if the operator had moved to another computer."""
     shutil.rmtree(lab.state / "certs", ignore_errors=True)
 
@@ -39,7 +39,7 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
             assert status["advice"][0].count(f"({installer.unit})") == 2
             for words in (("restart", "-y"), ("plan",), ("adopt", "--finish", "-y")):
                 assert drive.run(lab, *words, "-o", "json").json()["error_code"] == "adoption-unfinished"
-            on_another_computer(lab)
+            delete_store(lab)
             drive.must(lab, "adopt", "--undo", "-y")
             assert (adopting.managers(lab, installer), adopting.files(lab) ^ before) == (
                 ["theirs"] * 3,
@@ -65,7 +65,7 @@ def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp
             with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
                 killed = drive.run(lab3, "n2", str(step), "after", "adopt", "-y", program=CUT)
                 assert killed.code in (KILLED, 0), killed
-                on_another_computer(lab3)
+                delete_store(lab3)
                 drive.must(lab3, "adopt", "-y")
                 assert adopting.managers(lab3, installer) == ["ours"] * 3
                 drive.assert_converged(lab3)

@@ -24,7 +24,7 @@ def lab(lab3, tmp_path):
         yield lab3
 
 
-def refused(lab, *words, nodes=None):
+def assert_refused(lab, *words, nodes=None):
     with drive.untouched(lab, "/var/lib/etcd/"):
         done = adopting.look(lab, nodes=nodes)
     assert (done.code, [word for word in words if word not in done.err]) == (4, []), done
@@ -37,30 +37,30 @@ def etcdctl(lab, *words):
 
 
 def test_unnamed_members_are_not_contacted_and_the_full_command_is_printed(lab):
-    logins = "journalctl -q -u ssh | grep -c Accepted; :"
-    before = execute(lab.nodes[2], logins)
-    done = refused(lab, "more members: n3", nodes=lab.nodes[:2])
-    assert execute(lab.nodes[2], logins) == before
+    count_logins = "journalctl -q -u ssh | grep -c Accepted; :"
+    before = execute(lab.nodes[2], count_logins)
+    done = assert_refused(lab, "more members: n3", nodes=lab.nodes[:2])
+    assert execute(lab.nodes[2], count_logins) == before
     words = shlex.split(re.search("`(adopt [^`]+)`", done.err)[1])
-    assert [words[at + 1] for at, word in enumerate(words) if word == "--host"] == [
+    assert [words[index + 1] for index, word in enumerate(words) if word == "--host"] == [
         node.address for node in lab.nodes
     ]
 
 
 def test_a_member_that_is_down_or_a_lost_quorum_is_refused(lab):
     execute(lab.nodes[2], "systemctl stop etcd")
-    refused(lab, "no etcd is running here")
+    assert_refused(lab, "no etcd is running here")
     execute(lab.nodes[1], "systemctl stop etcd")
-    refused(lab, "no quorum", nodes=lab.nodes[:1])
+    assert_refused(lab, "no quorum", nodes=lab.nodes[:1])
 
 
 def test_a_learner_is_refused(lab):
     add = ("member", "add", "n4", "--learner", f"--peer-urls=https://{lab.nodes[0].address}:2999")
-    until(lambda: succeeds(lab, *add), "a learner")
-    refused(lab, "is a learner")
+    until(lambda: try_etcdctl(lab, *add), "a learner")
+    assert_refused(lab, "is a learner")
 
 
-def succeeds(lab, *words):
+def try_etcdctl(lab, *words):
     try:
         return etcdctl(lab, *words)
     except Failed:
@@ -70,13 +70,15 @@ def succeeds(lab, *words):
 def test_hosts_with_different_layouts_are_refused(lab):
     move = "mv /var/lib/etcd /srv/etcd; sed -i s,/var/lib/etcd,/srv/etcd, /etc/etcd.env"
     execute(lab.nodes[2], f"systemctl stop etcd; {move}; systemctl start etcd")
-    refused(lab, "differ in `paths.data`", "/srv/etcd")
+    assert_refused(lab, "differ in `paths.data`", "/srv/etcd")
 
 
 def test_two_clusters_are_refused(lab):
-    alone = "systemctl stop etcd; rm -r /var/lib/etcd/member; sed -i '/INITIAL_CLUSTER=/d' /etc/etcd.env"
-    execute(lab.nodes[2], f"{alone}; systemctl start etcd")
-    refused(lab, "different clusters")
+    reset_member = (
+        "systemctl stop etcd; rm -r /var/lib/etcd/member; sed -i '/INITIAL_CLUSTER=/d' /etc/etcd.env"
+    )
+    execute(lab.nodes[2], f"{reset_member}; systemctl start etcd")
+    assert_refused(lab, "different clusters")
 
 
 def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
@@ -88,7 +90,7 @@ def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
         lab.nodes[2],
         f"{root} >/etc/systemd/system/etcd.service.d/root.conf; systemctl daemon-reload; systemctl restart etcd",
     )
-    refused(lab, "container", "restore --from FILE --foreign")
+    assert_refused(lab, "container", "restore --from FILE --foreign")
 
 
 def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied(lab):
@@ -134,7 +136,7 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
     )
     execute(second, "mv /usr/local/bin/etcdctl /root")
     execute(third, "mkdir -p /opt/etcd/v3.6.18; chown ops /opt/etcd")
-    done = refused(
+    done = assert_refused(
         lab,
         *("`listen-client-http-urls`", "`client-cert-file`", "`peer-client-cert-file`", "`client-crl-file`"),
         *(
