@@ -15,25 +15,25 @@ def with_root(page):
     return database()[: 3 * PAGE] + page.ljust(PAGE, b"\0")
 
 
-def head(kind, count, overflow=0):
+def page_header(kind, count, overflow=0):
     return struct.pack("<QHHI", 3, kind, count, overflow)
 
 
 @pytest.mark.parametrize(
-    ("data", "said"),
+    ("data", "message"),
     [
         (b"", "no valid meta page"),
         (database(), "no bucket for keys"),
         (database()[: 3 * PAGE], "ends before its last page"),
-        (with_root(head(1, 1) + struct.pack("<IIQ", 0, 0, 3)), "page 3 is used twice"),
-        (with_root(head(1, 1) + struct.pack("<IIQ", 0, 0, 1 << 60)), "outside the file"),
-        (with_root(head(2, 0, 0xFFFFFFFF)), "wrong header"),
-        (with_root(head(2, 0xFFFF)), "more entries than fit"),
-        (with_root(head(2, 1) + struct.pack("<IIII", 1, 16, 0xFFFFFFFF, 0)), "outside its place"),
+        (with_root(page_header(1, 1) + struct.pack("<IIQ", 0, 0, 3)), "page 3 is used twice"),
+        (with_root(page_header(1, 1) + struct.pack("<IIQ", 0, 0, 1 << 60)), "outside the file"),
+        (with_root(page_header(2, 0, 0xFFFFFFFF)), "wrong header"),
+        (with_root(page_header(2, 0xFFFF)), "more entries than fit"),
+        (with_root(page_header(2, 1) + struct.pack("<IIII", 1, 16, 0xFFFFFFFF, 0)), "outside its place"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_malformed_file_is_refused_with_its_fault(tmp_path, data, said):
+def test_a_malformed_file_is_refused_with_its_fault(tmp_path, data, message):
     (path := tmp_path / "db").write_bytes(data)
-    with pytest.raises(Damaged, match=said):
+    with pytest.raises(Damaged, match=message):
         list(Revisions(path))

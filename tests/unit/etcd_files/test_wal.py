@@ -31,7 +31,7 @@ def tail(file: bytes, piece: int = 1 << 20) -> Tail:
     return reading.tail
 
 
-def filled(entries: int = 5) -> Log:
+def log_with_entries(entries: int = 5) -> Log:
     """Return a log in which only the first entry is marked as committed."""
     log = Log().entry(2, 1).state(2, 7, 1)
     for index in range(2, entries + 1):
@@ -45,43 +45,45 @@ def test_crc32c_matches_the_standard_check_value() -> None:
 
 
 def test_tail_includes_uncommitted_entries() -> None:
-    log = filled()
+    log = log_with_entries()
     assert tail(log.file) == Tail(2, 5, HardState(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
     assert tail(log.text) == tail(log.file), "also where nothing is reserved behind it"
 
 
 def test_appended_commit_records_are_read_back_as_valid_records() -> None:
-    log = filled()
-    found = tail(log.file)
-    changed = log.text + found.commit_records + b"\xff" * 64
-    assert changed.startswith(log.promoted(2, 6).state(2, 7, 6).text)
-    assert tail(changed) == replace(found, index=6, state=HardState(2, 7, 6), end=len(log.text), crc=log.crc)
+    log = log_with_entries()
+    log_tail = tail(log.file)
+    changed = log.text + log_tail.commit_records + b"\xff" * 64
+    assert changed.startswith(log.promotion(2, 6).state(2, 7, 6).text)
+    assert tail(changed) == replace(
+        log_tail, index=6, state=HardState(2, 7, 6), end=len(log.text), crc=log.crc
+    )
 
 
 @settings(max_examples=40, deadline=None)
 @given(st.integers(1, 400), st.integers(1, 8))
 def test_tail_is_the_same_for_any_chunk_size(piece: int, entries: int) -> None:
-    log = filled(entries)
+    log = log_with_entries(entries)
     assert tail(log.file, piece) == tail(log.file)
 
 
 def test_overwriting_entry_discards_later_entries() -> None:
-    assert tail(filled(9).entry(3, 4).file).index == 4
+    assert tail(log_with_entries(9).entry(3, 4).file).index == 4
 
 
 def test_snapshot_record_beyond_the_entries_sets_the_last_index() -> None:
-    found = tail(filled().snapshot(34, 3).state(3, 0, 34).file)
-    assert (found.term, found.index, found.state.commit) == (3, 34, 34)
-    own = tail(filled(9).state(2, 7, 9).snapshot(6, 2).file)
+    log_tail = tail(log_with_entries().snapshot(34, 3).state(3, 0, 34).file)
+    assert (log_tail.term, log_tail.index, log_tail.state.commit) == (3, 34, 34)
+    own = tail(log_with_entries(9).state(2, 7, 9).snapshot(6, 2).file)
     assert (own.term, own.index) == (2, 9)
 
 
 def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
-    before = filled()
+    before = log_with_entries()
     last = Log(before.crc).state(2, 7, 4)
-    found = tail(last.file)
-    assert (found.index, found.entries) == (0, False)
-    joined = found.after(tail(before.file))
+    log_tail = tail(last.file)
+    assert (log_tail.index, log_tail.entries) == (0, False)
+    joined = log_tail.after(tail(before.file))
     assert (joined.term, joined.index) == (2, 5)
     assert (joined.end, joined.crc, joined.state) == (len(last.text), last.crc, HardState(2, 7, 4))
     own = tail(last.snapshot(3, 2).file)
@@ -90,7 +92,7 @@ def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
 
 @pytest.mark.parametrize("kind", ["entry", "state"])
 def test_partly_written_last_record_is_ignored(kind: str) -> None:
-    whole = filled()
+    whole = log_with_entries()
     longer = copy(whole)
     longer.entry(2, 6, b"written 6" * 9) if kind == "entry" else longer.state(2, 7, 5)
     for cut in range(len(whole.text), len(longer.text) - 8):
@@ -99,7 +101,7 @@ def test_partly_written_last_record_is_ignored(kind: str) -> None:
 
 def test_records_after_a_torn_sector_are_ignored() -> None:
     """After a power cut, one sector is empty and later ones are not. Records that etcd would not read do not count."""
-    log = filled(3)
+    log = log_with_entries(3)
     whole = copy(log)
     log.entry(2, 4, b"w" * 2000).entry(2, 5).entry(2, 6)
     sector = len(whole.text) // 512 * 512 + 1024
@@ -109,11 +111,11 @@ def test_records_after_a_torn_sector_are_ignored() -> None:
 
 
 def test_value_of_zeros_is_not_taken_for_a_torn_write() -> None:
-    assert tail(filled(3).entry(2, 4, bytes(5000)).entry(2, 5).file).index == 5
+    assert tail(log_with_entries(3).entry(2, 4, bytes(5000)).entry(2, 5).file).index == 5
 
 
 def test_reading_stops_at_the_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    whole = filled()
+    whole = log_with_entries()
     assert tail(whole.text + struct.pack("<q", MAX_FILE_BYTES) + b"x" * 99) == tail(whole.file)
     monkeypatch.setattr(wal, "MAX_FILE_BYTES", len(whole.text))
     reading = Reading()
@@ -126,7 +128,7 @@ def test_empty_or_preallocated_file_has_no_entries() -> None:
     assert tail(b"") == tail(bytes(64)) == Tail(0, 0, HardState(), 0, 0, 0, entries=False)
 
 
-def sent(data: Path, back: int) -> list[bytes]:
+def send_log(data: Path, back: int) -> list[bytes]:
     words = sh(scripts.load("restore/send_log"), data, "", back)
     return subprocess.run(words, capture_output=True, check=True, timeout=PATIENCE).stdout.split(b"\n", 2)
 
@@ -140,9 +142,9 @@ def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> Non
     for content, size in ((database(size=16 << 20), 4 * PAGE), (b"torn" * 4096, 4 * 4096), (b"", 0)):
         (tmp_path / "member/snap/db").write_bytes(content)
         words = sh(scripts.load("restore/send_log"), tmp_path, "", 0)
-        done = subprocess.run(words, capture_output=True, check=True)
-        assert done.stdout.split()[1] == b"%d" % size
-        assert not done.stderr
+        process = subprocess.run(words, capture_output=True, check=True)
+        assert process.stdout.split()[1] == b"%d" % size
+        assert not process.stderr
 
 
 def test_newest_wal_file_is_sent_with_its_name(tmp_path: Path) -> None:
@@ -150,11 +152,14 @@ def test_newest_wal_file_is_sent_with_its_name(tmp_path: Path) -> None:
     log.mkdir(parents=True)
     for name in ("0.wal", "1.wal", "0.tmp", "1.wal.broken", "zzz.wal"):
         (log / name).write_text(f"{name}\n")
-    assert [sent(tmp_path, back)[1:] for back in (0, 1)] == [[b"1.wal", b"1.wal\n"], [b"0.wal", b"0.wal\n"]]
-    assert sent(tmp_path, 2) == [b""]
+    assert [send_log(tmp_path, back)[1:] for back in (0, 1)] == [
+        [b"1.wal", b"1.wal\n"],
+        [b"0.wal", b"0.wal\n"],
+    ]
+    assert send_log(tmp_path, 2) == [b""]
     (tmp_path / "none").mkdir()
     with pytest.raises(subprocess.CalledProcessError):
-        sent(tmp_path / "none", 0)
+        send_log(tmp_path / "none", 0)
 
 
 @pytest.mark.parametrize("pipe", ["wal/0.wal", "snap/db"])
@@ -165,8 +170,8 @@ def test_named_pipe_in_place_of_a_file_does_not_block(tmp_path: Path, pipe: str)
     os.mkfifo(tmp_path / "member" / pipe)
     if pipe == "snap/db":
         (tmp_path / "member/wal/0.wal").write_text("log")
-        assert sent(tmp_path, 0)[0].split()[1:] == [b"0"]
-        assert sent(tmp_path, 0)[1:] == [b"0.wal", b"log"]
+        assert send_log(tmp_path, 0)[0].split()[1:] == [b"0"]
+        assert send_log(tmp_path, 0)[1:] == [b"0.wal", b"log"]
     else:
         with pytest.raises(subprocess.CalledProcessError):
-            sent(tmp_path, 0)
+            send_log(tmp_path, 0)
