@@ -1,4 +1,4 @@
-"""`status` names the true cause of each fault, the other tasks agree, and their advice ends well."""
+"""`status` names the true cause of each fault, the other tasks agree, and their advice repairs the cluster."""
 
 import re
 
@@ -30,7 +30,7 @@ def lab(lab3):
     each(lab3.nodes, lambda node: execute(node, "umount -l /var/lib/etcd 2>/dev/null; chmod 755 /opt"))
 
 
-def says(lab, state, *words, task="status"):
+def assert_reports(lab, state, *words, task="status"):
     """Assert the first line of `status`, and that one line has all the words. Return the whole text."""
     done = drive.run(lab, task)
     assert task != "status" or done.out.startswith(f"{lab.name} is {state}"), str(done)
@@ -38,33 +38,33 @@ def says(lab, state, *words, task="status"):
     return done.out + done.err
 
 
-def ends_well(lab, *first):
+def follow_advice_to_health(lab, *first):
     commands = follow_advice.follow(lab, *first)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
-    says(lab, "healthy")
+    assert_reports(lab, "healthy")
     return commands
 
 
-def crashes(node):
+def await_crash(node):
     until(lambda: execute(node, "systemctl show -P SubState etcd").strip() == "auto-restart", "a crash")
 
 
 def test_two_overwritten_databases_lead_to_recover(lab):
     for node in lab.nodes[1:]:
         execute(node, f"dd if=/dev/urandom of={DB} bs=4k count=16 conv=notrunc status=none; {RESTART}")
-    each(lab.nodes[1:], crashes)
-    assert "replace-node" not in says(lab, "down", "n2", "damaged")
-    says(lab, "", "`recover", task="start")
-    assert ends_well(lab) == ["recover"]
+    each(lab.nodes[1:], await_crash)
+    assert "replace-node" not in assert_reports(lab, "down", "n2", "damaged")
+    assert_reports(lab, "", "`recover", task="start")
+    assert follow_advice_to_health(lab) == ["recover"]
 
 
 def test_damage_behind_a_valid_header_is_read_from_the_log(lab):
     damage = f"dd if=/dev/urandom of={DB} bs=4k seek=2 count=16 conv=notrunc status=none"
     for node in lab.nodes[1:]:
         execute(node, f"systemctl stop etcd; {damage}; {RESTART}")
-    each(lab.nodes[1:], crashes)
-    says(lab, "down", "n3", "damaged")
-    assert ends_well(lab) == ["recover"]
+    each(lab.nodes[1:], await_crash)
+    assert_reports(lab, "down", "n3", "damaged")
+    assert follow_advice_to_health(lab) == ["recover"]
 
 
 def test_one_overwritten_database_leads_to_replace_node(lab):
@@ -72,31 +72,31 @@ def test_one_overwritten_database_leads_to_replace_node(lab):
         lab.node("n2"),
         f"systemctl stop etcd; dd if=/dev/zero of={DB} bs=4k count=16 conv=notrunc status=none",
     )
-    says(lab, "degraded", "n2", "damaged")
-    assert ends_well(lab) == ["replace-node --name n2"]
+    assert_reports(lab, "degraded", "n2", "damaged")
+    assert follow_advice_to_health(lab) == ["replace-node --name n2"]
 
 
 def test_a_voter_without_a_host_is_seen_without_a_quorum(lab):
-    nowhere = f"https://{lab.node('n1').address}:2999"
-    add = f"etcdctl.sh member add n4 --peer-urls={nowhere} 2>/dev/null"  # etcd refuses while the peer connections are new
+    peer_url = f"https://{lab.node('n1').address}:2999"
+    add = f"etcdctl.sh member add n4 --peer-urls={peer_url} 2>/dev/null"  # etcd refuses while the peer connections are new
     execute(lab.node("n1"), f"for try in $(seq 20); do {add} && exit; sleep 1; done; exit 1")
     execute(lab.node("n3"), "systemctl stop etcd; rm -r /var/lib/etcd/member")
-    says(lab, "down", nowhere, "not in the inventory")
-    says(lab, "", nowhere, task="members")
+    assert_reports(lab, "down", peer_url, "not in the inventory")
+    assert_reports(lab, "", peer_url, task="members")
     for task in ("start", "plan"):
-        says(lab, "", "`recover", task=task)
-    assert ends_well(lab) == ["recover"]
+        assert_reports(lab, "", "`recover", task=task)
+    assert follow_advice_to_health(lab) == ["recover"]
 
 
 def test_a_read_only_data_disk_is_named_with_its_remount(lab):
     bind = "mount --bind /var/lib/etcd /var/lib/etcd && mount -o remount,bind,ro /var/lib/etcd"
     execute(lab.node("n2"), f"systemctl stop etcd; {bind}; {RESTART}")
-    crashes(lab.node("n2"))
+    await_crash(lab.node("n2"))
     for task in ("status", "check", "start"):
-        said = says(lab, "degraded", "n2", "/var/lib/etcd", "read-only", task=task)
-        assert "replace-node --name n2" in said
-        assert not re.search("another etcd|`paths`", said)
-    ends_well(lab)
+        output = assert_reports(lab, "degraded", "n2", "/var/lib/etcd", "read-only", task=task)
+        assert "replace-node --name n2" in output
+        assert not re.search("another etcd|`paths`", output)
+    follow_advice_to_health(lab)
 
 
 def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
@@ -106,21 +106,21 @@ def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
     execute(node, f"systemctl stop etcd && {move} && systemctl start etcd")
     fill = "cd /var/lib/etcd; mkdir -p lost+found; cd lost+found; seq $1 | xargs touch 2>/dev/null; :"
     execute(node, fill, "960")
-    says(lab, "healthy", "n2", "inodes", "df -i")
+    assert_reports(lab, "healthy", "n2", "inodes", "df -i")
     execute(node, "systemctl stop etcd; rm -f /var/lib/etcd/member/wal/*.tmp")
     execute(node, f"{fill}; {RESTART}", "1000")
-    crashes(node)
+    await_crash(node)
     for task in ("status", "start"):
-        assert "df -h" not in says(lab, "degraded", "n2", "no inodes", task=task)
+        assert "df -h" not in assert_reports(lab, "degraded", "n2", "no inodes", task=task)
     execute(node, "rm -r /var/lib/etcd/lost+found")
-    ends_well(lab, "start")
+    follow_advice_to_health(lab, "start")
 
 
 def test_a_memory_limit_is_named_with_its_file(lab):
     execute(lab.node("n2"), drop_in("MemoryMax=8M") + RESTART)
-    says(lab, "degraded", "n2", "MemoryMax=8M", DROP_IN)
-    says(lab, "", "n2", "fail", "MemoryMax=8M", DROP_IN, task="check")
-    ends_well(lab)
+    assert_reports(lab, "degraded", "n2", "MemoryMax=8M", DROP_IN)
+    assert_reports(lab, "", "n2", "fail", "MemoryMax=8M", DROP_IN, task="check")
+    follow_advice_to_health(lab)
 
 
 WOULD_NOT_START = {
@@ -141,14 +141,14 @@ WOULD_NOT_START = {
 
 @pytest.mark.parametrize("fault", WOULD_NOT_START)
 def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fault):
-    command, named = WOULD_NOT_START[fault]
+    command, culprit = WOULD_NOT_START[fault]
     before = drive.pids(lab)
     execute(lab.node("n2"), command)
-    says(lab, "degraded", "n2", "would not start again", named)
+    assert_reports(lab, "degraded", "n2", "would not start again", culprit)
     for words in (("restart", "-y"), ("stop", "--confirm", lab.name), ("may", "--node", "n2")):
         assert drive.run(lab, *words).code == 4, words
     assert drive.pids(lab) == before
-    ends_well(lab)
+    follow_advice_to_health(lab)
     drive.must(lab, "restart", "-y", "--node", "n2")
 
 
@@ -160,14 +160,14 @@ def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
     assert (refused.code, refused.json()["error_code"]) == (4, "needs-repair"), str(refused)
     assert drive.run(lab, "may", "--act", "stop", "--node", "n2").code == 4
     assert drive.pids(lab) == before
-    ends_well(lab)
+    follow_advice_to_health(lab)
 
 
 def test_members_without_binaries_are_reported_as_running(lab):
     before = drive.pids(lab)
     each(lab.nodes, lambda node: execute(node, "rm -rf /opt/etcd"))
-    assert "no quorum" not in says(lab, "degraded", "n1 is running", "missing", "`deploy`")
-    assert ends_well(lab) == ["deploy"]
+    assert "no quorum" not in assert_reports(lab, "degraded", "n1 is running", "missing", "`deploy`")
+    assert follow_advice_to_health(lab) == ["deploy"]
     assert drive.pids(lab) == before
 
 
@@ -175,8 +175,8 @@ def test_advice_fixes_a_lost_wal_and_a_lost_certificate_together(lab):
     """`deploy` would repair the certificate, but it refuses because of the lost log."""
     execute(lab.node("n2"), "systemctl stop etcd; truncate -s 0 /var/lib/etcd/member/wal/*.wal")
     execute(lab.node("n3"), f"systemctl stop etcd; : >/etc/etcd/pki/current/server.crt; {RESTART}")
-    crashes(lab.node("n3"))
-    assert ends_well(lab) == ["rotate-certs", "replace-node --name n2"]
+    await_crash(lab.node("n3"))
+    assert follow_advice_to_health(lab) == ["rotate-certs", "replace-node --name n2"]
 
 
 def test_a_frozen_leader_is_called_frozen(lab):
@@ -184,20 +184,20 @@ def test_a_frozen_leader_is_called_frozen(lab):
     execute(lab.node(leader), "kill -STOP $(systemctl show -P MainPID etcd)")
     other = next(node for node in lab.nodes if node.name != leader)
     execute(other, "for try in $(seq 20); do etcdctl.sh put new leader 2>/dev/null && exit; done; exit 1")
-    says(lab, "degraded", leader, "frozen")
-    ends_well(lab)
+    assert_reports(lab, "degraded", leader, "frozen")
+    follow_advice_to_health(lab)
 
 
 def test_a_masked_unit_is_called_masked(lab):
     execute(lab.node("n2"), f"systemctl stop etcd; mv {UNIT} {UNIT}.old; systemctl mask etcd")
-    assert "not installed" not in says(lab, "degraded", "n2", "masked")
-    ends_well(lab)
+    assert "not installed" not in assert_reports(lab, "degraded", "n2", "masked")
+    follow_advice_to_health(lab)
 
 
 def test_an_unknown_cause_is_called_unknown_and_its_line_is_quoted(lab):
     execute(lab.node("n2"), drop_in("Environment=GOMEMLIMIT=plenty") + RESTART)
-    crashes(lab.node("n2"))
-    says(lab, "degraded", "n2", "cause is not known", "GOMEMLIMIT")
+    await_crash(lab.node("n2"))
+    assert_reports(lab, "degraded", "n2", "cause is not known", "GOMEMLIMIT")
 
 
 def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
@@ -216,8 +216,8 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
     )
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     for task in ("status", "check", "plan", "start", "add-node"):
-        said = says(lab, "healthy", "n4", "is a copy of n1", task=task)
-        assert "put the old" not in said
+        output = assert_reports(lab, "healthy", "n4", "is a copy of n1", task=task)
+        assert "put the old" not in output
     with pytest.raises(AssertionError, match="add another node"):  # four voters: the only advice that is left
         follow_advice.follow(lab, limit=2)
     assert drive.get(lab.node("n4"), "precious") == "kept"
@@ -235,7 +235,7 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
     copy_files(original, copy, "/var/lib/etcd")
     execute(copy, "timeout 60 systemctl start etcd")
     stop_and_wait = "`sudo systemctl stop etcd` on n2, wait until n3 is healthy"
-    says(lab, "degraded", "n2 runs a copy of n3's data", "`backup`", stop_and_wait)
+    assert_reports(lab, "degraded", "n2 runs a copy of n3's data", "`backup`", stop_and_wait)
     execute(original, "systemctl start --no-block etcd")
     for task in ("status", "members", "check", "plan", "restart"):
         done = drive.run(lab, task)
@@ -248,10 +248,10 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
         lambda: "is healthy" in execute(original, "etcdctl.sh endpoint health 2>&1; :"),
         "the original serves again",
     )
-    assert ends_well(lab) == ["replace-node --name n2"]
+    assert follow_advice_to_health(lab) == ["replace-node --name n2"]
 
 
-def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_back(lab):
+def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_name_back(lab):
     _, copy, original = lab.nodes
     if drive.document(lab, "status")["leader"] != "n1":
         drive.must(lab, "move-leader", "--to", "n1", "-y")
@@ -263,7 +263,7 @@ def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_back(la
     execute(lab.node("n1"), "systemctl stop etcd")
     execute(original, "systemctl kill -s CONT etcd")
     execute(lab.node("n1"), "timeout 60 systemctl start etcd")
-    assert ends_well(lab) == ["replace-node --name n2", "restart --node n3"]
+    assert follow_advice_to_health(lab) == ["replace-node --name n2", "restart --node n3"]
 
 
 @pytest.mark.parametrize("then", [":", RESTART], ids=["running", "restarted"])
@@ -273,12 +273,12 @@ def test_copied_certificates_are_one_cause_with_one_command(lab, then):
         execute(node, then)
     (advice,) = drive.document(lab, "status")["advice"]
     assert advice.startswith("n2 has n1's certificates and n3 has n1's certificates")
-    assert "nother machine" not in says(lab, "", "fail", "n1's certificates", task="check")
-    assert ends_well(lab) == ["rotate-certs"]
+    assert "nother machine" not in assert_reports(lab, "", "fail", "n1's certificates", task="check")
+    assert follow_advice_to_health(lab) == ["rotate-certs"]
 
 
 @pytest.mark.parametrize("rule", ["DROP", "REJECT"])
 def test_a_client_port_that_no_other_host_reaches_is_a_warning(lab, rule):
     each(lab.nodes, lambda node: execute(node, f"iptables -A INPUT ! -i lo -p tcp --dport 2379 -j {rule}"))
-    says(lab, "healthy", "no other host", "port 2379 of n1, n2, n3")
-    ends_well(lab)
+    assert_reports(lab, "healthy", "no other host", "port 2379 of n1, n2, n3")
+    follow_advice_to_health(lab)

@@ -1,4 +1,4 @@
-"""A mistake in a drop-in of a managed member is named with its line, and the advice ends well once it is gone."""
+"""A mistake in a drop-in of a managed member is named with its line. Once it is removed, the advice works."""
 
 import pytest
 

@@ -18,44 +18,44 @@ from tests.lab import faults
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def stopped(lab: Lab) -> None:
+def stop_two_members(lab: Lab) -> None:
     """Somebody stopped etcd on two of three hosts."""
     each(lab.nodes[1:], lambda node: execute(node, "systemctl stop etcd"))
 
 
-def wiped(lab: Lab) -> None:
+def delete_data_while_stopped(lab: Lab) -> None:
     """The data of a member was deleted while it was down."""
     execute(lab.node("n2"), "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
 
-def hollow(lab: Lab) -> None:
+def delete_data_while_running(lab: Lab) -> None:
     """The data of a member was deleted while it runs."""
     execute(lab.node("n2"), "rm -r /var/lib/etcd/member")
 
 
-def new_system(lab: Lab) -> None:
+def reinstall_host(lab: Lab) -> None:
     """A host was reinstalled, and has lost everything."""
     execute(lab.node("n3"), drive.BLANK)
 
 
-def new_systems_old_disks(lab: Lab) -> None:
+def reinstall_hosts_keeping_data(lab: Lab) -> None:
     """Two hosts were reinstalled, and kept their data disks."""
     for node in lab.nodes[1:]:
         execute(node, drive.BLANK.replace(" /var/lib/etcd", "", 1))
 
 
-def no_certificates(lab: Lab) -> None:
+def delete_certificates(lab: Lab) -> None:
     """A host's certificates were deleted, and then it was rebooted."""
     execute(lab.node("n1"), "rm -r /etc/etcd/pki")
     faults.reboot(lab.node("n1"))
 
 
-def no_programs(lab: Lab) -> None:
-    """The programs of etcd were deleted, and it was stopped."""
+def delete_binaries(lab: Lab) -> None:
+    """etcd was stopped, and its binaries were deleted."""
     execute(lab.node("n1"), "systemctl stop etcd; rm -r /opt/etcd /usr/local/bin/etcd*")
 
 
-def edited_unit(lab: Lab) -> None:
+def mistype_flag(lab: Lab) -> None:
     """Somebody made a typing mistake in a unit, and restarted."""
     unit = "/etc/systemd/system/etcd.service"
     execute(
@@ -64,34 +64,34 @@ def edited_unit(lab: Lab) -> None:
     execute(lab.node("n2"), "systemctl restart --no-block etcd; sleep 2")
 
 
-def masked(lab: Lab) -> None:
+def mask_unit(lab: Lab) -> None:
     """Somebody stopped and masked etcd for maintenance."""
     unit = "/etc/systemd/system/etcd.service"
     execute(lab.node("n2"), f"systemctl stop etcd; mv {unit} {unit}.old; systemctl mask etcd")
 
 
-def removed_by_hand(lab: Lab) -> None:
-    """A member was removed with etcdctl, its host is still in the inventory."""
-    listed = json.loads(drive.must(lab, "etcdctl", "-c", "member list -w json").out)["members"]
-    member = next(member["ID"] for member in listed if member["name"] == "n3")
+def remove_member_by_hand(lab: Lab) -> None:
+    """A member was removed with etcdctl, but its host is still in the inventory."""
+    members = json.loads(drive.must(lab, "etcdctl", "-c", "member list -w json").out)["members"]
+    member = next(member["ID"] for member in members if member["name"] == "n3")
     remove = (
         f"etcdctl.sh member remove {member:x} 2>/dev/null"  # etcd refuses while the peer connections are new
     )
     execute(lab.node("n1"), f"for try in $(seq 20); do {remove} && exit; sleep 1; done; exit 1")
 
 
-def purged(lab: Lab) -> None:
+def purge_package(lab: Lab) -> None:
     """A package of etcd was purged: its user and the data went with it."""
     execute(lab.node("n2"), "systemctl stop etcd; userdel etcd; rm -r /var/lib/etcd")
 
 
-def majority_lost(lab: Lab) -> None:
-    """The disks of two of three died."""
+def lose_two_disks(lab: Lab) -> None:
+    """The disks of two of the three members died."""
     for node in lab.nodes[1:]:
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
 
-def all_lost(lab: Lab) -> None:
+def lose_all_disks(lab: Lab) -> None:
     """All disks died, and there is a backup."""
     drive.must(lab, "backup")
     for node in lab.nodes:
@@ -99,23 +99,23 @@ def all_lost(lab: Lab) -> None:
 
 
 SITUATIONS = (
-    stopped,
-    wiped,
-    hollow,
-    new_system,
-    new_systems_old_disks,
-    no_certificates,
-    no_programs,
-    edited_unit,
-    masked,
-    removed_by_hand,
-    purged,
-    majority_lost,
-    all_lost,
+    stop_two_members,
+    delete_data_while_stopped,
+    delete_data_while_running,
+    reinstall_host,
+    reinstall_hosts_keeping_data,
+    delete_certificates,
+    delete_binaries,
+    mistype_flag,
+    mask_unit,
+    remove_member_by_hand,
+    purge_package,
+    lose_two_disks,
+    lose_all_disks,
 )
 
 
-@pytest.mark.parametrize("situation", SITUATIONS, ids=lambda each: each.__name__)
+@pytest.mark.parametrize("situation", SITUATIONS, ids=lambda situation: situation.__name__)
 def test_following_the_advice_restores_health_without_data_loss(
     lab3: Lab, situation: Callable[[Lab], None]
 ) -> None:

@@ -1,4 +1,4 @@
-"""One fault does not hide another, and a task's result reports nothing that the run has since changed."""
+"""One fault does not hide another, and a task's result does not report a fault that the same run has repaired."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 KEY = f"{drive.PKI}/peer.key"
 
 
-def codes(lab):
+def advice_codes(lab):
     return drive.document(lab, "status")["advice_codes"]
 
 
@@ -22,9 +22,9 @@ def test_status_reports_auth_that_is_off_until_deploy_turns_it_on(lab3):
     saved_cluster.restore(lab3)
     drive.edit(lab3, auth="true")
     cron = drive.must(lab3, "rotate-certs", "--if-needed", "-y")
-    assert (cron.out + cron.err, codes(lab3)) == ("", ["auth-off"])
+    assert (cron.out + cron.err, advice_codes(lab3)) == ("", ["auth-off"])
     drive.deploy(lab3)
-    assert codes(lab3) == []
+    assert advice_codes(lab3) == []
 
 
 def test_a_member_fails_during_a_killed_restore_and_is_started_while_a_host_is_off(lab3):
@@ -37,7 +37,7 @@ def test_a_member_fails_during_a_killed_restore_and_is_started_while_a_host_is_o
         'systemctl start etcd; systemctl stop etcd; chmod 0 "$1"; systemctl start etcd; systemctl stop etcd',
         KEY,
     )
-    assert codes(lab3) == ["restore-unfinished", "needs-repair"]
+    assert advice_codes(lab3) == ["restore-unfinished", "needs-repair"]
 
     execute(n1, 'chmod 640 "$1"', KEY)
     faults.power_off(n3)

@@ -16,8 +16,9 @@ from tests.cluster.rotation_killed import killed
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 OFF_THE_LIST = 2
+"""After this step of a removal, the member is no longer in the member list."""
 MOVED_ASIDE = 4
-"""The steps of a removal after which the member is off the list, and after which its data is moved aside and recorded."""
+"""After this step of a removal, the member's data is moved aside, and that is recorded."""
 
 
 def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
@@ -48,7 +49,7 @@ def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert follow_advice.follow(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
-    assert notes(lab3) == []
+    assert nodes_with_note(lab3) == []
 
 
 def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
@@ -56,19 +57,19 @@ def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     replacement = ("replace-node", "--name", "n3", "-y", "--confirm", lab3.name)
-    old = member_id(lab3, "n3")
+    old_id = member_id(lab3, "n3")
     assert drive.run(lab3, "all", "start etcd", "after", *replacement, program=CUT).code == KILLED
     beside(lab3.inventory).unlink()
     assert drive.document(lab3, "status")["advice"][0].startswith("`replace-node --name n3` has not finished")
-    new = member_id(lab3, "n3")
-    assert new != old
+    new_id = member_id(lab3, "n3")
+    assert new_id != old_id
 
     assert drive.run(lab3, "all", "promote n3 to a voter", "after", *replacement, program=CUT).code == KILLED
     beside(lab3.inventory).unlink()
-    assert notes(lab3) == ["n3"]
+    assert nodes_with_note(lab3) == ["n3"]
     assert "nothing to do" in drive.must(lab3, *replacement).out
-    assert member_id(lab3, "n3") == new
-    assert notes(lab3) == []
+    assert member_id(lab3, "n3") == new_id
+    assert nodes_with_note(lab3) == []
     assert follow_advice.follow(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
 
@@ -77,8 +78,8 @@ def member_id(lab: Lab, name: str) -> str:
     return next(row["id"] for row in drive.document(lab, "members")["members"] if row["node"] == name)
 
 
-def notes(lab: Lab) -> list[str]:
-    """Name the nodes that have the note of an unfinished change."""
+def nodes_with_note(lab: Lab) -> list[str]:
+    """Return the names of the nodes that have the note of an unfinished change."""
     script = "ls /var/lib/etcdctl-remote/member-change 2>/dev/null || :"
     return [node.name for node in lab.nodes if execute(node, script)]
 
@@ -86,11 +87,11 @@ def notes(lab: Lab) -> list[str]:
 def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "kept")
-    broken = (
+    break_host = (
         "systemctl stop etcd; rm -r /etc/etcd/pki; echo 20261121T050000 restore >/etc/etcd/before-restore"
     )
     for node in lab3.nodes:
-        execute(node, broken)
+        execute(node, break_host)
     drive.fails(lab3, 4, "`deploy`", task="start")
     refused = drive.fails(lab3, 4, "has not finished", "If `start` refuses and asks for `deploy`")
     (command,) = re.findall(r"`sudo (mv [^`]+)`", refused.err)

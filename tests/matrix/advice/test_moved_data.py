@@ -24,7 +24,7 @@ def lab(lab3: Lab) -> Lab:
     return lab3
 
 
-def move(lab: Lab, node: LabNode, old: str = DATA, new: str = SSD) -> None:
+def move_data(lab: Lab, node: LabNode, old: str = DATA, new: str = SSD) -> None:
     """Move a node's data with the commands from the manual, and start its member."""
     page = (drive.ROOT / "docs/files.md").read_text("utf-8").partition("### Move the data to another disk")[2]
     steps = re.findall(r"```sh\n(.*?)```", page, re.S)[0]
@@ -32,11 +32,11 @@ def move(lab: Lab, node: LabNode, old: str = DATA, new: str = SSD) -> None:
     drive.must(lab, "start", "-y")
 
 
-def do(lab: Lab, *words: str) -> drive.Done:
+def run_confirmed(lab: Lab, *words: str) -> drive.Done:
     return drive.must(lab, *words, "-y", "--confirm", lab.name)
 
 
-def assert_well(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
+def assert_healthy(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
     """Assert that the cluster is healthy and has the key, and that the moved members use the database on the new disk."""
     assert follow_advice.follow(lab) == []
     assert {drive.get(node, "precious") for node in lab.nodes} == {value}
@@ -44,97 +44,97 @@ def assert_well(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
         assert execute(node, f"flock -n {SSD}/member/snap/db echo free || echo used").strip() == "used"
 
 
-def survives_every_task(lab: Lab, *moved: LabNode) -> None:
+def assert_survives_every_task(lab: Lab, *moved: LabNode) -> None:
     checked = drive.must(lab, "check").out
     assert len(re.findall(r"^n\d +data +pass", checked, re.M | re.I)) == 3, checked
-    do(lab, "restart", "--node", "n2")
+    run_confirmed(lab, "restart", "--node", "n2")
     drive.must(lab, "backup")
     drive.put(lab.node("n1"), "precious", "later")
-    do(lab, "restore", "--from", "latest")
-    assert_well(lab, *moved)
-    do(lab, "restore", "--undo")
-    assert_well(lab, *moved, value="later")
-    do(lab, "replace-node", "--name", "n2")
-    assert_well(lab, *moved, value="later")
+    run_confirmed(lab, "restore", "--from", "latest")
+    assert_healthy(lab, *moved)
+    run_confirmed(lab, "restore", "--undo")
+    assert_healthy(lab, *moved, value="later")
+    run_confirmed(lab, "replace-node", "--name", "n2")
+    assert_healthy(lab, *moved, value="later")
     for name in ("n1", "n3"):
         execute(lab.node(name), f"systemctl stop etcd; rm -r {DATA}/member")
     assert follow_advice.follow(lab)[0].startswith("recover")
-    assert_well(lab, *moved, value="later")
+    assert_healthy(lab, *moved, value="later")
 
 
 def test_a_link_on_one_host_is_accepted_by_every_task(lab: Lab) -> None:
-    two = lab.node("n2")
-    move(lab, two)
-    assert_well(lab, two)
-    survives_every_task(lab, two)
-    execute(two, f"rm -r {SSD}/moved-aside.*")
-    done = do(lab, "destroy")
-    aside = execute(two, f"ls {SSD}").strip()
+    n2 = lab.node("n2")
+    move_data(lab, n2)
+    assert_healthy(lab, n2)
+    assert_survives_every_task(lab, n2)
+    execute(n2, f"rm -r {SSD}/moved-aside.*")
+    done = run_confirmed(lab, "destroy")
+    aside = execute(n2, f"ls {SSD}").strip()
     assert f"{DATA}/{aside}" in done.out + done.err
-    execute(two, f"test -s {DATA}/{aside}/member/snap/db")
+    execute(n2, f"test -s {DATA}/{aside}/member/snap/db")
     drive.deploy(lab)
-    assert_well(lab, two, value="")
-    do(lab, "destroy", "--delete-data")
-    assert execute(two, f"ls -A {DATA}/") == ""
+    assert_healthy(lab, n2, value="")
+    run_confirmed(lab, "destroy", "--delete-data")
+    assert execute(n2, f"ls -A {DATA}/") == ""
 
 
 def test_a_linked_log_directory_is_accepted(lab3: Lab) -> None:
-    two = lab3.node("n2")
+    n2 = lab3.node("n2")
     drive.edit(lab3, paths="{wal: /var/lib/etcd-wal}")
     drive.deploy(lab3)
-    drive.put(two, "precious", "kept")
-    move(lab3, two, "/var/lib/etcd-wal", "/mnt/ssd/wal")
-    assert_well(lab3)
+    drive.put(n2, "precious", "kept")
+    move_data(lab3, n2, "/var/lib/etcd-wal", "/mnt/ssd/wal")
+    assert_healthy(lab3)
     drive.must(lab3, "backup")
-    do(lab3, "restore", "--from", "latest")
-    do(lab3, "replace-node", "--name", "n2")
-    assert_well(lab3)
-    assert re.search(r"/mnt/ssd/wal/wal/\S+\.wal", execute(two, "ls -l /proc/$(pidof etcd)/fd"))
+    run_confirmed(lab3, "restore", "--from", "latest")
+    run_confirmed(lab3, "replace-node", "--name", "n2")
+    assert_healthy(lab3)
+    assert re.search(r"/mnt/ssd/wal/wal/\S+\.wal", execute(n2, "ls -l /proc/$(pidof etcd)/fd"))
 
 
 def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
     """While the disk is away, nothing starts or is created. Once it is lost, the advice replaces the member."""
-    two = lab.node("n2")
-    move(lab, two)
+    n2 = lab.node("n2")
+    move_data(lab, n2)
     drive.must(lab, "backup")
-    execute(two, "systemctl stop etcd; mv /mnt/ssd /mnt/away; mkdir /mnt/ssd")
+    execute(n2, "systemctl stop etcd; mv /mnt/ssd /mnt/away; mkdir /mnt/ssd")
     for task in (("deploy",), ("restore", "--from", "latest"), ("replace-node", "--name", "n2")):
         done = drive.run(lab, *task, "-y", "--confirm", lab.name)
         assert done.code == 4, done
         drive.assert_line(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
     drive.run(lab, "start", "-y")
-    execute(two, "systemctl start etcd || true")
-    assert (drive.pids(lab)["n2"], execute(two, "ls -A /mnt/ssd")) == (0, "")
+    execute(n2, "systemctl start etcd || true")
+    assert (drive.pids(lab)["n2"], execute(n2, "ls -A /mnt/ssd")) == (0, "")
     assert f"sudo rm {DATA}" in follow_advice.follow(lab)
-    assert_well(lab)
+    assert_healthy(lab)
 
 
 def test_the_inventory_may_name_the_real_directory_once_all_have_moved(lab: Lab) -> None:
     for node in lab.nodes:
-        move(lab, node)
+        move_data(lab, node)
     drive.must(lab, "backup")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
-    do(lab, "replace-node", "--name", "n2")
+    run_confirmed(lab, "replace-node", "--name", "n2")
     assert follow_advice.follow(lab) == ["deploy"]
-    assert_well(lab, *lab.nodes)
+    assert_healthy(lab, *lab.nodes)
     drive.edit(lab, paths=f"{{data: {DATA}}}")
-    do(lab, "replace-node", "--name", "n3")
-    do(lab, "restore", "--from", "latest")
-    assert_well(lab, *lab.nodes)
+    run_confirmed(lab, "replace-node", "--name", "n3")
+    run_confirmed(lab, "restore", "--from", "latest")
+    assert_healthy(lab, *lab.nodes)
     drive.edit(lab, paths=f"{{data: {SSD}}}")
-    do(lab, "deploy")
+    run_confirmed(lab, "deploy")
     for node in lab.nodes:
         execute(node, f"rm {DATA}")
-    do(lab, "restart", "--node", "n1")
-    assert_well(lab, *lab.nodes)
+    run_confirmed(lab, "restart", "--node", "n1")
+    assert_healthy(lab, *lab.nodes)
 
 
 def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> None:
     """Only n2 has moved; n1 has an old copy there. The advice leaves every member with all data."""
-    one, two, _ = lab.nodes
-    move(lab, two)
-    execute(one, f"mkdir /mnt/ssd; cp -a {DATA} {SSD}")
-    drive.put(one, "precious", "later")
+    n1, n2, _ = lab.nodes
+    move_data(lab, n2)
+    execute(n1, f"mkdir /mnt/ssd; cp -a {DATA} {SSD}")
+    drive.put(n1, "precious", "later")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     before = drive.pids(lab)
     done = drive.fails(lab, 4)
@@ -142,7 +142,7 @@ def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> Non
         drive.assert_line(done, name, "change the inventory back", "Move the data to another disk")
     assert drive.pids(lab) == before
     follow_advice.follow(lab)
-    assert_well(lab, *lab.nodes, value="later")
+    assert_healthy(lab, *lab.nodes, value="later")
 
 
 def test_a_bind_mount_is_accepted_under_both_names(lab: Lab) -> None:
@@ -151,13 +151,13 @@ def test_a_bind_mount_is_accepted_under_both_names(lab: Lab) -> None:
         for node in lab.nodes:
             execute(node, f"systemctl stop etcd; {bind}")
         drive.must(lab, "start", "-y")
-        do(lab, "replace-node", "--name", "n2")
-        assert_well(lab, *lab.nodes)
+        run_confirmed(lab, "replace-node", "--name", "n2")
+        assert_healthy(lab, *lab.nodes)
         drive.edit(lab, paths=f"{{data: {SSD}}}")
         assert follow_advice.follow(lab) == ["deploy"]
-        assert_well(lab, *lab.nodes)
+        assert_healthy(lab, *lab.nodes)
         drive.edit(lab, paths=f"{{data: {DATA}}}")
-        do(lab, "destroy")
+        run_confirmed(lab, "destroy")
         execute(lab.node("n1"), f"test -s {SSD}/moved-aside.*/member/snap/db")
     finally:
         for node in lab.nodes:
@@ -170,33 +170,33 @@ def test_data_that_all_hosts_moved_without_a_link_is_found_by_the_inventory(lab:
         execute(node, f"systemctl stop etcd; mkdir /mnt/ssd; mv {DATA} {SSD}")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     assert follow_advice.follow(lab) == ["deploy"]
-    assert_well(lab, *lab.nodes)
+    assert_healthy(lab, *lab.nodes)
 
 
 def test_an_unmounted_disk_behind_a_link_is_mounted_and_not_replaced(lab: Lab) -> None:
     """systemd knows the mount of the link's target."""
-    two = lab.node("n2")
+    n2 = lab.node("n2")
     unit = "/etc/systemd/system/mnt-ssd.mount"
     mount = "[Mount]\nWhat=/srv/disk\nWhere=/mnt/ssd\nType=none\nOptions=bind"
     execute(
-        two,
+        n2,
         f'mkdir /srv/disk; echo "$1" >{unit}; systemctl daemon-reload; systemctl start mnt-ssd.mount',
         mount,
     )
     try:
-        move(lab, two)
-        execute(two, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
+        move_data(lab, n2)
+        execute(n2, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
         assert follow_advice.follow(lab)[0] == "sudo systemctl start mnt-ssd.mount"
-        assert_well(lab, two)
+        assert_healthy(lab, n2)
     finally:
-        execute(two, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
+        execute(n2, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
 
 
 def test_other_files_beside_linked_data_are_never_touched(lab: Lab) -> None:
     """The link leads to a directory of root's that another program uses too."""
-    two = lab.node("n2")
-    move(lab, two)
-    execute(two, f"mkdir {SSD}/postgres && chown root: {SSD} && chmod 777 {SSD}")
+    n2 = lab.node("n2")
+    move_data(lab, n2)
+    execute(n2, f"mkdir {SSD}/postgres && chown root: {SSD} && chmod 777 {SSD}")
     drive.fails(lab, 4, "n2", "not only etcd's")
-    do(lab, "destroy", "--delete-data")
-    assert execute(two, f"ls -A {SSD}; stat -c %a {SSD}").split() == ["postgres", "777"]
+    run_confirmed(lab, "destroy", "--delete-data")
+    assert execute(n2, f"ls -A {SSD}; stat -c %a {SSD}").split() == ["postgres", "777"]

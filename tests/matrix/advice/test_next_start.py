@@ -1,4 +1,4 @@
-"""A setting that waits for the next start is named with its file, and no task starts that member."""
+"""A dangerous setting that takes effect at the next start is reported with its file, and no task starts that member."""
 
 import pytest
 
@@ -19,21 +19,23 @@ ALIAS = "/etc/systemd/system/etcd2.service"
 FOR_ALL = "/run/systemd/system.control/service.d/mine.conf"
 
 
-def written(path, line, section="Service"):
+def script_to_write(path, line, section="Service"):
     return f"mkdir -p $(dirname {path}); printf '%s\\n' '[{section}]' '{line}' >{path}\n"
 
 
-FORGOTTEN = written(DROP_IN, f"Environment={FORCE}")
-OWN_COMMAND = written(DROP_IN, "ExecStart=") + f"sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT} >>{DROP_IN}\n"
+FORCE_IN_DROP_IN = script_to_write(DROP_IN, f"Environment={FORCE}")
+OWN_COMMAND = (
+    script_to_write(DROP_IN, "ExecStart=") + f"sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT} >>{DROP_IN}\n"
+)
 SOURCES = (
-    (written(FOR_ALL, f"Environment={FORCE}"), FOR_ALL),
-    (written(f"{ALIAS}.d/a.conf", f"Environment={FORCE}") + f"ln -s etcd.service {ALIAS}", f"{ALIAS}.d/a.conf"),
-    (FORGOTTEN + RELOAD + f"rm {DROP_IN}", DROP_IN),
-    (written(DROP_IN, "EnvironmentFile=-/etc/default/%p") + f"echo {FORCE} >/etc/default/etcd", "/etc/default/etcd"),
+    (script_to_write(FOR_ALL, f"Environment={FORCE}"), FOR_ALL),
+    (script_to_write(f"{ALIAS}.d/a.conf", f"Environment={FORCE}") + f"ln -s etcd.service {ALIAS}", f"{ALIAS}.d/a.conf"),
+    (FORCE_IN_DROP_IN + RELOAD + f"rm {DROP_IN}", DROP_IN),
+    (script_to_write(DROP_IN, "EnvironmentFile=-/etc/default/%p") + f"echo {FORCE} >/etc/default/etcd", "/etc/default/etcd"),
     (OWN_COMMAND + f"sed -i 's/--name=n2/--name other/' {DROP_IN}\n" + RELOAD, "--name=other"),
-    (written(DROP_IN, "Environment=ETCD_CONFIG_FILE=/etc/mine.yml") + RELOAD, "/etc/mine.yml"),
+    (script_to_write(DROP_IN, "Environment=ETCD_CONFIG_FILE=/etc/mine.yml") + RELOAD, "/etc/mine.yml"),
     (f"systemctl set-environment {FORCE}", "systemd's environment"),
-    (written(MANAGER, f"DefaultEnvironment={FORCE}", "Manager") + RELOAD, MANAGER),
+    (script_to_write(MANAGER, f"DefaultEnvironment={FORCE}", "Manager") + RELOAD, MANAGER),
     (f"cp -a /var/lib/etcd /srv/old; sed -i 's#--data-dir=[^ ]*#--data-dir=/srv/old#' {UNIT}", "--data-dir=/srv/old"),
 )  # fmt: skip
 
@@ -47,22 +49,22 @@ def lab(lab3):
     execute(lab3.node("n2"), clean)
 
 
-def refused(lab, *words, code=4, file=DROP_IN):
+def assert_refused(lab, *words, code=4, file=DROP_IN):
     done = drive.run(lab, *words)
     assert (done.code, file in done.out + done.err) == (code, True), str(done)
 
 
 @pytest.mark.preinstalled
 def test_every_source_is_named_and_its_advice_takes_the_setting_away(lab):
-    for plant, named in SOURCES:
+    for plant, culprit in SOURCES:
         execute(lab.node("n2"), plant)
-        found = drive.document(lab, "status")
-        assert (found["state"], len(found["advice"])) == ("degraded", 1), (plant, found)
-        assert named in found["advice"][0]
-        execute(lab.node("n2"), follow_advice.next_command(found["advice"], lab).text)
+        status = drive.document(lab, "status")
+        assert (status["state"], len(status["advice"])) == ("degraded", 1), (plant, status)
+        assert culprit in status["advice"][0]
+        execute(lab.node("n2"), follow_advice.next_command(status["advice"], lab).text)
         assert drive.document(lab, "status")["advice"] == [], plant
     execute(lab.node("n2"), f"sed -i 's/--name=n2/& --force-new-cluster/' {UNIT}\n{RELOAD}")
-    refused(lab, "restart", "-y", file=UNIT)
+    assert_refused(lab, "restart", "-y", file=UNIT)
     assert follow_advice.follow(lab) == ["deploy"]
     execute(lab.node("n2"), OWN_COMMAND + RELOAD)
     drive.must(lab, "restart", "-y", "--node", "n2")
@@ -72,12 +74,12 @@ def test_every_source_is_named_and_its_advice_takes_the_setting_away(lab):
 @pytest.mark.preinstalled
 def test_no_task_starts_or_restarts_the_member(lab):
     drive.must(lab, "backup")
-    execute(lab.node("n2"), FORGOTTEN + RELOAD)
+    execute(lab.node("n2"), FORCE_IN_DROP_IN + RELOAD)
     before = drive.pids(lab)
     confirm = ("--confirm", lab.name)
-    refused(lab, "check", code=1)
-    refused(lab, "may", "--node", "n2")
-    refused(lab, "plan")
+    assert_refused(lab, "check", code=1)
+    assert_refused(lab, "may", "--node", "n2")
+    assert_refused(lab, "plan")
     for task in (
         "restart",
         "reboot",
@@ -86,22 +88,22 @@ def test_no_task_starts_or_restarts_the_member(lab):
         "rotate-certs --ca",
         f"upgrade --to {BUILT_WITH_GO[-1]}",
     ):
-        refused(lab, *task.split(), *confirm)
-    refused(lab, "restore", "--from", "latest", *confirm)
-    refused(lab, "replace-node", "--name", "n2", *confirm)
+        assert_refused(lab, *task.split(), *confirm)
+    assert_refused(lab, "restore", "--from", "latest", *confirm)
+    assert_refused(lab, "replace-node", "--name", "n2", *confirm)
     assert drive.pids(lab) == before
     for node in lab.nodes[1:]:
         execute(node, "systemctl stop etcd")
-    refused(lab, "start", "-y", code=1)
+    assert_refused(lab, "start", "-y", code=1)
     assert [name for name, pid in drive.pids(lab).items() if pid] == ["n1", "n3"]
     for name in ("n1", "n3"):
         execute(lab.node(name), "systemctl stop etcd; rm -r /var/lib/etcd/member")
-    refused(lab, "recover", *confirm)
+    assert_refused(lab, "recover", *confirm)
 
 
 @pytest.mark.preinstalled
 def test_a_member_stays_stopped_if_the_command_of_a_reboot_leaves_the_setting(lab):
-    refused(lab, "reboot", "-y", "--node", "n2", "--run", FORGOTTEN + RELOAD)
+    assert_refused(lab, "reboot", "-y", "--node", "n2", "--run", FORCE_IN_DROP_IN + RELOAD)
     assert execute(lab.node("n2"), "systemctl list-units --no-legend 'etcdctl-remote-start-*'") == ""
     assert drive.pids(lab)["n2"] == 0
     follow_advice.follow(lab)
@@ -110,15 +112,15 @@ def test_a_member_stays_stopped_if_the_command_of_a_reboot_leaves_the_setting(la
 
 @pytest.mark.preinstalled
 def test_a_cluster_whose_members_were_ejected_is_degraded(lab):
-    execute(lab.node("n2"), FORGOTTEN + RELOAD + f"systemctl restart etcd; rm {DROP_IN}\n" + RELOAD)
+    execute(lab.node("n2"), FORCE_IN_DROP_IN + RELOAD + f"systemctl restart etcd; rm {DROP_IN}\n" + RELOAD)
     until(lambda: sum(map(bool, drive.pids(lab).values())) == 1, pause=0.5)
     assert drive.must(lab, "status").out.startswith(f"{lab.name} is degraded: see n1, n3")
 
 
 def test_a_first_deploy_refuses_a_setting_that_an_earlier_cluster_has_left(lab3):
-    execute(lab3.node("n2"), FORGOTTEN)
+    execute(lab3.node("n2"), FORCE_IN_DROP_IN)
     with drive.untouched(lab3):
-        refused(lab3, "deploy", "-y")
+        assert_refused(lab3, "deploy", "-y")
 
 
 def test_an_old_unit_with_the_setting_is_neither_taken_over_nor_given_back(lab3, tmp_path):
@@ -127,8 +129,8 @@ def test_an_old_unit_with_the_setting_is_neither_taken_over_nor_given_back(lab3,
     with installed(lab3, installer, tmp_path):
         adopting.written(lab3)
         execute(node, f"printf '\\n{FORCE}\\n' >>{installer.config}")
-        refused(lab3, "adopt", "-y", file=installer.config)
+        assert_refused(lab3, "adopt", "-y", file=installer.config)
         execute(node, f"sed -i /{FORCE}/d {installer.config}")
         drive.must(lab3, "adopt", "-y")
         execute(node, f"echo {FORCE} >>{installer.config}")
-        refused(lab3, "adopt", "--undo", "-y", file=installer.config)
+        assert_refused(lab3, "adopt", "--undo", "-y", file=installer.config)

@@ -43,7 +43,7 @@ def obey(lab, command):
 def advised_commands(lab, state, cause, node="n1"):
     """Check that all three tasks name the cause, and return the commands that `status` prints for it."""
     endpoints = run(lab, "health -o json", 1).json()["endpoints"]
-    (unhealthy,) = (each for each in endpoints if not each["healthy"])
+    (unhealthy,) = (endpoint for endpoint in endpoints if not endpoint["healthy"])
     assert (unhealthy["node"], unhealthy["error_code"]) == (node, "no-writes")
     assert cause in unhealthy["error"]
     assert cause in run(lab, "diagnose", 1).out
