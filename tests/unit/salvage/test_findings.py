@@ -16,17 +16,17 @@ KEYS = ("a", "b", "c")
 
 
 @pytest.fixture
-def examined(tmp_path):
+def examine_member(tmp_path):
     folders = (tmp_path / str(number) for number in count())
     return lambda keys=KEYS, **fields: examine(
         MemberData(keys, **fields).write(next(folders)), lambda size: None
     )
 
 
-def test_the_end_of_a_lease_may_raise_the_revision(examined):
-    """If it were not counted, an older backup could pass for newer than the member."""
-    assert examined(later=(publish(9),)).highest_revision() == 4
-    assert examined(later=(revoke_lease(),)).highest_revision() == 5
+def test_the_end_of_a_lease_may_raise_the_revision(examine_member):
+    """If the revocation were not counted, an older backup could seem newer than the member."""
+    assert examine_member(later=(publish(9),)).highest_revision() == 4
+    assert examine_member(later=(revoke_lease(),)).highest_revision() == 5
 
 
 @pytest.mark.parametrize("lost", ["", "database"])
@@ -35,9 +35,12 @@ def test_the_end_of_a_lease_may_raise_the_revision(examined):
     [((ADD, 4), 1, {1, 2, 3, 4}), ((REMOVE, 3), 1, {1, 2, 3}), ((REMOVE, 3), 0, {1, 2})],
 )
 def test_a_member_counts_from_its_addition_until_its_removal_is_committed(
-    examined, lost, change, uncommitted, members
+    examine_member, lost, change, uncommitted, members
 ):
-    assert examined(later=(change_member(*change),), uncommitted=uncommitted, lost=lost).members() == members
+    assert (
+        examine_member(later=(change_member(*change),), uncommitted=uncommitted, lost=lost).members()
+        == members
+    )
 
 
 def test_a_removal_that_a_later_leader_has_overwritten_does_not_count(tmp_path):
@@ -60,6 +63,10 @@ def test_a_removal_that_a_later_leader_has_overwritten_does_not_count(tmp_path):
     ],
     ids=["behind", "ahead", "started empty", "elected anew", "no log", "another cluster", "a clone"],
 )
-def test_no_write_is_lost_only_if_a_second_member_has_a_beginning_of_the_log(examined, other, is_witness):
-    chosen = examined(lost="database")
-    assert has_every_write(chosen, {"n1": chosen, "n2": examined(**{"member": 2, **other})}) is is_witness
+def test_no_write_is_lost_only_if_a_second_member_has_a_beginning_of_the_log(
+    examine_member, other, is_witness
+):
+    chosen = examine_member(lost="database")
+    assert (
+        has_every_write(chosen, {"n1": chosen, "n2": examine_member(**{"member": 2, **other})}) is is_witness
+    )

@@ -19,7 +19,7 @@ from etcdctl_remote.operations.recovery.salvage_copy import CopyRequest, salvage
 
 
 def database(path, values):
-    """`values` are by revision."""
+    """Write a database with one key. `values` maps each revision to the key's value."""
     keys = [
         (revision.to_bytes(8) + b"_" + bytes(8), message({1: b"/key", 3: revision, 5: value}))
         for revision, value in values.items()
@@ -103,7 +103,7 @@ def entry(term, index, data=b""):
 
 
 def extent_of(path, *records):
-    """A record with `spoil` in it is damaged."""
+    """Write a log of these records, and return its extent. A record that contains `spoil` is written damaged."""
     content = b""
     checksum = 0
     for kind, data in ((wal.CRC, b""), *records):
