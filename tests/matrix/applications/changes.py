@@ -1,4 +1,4 @@
-"""Each way to change each setting and each file of an application. Nobody says here which of them break it."""
+"""Changes to each setting and each file of an application. Only a real start shows which of them break it."""
 
 from __future__ import annotations
 
@@ -41,20 +41,20 @@ def all_changes(cluster):
     patroni = Patroni.working(cluster)
     api_server = ApiServer.working(cluster)
     return [
-        *_of_settings(cluster, patroni, "etcd3."),
-        *_of_files(cluster, patroni),
-        *_of_patroni(cluster, patroni),
-        *_of_settings(cluster, api_server, "--etcd-"),
-        *_of_files(cluster, api_server),
-        *_of_api_server(cluster, api_server),
+        *_setting_changes(cluster, patroni, "etcd3."),
+        *_file_changes(cluster, patroni),
+        *_patroni_changes(cluster, patroni),
+        *_setting_changes(cluster, api_server, "--etcd-"),
+        *_file_changes(cluster, api_server),
+        *_api_server_changes(cluster, api_server),
     ]
 
 
-def _of_settings(cluster, working, prefix):
+def _setting_changes(cluster, working, prefix):
     for name, value in working.settings.items():
-        for title, other in (("removed", None), *_other_values(cluster, value)):
-            names = (f"{prefix}{name}", *([ALIAS] if ALIAS in str(other) else ()))
-            yield Change(f"{name} {title}", working.with_settings(**{name: other}), names)
+        for title, new_value in (("removed", None), *_other_values(cluster, value)):
+            names = (f"{prefix}{name}", *([ALIAS] if ALIAS in str(new_value) else ()))
+            yield Change(f"{name} {title}", working.with_settings(**{name: new_value}), names)
 
 
 def _other_values(cluster, value):
@@ -75,25 +75,25 @@ def _other_endpoints(cluster, endpoints):
     host = host_of(cluster.lab.nodes[0])
     bare = [endpoint.removeprefix("https://") for endpoint in endpoints]
     yield "has only the first", [first]
-    yield "has the peers' port", [each.replace(":2379", ":2380") for each in endpoints]
-    yield "has a wrong port", [each.replace(":2379", ":2397") for each in endpoints]
+    yield "has the peers' port", [endpoint.replace(":2379", ":2380") for endpoint in endpoints]
+    yield "has a wrong port", [endpoint.replace(":2379", ":2397") for endpoint in endpoints]
     yield "has one wrong port", [first.replace(":2379", ":2397"), *endpoints[1:]]
-    yield "has no ports", [each.removesuffix(":2379") for each in endpoints]
-    yield "has http://", [f"http://{each}" for each in bare]
-    yield "has the other form", bare if bare != endpoints else [f"https://{each}" for each in bare]
-    for title, other in {
+    yield "has no ports", [endpoint.removesuffix(":2379") for endpoint in endpoints]
+    yield "has http://", [f"http://{endpoint}" for endpoint in bare]
+    yield "has the other form", bare if bare != endpoints else [f"https://{endpoint}" for endpoint in bare]
+    for title, address in {
         "localhost": "localhost",
         "an unknown name": "etcd.invalid",
         "a name that the certificate lacks": ALIAS,
         "an address on which etcd does not listen": host.second,
         "an address of no host": host.unused,
     }.items():
-        yield f"has {title}", [first.replace(host.address, other)]
+        yield f"has {title}", [first.replace(host.address, address)]
 
 
-def _of_files(cluster, working):
+def _file_changes(cluster, working):
     for path, file in working.files.items():
-        others = {
+        variants = {
             "deleted": None,
             "only for root": replace(file, mode=0o600, owner="root"),
             "readable by all": replace(file, mode=0o444),
@@ -104,8 +104,8 @@ def _of_files(cluster, working):
             **_other_contents(cluster, working).get(path, {}),
         }
         yield from (
-            Change(f"{path} {title}", working.with_files({path: new}), (path,))
-            for title, new in others.items()
+            Change(f"{path} {title}", working.with_files({path: variant}), (path,))
+            for title, variant in variants.items()
         )
     for title, certificate in {
         "expired": client_certificate(cluster, days=PAST),
@@ -140,7 +140,7 @@ def _other_contents(cluster, working):
     }
 
 
-def _of_patroni(cluster, working):
+def _patroni_changes(cluster, working):
     hosts = working.settings["hosts"]
     single = working.with_settings(hosts=None)
     both = File(working.files[KEY].content + working.files[CERTIFICATE].content, 0o600, USER)
@@ -177,7 +177,7 @@ def _of_patroni(cluster, working):
         )
 
 
-def _of_api_server(cluster, working):
+def _api_server_changes(cluster, working):
     servers = working.settings["servers"]
     proxy = {"HTTPS_PROXY": "http://127.0.0.1:9"}
     addresses = ",".join(node.address for node in cluster.lab.nodes)

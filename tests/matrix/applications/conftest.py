@@ -15,8 +15,8 @@ from tests.matrix.mistakes.hand_made import hand_made
 @pytest.fixture(scope="module")
 def installed_cluster(lab_for_module):
     lab = lab_for_module(Shape(4, "debian12"), NEWEST)
-    with applications.installed(lab, lab.nodes[-1], newest=True), hand_made(lab, releases.ensure) as made:
-        yield made
+    with applications.installed(lab, lab.nodes[-1], newest=True), hand_made(lab, releases.ensure) as cluster:
+        yield cluster
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""A real Patroni and a real API server, each with a unit. They themselves decide whether their settings work."""
+"""A real Patroni and a real API server, each with a unit. Starting them shows whether their settings work."""
 
 from __future__ import annotations
 
@@ -49,10 +49,10 @@ class Application:
         return replace(self, files={path: file for path, file in (self.files | changes).items() if file})
 
     def with_certificate(self, certificate):
-        return self.with_files(_pair(certificate))
+        return self.with_files(_key_pair_files(certificate))
 
     def start(self, cluster):
-        """Start it anew, and return whether it works. One that does not work is left as it is."""
+        """Install and start the application, and return whether it works. If not, it is left in its failed state."""
         node = cluster.client
         remove_programs(node)
         name = secrets.token_hex(4)
@@ -63,9 +63,10 @@ class Application:
         )
         execute(node, UNPACK, packed({**self.files, **self.own_files(name), UNIT: File(unit.encode())}))
         execute(node, "systemctl daemon-reload; systemctl start application")
-        end = time.monotonic() + self.patience
+        deadline = time.monotonic() + self.patience
         while (
-            time.monotonic() < end and execute(node, "systemctl is-active application; :").strip() == "active"
+            time.monotonic() < deadline
+            and execute(node, "systemctl is-active application; :").strip() == "active"
         ):
             if self.works(cluster, name):
                 return True
@@ -75,13 +76,13 @@ class Application:
 
 @dataclass(frozen=True)
 class Patroni(Application):
-    """It has no `bootstrap`, so it only registers as a member, and waits for a leader."""
+    """A Patroni without `bootstrap`, which only registers as a member, and waits for a leader."""
 
     section: str = "etcd3"
     slip: tuple = ("", "")
-    """A text in its file, and what replaces it."""
+    """A typing mistake: a text in its configuration file, and what replaces that text."""
     root: tuple = ()
-    """The options with which etcdctl gets in once auth is on."""
+    """The options with which etcdctl logs in once auth is on."""
 
     title = "Patroni"
     command = f"/usr/local/bin/patroni {CONFIG}"
@@ -158,15 +159,15 @@ class ApiServer(Application):
         return execute(cluster.client, f"{KUBECTL}/readyz/etcd; :") == "ok"
 
 
-def client_certificate(cluster, name="application", **more):
-    return replace(Certificate(name, cluster.ca, usages=(CLIENT,)), **more)
+def client_certificate(cluster, name="application", **fields):
+    return replace(Certificate(name, cluster.ca, usages=(CLIENT,)), **fields)
 
 
 def _files(cluster):
-    return {CA: File(cluster.ca.pem()), **_pair(client_certificate(cluster))}
+    return {CA: File(cluster.ca.pem()), **_key_pair_files(client_certificate(cluster))}
 
 
-def _pair(certificate):
+def _key_pair_files(certificate):
     return {CERTIFICATE: File(certificate.pem()), KEY: File(key_pem(certificate.key), 0o600, USER)}
 
 
@@ -178,9 +179,9 @@ def program_log(cluster):
     return execute(cluster.client, _LOG)[-1500:]
 
 
-def check_from(cluster, *more):
-    """Run the test from the applications' host. No output may have a password."""
-    done = drive.run(cluster.lab, "check", "--from", cluster.client.address, *more)
+def check_from(cluster, *flags):
+    """Run `check --from` with the applications' host, and assert that the output has no password."""
+    done = drive.run(cluster.lab, "check", "--from", cluster.client.address, *flags)
     assert done.code in (0, 1), done
     assert POSTGRES_PASSWORD not in done.out + done.err
     return done

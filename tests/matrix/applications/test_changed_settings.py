@@ -1,4 +1,4 @@
-"""`make matrix PART=applications SEED=7` draws changes until 20 have broken an application. `CASES=all` makes all.
+"""`make matrix PART=applications SEED=7` draws changes until 20 have broken an application. `CASES=all` tries all.
 
 Any other value of `CASES` is a pattern for the changes' titles.
 """
@@ -53,7 +53,7 @@ def try_change(cluster, change):
         "systemctl kill -s KILL application; systemctl stop application; systemctl reset-failed",
     )
     stopped = check_from(cluster, "-o", "json")
-    is_named = all(names(done.json()["findings"], change) for done in (running, stopped))
+    is_named = all(is_change_named(done.json()["findings"], change) for done in (running, stopped))
     outcome = Outcome(change, works, (running.code, stopped.code), is_named)
     print(
         outcome,
@@ -65,10 +65,10 @@ def try_change(cluster, change):
     return outcome
 
 
-def names(findings, change):
-    """What etcd has logged does not count, because it names no setting."""
-    own = [finding for finding in findings if finding["code"] != "client-rejected"]
-    texts = [f"{finding['problem']} {finding['evidence']}" for finding in own]
+def is_change_named(findings, change):
+    """Whether a finding names the change. Those from etcd's log do not count, because it names no setting."""
+    relevant = [finding for finding in findings if finding["code"] != "client-rejected"]
+    texts = [f"{finding['problem']} {finding['evidence']}" for finding in relevant]
     return any(re.search(rf"{re.escape(name)}(?![\w-])", text) for name in change.names for text in texts)
 
 

@@ -13,17 +13,17 @@ from tests.cluster import declared_clients as clients
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def about_applications(report):
+def application_rows(report):
     return [(row["result"], row["message"]) for row in report["result"] if row["check"] == "application"]
 
 
-def failure(lab):
+def failed_check_output(lab):
     done = drive.run(lab, "check", "--from", "apps")
     assert done.code == 1, done
     return done.out
 
 
-def test_check_only_warns_of_what_fails_the_test_from_the_clients_host(lab_factory):
+def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_factory):
     lab = lab_factory(2)
     host = lab.node("n2")
     drive.name_only(lab, "n1")
@@ -33,7 +33,7 @@ def test_check_only_warns_of_what_fails_the_test_from_the_clients_host(lab_facto
         applications.start(lab, host)
 
         report = drive.document(lab, "check")
-        assert about_applications(report) == [("pass", "it reaches n1")]
+        assert application_rows(report) == [("pass", "it reaches n1")]
         (member,) = report["clients"]["members"]
         assert (member["certificate"], member["login"], member["apis"]["gateway"]) == (True, True, "answers")
         assert "is healthy" in execute(lab.node("n1"), f"{report['clients']['etcdctl']} 2>&1")
@@ -47,16 +47,16 @@ def test_check_only_warns_of_what_fails_the_test_from_the_clients_host(lab_facto
         ]
 
         execute(host, 'chmod 600 "$1/client.key"', clients.directory(lab, "pg"))
-        ((grade, message),) = about_applications(drive.document(lab, "check"))
+        ((grade, message),) = application_rows(drive.document(lab, "check"))
         assert (grade, "Patroni cannot read" in message) == ("warn", True)
         assert drive.run(lab, "check", "--from", "apps").code == 1
         drive.deploy(lab)
         drive.must(lab, "check", "--from", "apps")
 
         execute(host, "chmod 700 /etc/etcd-clients")
-        assert "may not enter /etc/etcd-clients" in failure(lab)
+        assert "may not enter /etc/etcd-clients" in failed_check_output(lab)
         execute(host, "chmod 755 /etc/etcd-clients")
 
         execute(lab.node("n1"), "systemctl stop etcd")
-        stopped = failure(lab)
+        stopped = failed_check_output(lab)
         assert ("etcd does not run on n1" in stopped, "has no quorum" in stopped) == (True, True), stopped

@@ -66,7 +66,7 @@ def await_warning(cluster, *words):
     return advice
 
 
-def failure(cluster, *words):
+def assert_check_fails(cluster, *words):
     done = check_from(cluster)
     print(done)
     assert done.code == 1, done
@@ -97,7 +97,7 @@ def test_an_api_server_without_certificates(cluster):
         cluster, f"the client at {address}", "didn't provide a certificate", f"check --from {address}"
     )
     assert "didn't provide a certificate" in drive.run(cluster.lab, "diagnose").out
-    failure(cluster, "kube-apiserver has no certificate", "--etcd-certfile", CA_NAME)
+    assert_check_fails(cluster, "kube-apiserver has no certificate", "--etcd-certfile", CA_NAME)
     assert_works(cluster, working)
 
 
@@ -131,16 +131,16 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
         patch.setenv("ETCD_ROOT", password)
         assert "a user: for gRPC the certificate's CN" in attached.run(cluster.lab, "check").out
         assert not patroni.start(cluster)
-        failure(cluster, "auth is on", "common name", "without a CN")
+        assert_check_fails(cluster, "auth is on", "common name", "without a CN")
         assert not nameless.start(cluster)
-        failure(cluster, "Patroni has no login", "etcd3.username")
+        assert_check_fails(cluster, "Patroni has no login", "etcd3.username")
         assert not nameless.with_settings(username="pg", password=password).start(cluster)
-        failure(cluster, "its username is no user of etcd")
+        assert_check_fails(cluster, "its username is no user of etcd")
         assert_works(cluster, nameless.with_settings(username=user, password=password))
         assert password not in str(check_from(cluster))
 
         assert not ApiServer.working(cluster).start(cluster)
-        failure(cluster, 'common name "application" is no user of etcd')
+        assert_check_fails(cluster, 'common name "application" is no user of etcd')
         write = oracle.etcdctl_words(oracle.advertised(cluster, "n1"), 2)
         plant(cluster.client, "sh", "-c", REPEAT, "sh", *write, "put", "a", "b")
         await_warning(cluster, 'the user "application"', "permission denied")
@@ -155,7 +155,7 @@ def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
     fix = "set enable-grpc-gateway in /etc/etcd/etcd.yaml to true"
     assert len(list(drive.lines_with(done.out, "warn", "gateway is off", "APISIX", fix))) == 3
     assert not Patroni.working(cluster).start(cluster)
-    failure(cluster, "JSON gateway API, which is off", "enable-grpc-gateway")
+    assert_check_fails(cluster, "JSON gateway API, which is off", "enable-grpc-gateway")
 
     cluster.edit(with_settings(cluster, enable_grpc_gateway=True))
     attached.obey(cluster.lab, "restart")
@@ -167,7 +167,7 @@ def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
 def test_patroni_with_the_section_for_v2(cluster):
     attach_working(cluster)
     assert not replace(Patroni.working(cluster), section="etcd").start(cluster)
-    failure(
+    assert_check_fails(
         cluster,
         "uses etcd's v2 API",
         f"etcd: ({CONFIG}:3)",
@@ -185,7 +185,7 @@ def test_a_single_member_that_advertises_localhost(cluster, release):
     until(lambda: attached.status(single.lab)["leader"], "a leader")
     assert not patroni.start(single)
 
-    failure(
+    assert_check_fails(
         single,
         "n1 advertises https://localhost:2379",
         "correct ETCD_ADVERTISE_CLIENT_URLS in /etc/etcd/etcd.env",
@@ -203,9 +203,9 @@ def test_a_bare_etcdctl_on_a_member_with_tls(cluster):
     await_warning(
         cluster, "127.0.0.1 (on n1)", "does not look like a TLS handshake", "says what a client needs"
     )
-    needs = attached.run(cluster.lab, "check").out
-    assert f'one from "{CA_NAME}" (in {CA})' in needs
-    (answer,) = run_advised(cluster, needs)
+    output = attached.run(cluster.lab, "check").out
+    assert f'one from "{CA_NAME}" (in {CA})' in output
+    (answer,) = run_advised(cluster, output)
     assert "is healthy" in answer
 
 
