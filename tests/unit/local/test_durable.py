@@ -1,4 +1,4 @@
-"""Syncing on this computer. Linux has no F_FULLFSYNC, so these tests play macOS's answers to it."""
+"""Syncing on this computer. Linux has no F_FULLFSYNC, so these tests simulate how macOS answers it."""
 
 from __future__ import annotations
 
@@ -15,26 +15,26 @@ F_FULLFSYNC = 51
 
 
 @pytest.mark.parametrize(
-    ("answer", "calls"),
+    ("error_number", "calls"),
     [(0, ["full"]), (errno.ENOTSUP, ["full", "fsync"]), (errno.EIO, ["full"])],
     ids=["a disk", "a network share", "a failing disk"],
 )
-def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(answer, calls, monkeypatch):
-    """A file system without the call gets `fsync`; an error of the disk is not hidden behind it."""
-    seen = []
+def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(error_number, calls, monkeypatch):
+    """A file system without the call gets `fsync`; that fallback must not hide an error of the disk."""
+    actual_calls = []
 
     def control(descriptor, command):
         assert (descriptor, command) == (7, F_FULLFSYNC)
-        seen.append("full")
-        if answer:
-            raise OSError(answer, os.strerror(answer))
+        actual_calls.append("full")
+        if error_number:
+            raise OSError(error_number, os.strerror(error_number))
 
     monkeypatch.setattr(fcntl, "F_FULLFSYNC", F_FULLFSYNC, raising=False)
     monkeypatch.setattr(fcntl, "fcntl", control)
-    monkeypatch.setattr(os, "fsync", lambda descriptor: seen.append("fsync"))
-    with pytest.raises(OSError, match="Input/output") if answer == errno.EIO else nullcontext():
+    monkeypatch.setattr(os, "fsync", lambda descriptor: actual_calls.append("fsync"))
+    with pytest.raises(OSError, match="Input/output") if error_number == errno.EIO else nullcontext():
         durable.sync(7)
-    assert seen == calls
+    assert actual_calls == calls
 
 
 def test_a_folder_that_cannot_be_synced_fails_only_a_lasting_write(tmp_path, monkeypatch):
