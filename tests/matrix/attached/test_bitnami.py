@@ -16,10 +16,10 @@ pytestmark = pytest.mark.cluster
 
 @pytest.fixture
 def lab(tmp_path):
-    with containers.lab(tmp_path, "docker", size=3) as made:
-        attached.forget(made)
-        bitnami.start(made)
-        yield made
+    with containers.lab(tmp_path, "docker", size=3) as docker_lab:
+        attached.forget(docker_lab)
+        bitnami.start(docker_lab)
+        yield docker_lab
 
 
 def on_all(lab, script):
@@ -48,11 +48,11 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
 
     on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
     assert re.findall("`(.+?)`", attached.status(lab)["advice"][0])[:2] == ["backup", "start"]
-    failed = " ".join(attached.run(lab, "start -y", 1).err.split())
+    error = " ".join(attached.run(lab, "start -y", 1).err.split())
     containers.await_etcd(lab)
     assert (containers.value(lab), on_all(lab, f"ls {DATA}")) == ("", ["member"] * 3)
 
-    advice = re.findall(r"run `([^`]+)` on (\w+), and then `([^`]+)` there", failed)
+    advice = re.findall(r"run `([^`]+)` on (\w+), and then `([^`]+)` there", error)
     assert [name for _, name, _ in advice] == [node.name for node in lab.nodes]
     for stop, name, put_back in advice:
         execute(lab.node(name), f"{stop} && {put_back}")

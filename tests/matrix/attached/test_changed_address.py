@@ -1,4 +1,4 @@
-"""DHCP gives the only member's host another address. The first one is a second address, so SSH is not affected."""
+"""DHCP gives the only member's host another address. The old one is an extra address, so SSH is not affected."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ IN_UNIT = replace(INSTALLERS["ansible-role"], settings={}, clients="https://{add
 
 
 @contextmanager
-def leased(lab):
+def old_address_leased(lab):
     """Yield the lab with its node at the old address."""
     (node,) = lab.nodes
     old = f"{node.address.rpartition('.')[0]}.121"
@@ -36,8 +36,8 @@ def leased(lab):
         execute(node, 'ip addr del "$1/24" dev eth0 2>/dev/null; :', old)
 
 
-def end_lease(before):
-    (node,) = before.nodes
+def end_lease(old_lab):
+    (node,) = old_lab.nodes
     execute(node, 'ip addr del "$1/24" dev eth0', node.address)
     return node.address
 
@@ -61,7 +61,7 @@ def correct_settings(lab, old, flags, file):
     until(serves_at_new_address, "the restart", pause=2.0)
 
 
-def correct_the_rest(lab, old, certificate):
+def correct_certificate_and_peer_url(lab, old, certificate):
     new = lab.nodes[0].address
     health = attached.run(lab, "health", 1 if certificate else 0)
     assert f"://{new}:2379 is " in health.out
@@ -94,35 +94,38 @@ def correct_the_rest(lab, old, certificate):
 def test_the_advice_moves_a_unit(lab_factory, tmp_path, installer, then, flags, certificate):
     lab = lab_factory(1)
     (node,) = lab.nodes
-    with leased(lab) as before, installed(before, replace(installer, version=VERSION), tmp_path):
+    with (
+        old_address_leased(lab) as old_lab,
+        installed(old_lab, replace(installer, version=VERSION), tmp_path),
+    ):
         adopting.attach(lab)
         assert attached.status(lab)["advice"] == []
-        old = end_lease(before)
+        old = end_lease(old_lab)
         execute(node, then)
         correct_settings(lab, old, flags, installer.config or "/etc/systemd/system/etcd.service")
-        correct_the_rest(lab, old, certificate)
+        correct_certificate_and_peer_url(lab, old, certificate)
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
 
 
 def test_the_advice_moves_kubeadms_member_without_an_etcdctl(tmp_path):
-    with kubelet.lab(tmp_path) as lab, leased(lab) as before:
-        kubelet.start_stacked(before, VERSION)
+    with kubelet.lab(tmp_path) as lab, old_address_leased(lab) as old_lab:
+        kubelet.start_stacked(old_lab, VERSION)
         lab.inventory.unlink(missing_ok=True)
         adopting.attach(lab)
-        old = end_lease(before)
+        old = end_lease(old_lab)
         correct_settings(lab, old, LISTENERS + ADVERTISED, "/etc/kubernetes/manifests/etcd.yaml")
-        correct_the_rest(lab, old, "/etc/kubernetes/pki/etcd/server.crt")
+        correct_certificate_and_peer_url(lab, old, "/etc/kubernetes/pki/etcd/server.crt")
 
 
 @pytest.mark.parametrize("by_hand", [False, True], ids=["still-running", "unit-edited"])
 def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
     lab = lab_factory(1)
     (node,) = lab.nodes
-    with leased(lab) as before:
-        drive.edit_node(lab, "n1", f"{{host: {node.address}, address: {before.nodes[0].address}}}")
+    with old_address_leased(lab) as old_lab:
+        drive.edit_node(lab, "n1", f"{{host: {node.address}, address: {old_lab.nodes[0].address}}}")
         drive.deploy(lab)
         drive.put(node, "precious", "kept")
-        old = end_lease(before)
+        old = end_lease(old_lab)
     cause = f"does not have the address {old}"
     if by_hand:
         execute(node, EDIT_UNIT, old, node.address)
@@ -143,8 +146,11 @@ def test_a_translated_address_is_no_fault(lab_factory, tmp_path):
     lab = lab_factory(1)
     (node,) = lab.nodes
     rule = 'iptables -t nat "$1" OUTPUT -d "$2" -j DNAT --to-destination "$3"'
-    with leased(lab) as before, installed(before, replace(INSTALLERS["percona"], version=VERSION), tmp_path):
-        outer = end_lease(before)
+    with (
+        old_address_leased(lab) as old_lab,
+        installed(old_lab, replace(INSTALLERS["percona"], version=VERSION), tmp_path),
+    ):
+        outer = end_lease(old_lab)
         execute(node, rule, "-A", outer, node.address)
         try:
             adopting.attach(lab)

@@ -1,4 +1,4 @@
-"""k3s, RKE2, k0s and the snap, as far as a real etcd in their layout can show."""
+"""k3s, RKE2, k0s and the snap, each imitated by a real etcd in its file layout."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.cluster.distributions import DISTRIBUTIONS
 
 pytestmark = pytest.mark.cluster
 
-RESTORES = {
+RESTORE_HINTS = {
     "k3s": "--etcd-s3=false",
     "RKE2": "rke2-killall.sh",
     "k0s": "k0s restore",
@@ -32,13 +32,13 @@ def name(request, host):
     distributions.remove(host.nodes[0], DISTRIBUTIONS[request.param])
 
 
-def test_it_is_found_and_saved_while_stopped_and_gets_first_aid_once_it_runs(host, name):
+def test_a_member_is_found_and_saved_while_stopped_and_its_alarm_is_resolved_once_it_runs(host, name):
     distribution = DISTRIBUTIONS[name]
     execute(host.nodes[0], f"systemctl stop {distribution.unit}")
     assert distribution.data in adopting.attach(host).out
     assert "ready to serve" in attached.run(host, "logs --lines 200").out
     backup = attached.save_stopped(host)
-    assert RESTORES[name] in attached.run(host, f"restore --from {backup} -y", 4).err
+    assert RESTORE_HINTS[name] in attached.run(host, f"restore --from {backup} -y", 4).err
     assert distribution.unit in attached.follow_status(host)
     attached.await_healthy(host)
 

@@ -55,13 +55,13 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
 
 def test_two_such_hosts_do_not_outvote_the_member_that_waits_for_them(lab_factory, tmp_path):
     lab = lab_factory(3)
-    *kept, waiting = lab.nodes
+    *outsiders, waiting = lab.nodes
     with cluster(lab, tmp_path, emptied=(waiting,)):
         execute(waiting, "until [ -d /var/lib/etcd/default/member/wal ]; do sleep 0.1; done")
         adopting.attach(lab)
         status = attached.status(lab)
         assert status["advice_codes"][:2] == ["first-identity", "first-identity"]
-        for node, advice in zip(kept, status["advice"], strict=False):
+        for node, advice in zip(outsiders, status["advice"], strict=False):
             execute(node, re.findall("`(.+?)`", advice)[0])
         attached.await_healthy(lab)
 

@@ -13,14 +13,14 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 LARGE = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x"""
 
 
-def test_looking_changes_nothing_and_finds_no_fault_in_the_defaults(k8s):
+def test_read_only_tasks_change_nothing_and_find_no_fault_in_the_defaults(k8s):
     attached.await_healthy(k8s)
-    said = attached.look_with_every_task(k8s)
-    assert "--encryption-provider-config" in said["backup"].err
+    runs = attached.look_with_every_task(k8s)
+    assert "--encryption-provider-config" in runs["backup"].err
     assert "`sudo kubeadm certs renew etcd-server`" in run(k8s, "certs --fail-within 400d", 1).out
     run(k8s, "may --act restart --node n2")
 
@@ -28,29 +28,35 @@ def test_looking_changes_nothing_and_finds_no_fault_in_the_defaults(k8s):
 def test_a_deleted_config_map_comes_back(k8s):
     node = k8s.nodes[0]
     execute(
-        node, f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}})
+        node,
+        f'{CONFIG_MAPS} --json "$1"',
+        json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}}),
     )
     run(k8s, "backup")
-    execute(node, f"{MAPS}/precious -X DELETE")
-    assert "kept" not in execute(node, f"{MAPS}/precious; :")
+    execute(node, f"{CONFIG_MAPS}/precious -X DELETE")
+    assert "kept" not in execute(node, f"{CONFIG_MAPS}/precious; :")
     run(k8s, "restore --from latest --prefix /registry/configmaps/default/ -y")
-    assert json.loads(execute(node, f"{MAPS}/precious"))["data"] == {"a": "kept"}
+    assert json.loads(execute(node, f"{CONFIG_MAPS}/precious"))["data"] == {"a": "kept"}
 
 
-def test_first_aid_restarts_nothing(k8s):
+def test_compact_defrag_and_move_leader_restart_nothing(k8s):
     node = k8s.nodes[0]
     before = attached.processes(k8s), kubelet.api_server(node)
-    execute(node, f"for _ in 1 2 3; do {LARGE} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null")
-    revision = json.loads(execute(node, MAPS))["metadata"]["resourceVersion"]
+    execute(
+        node,
+        f"for _ in 1 2 3; do {LARGE} | {CONFIG_MAPS} --json @-; {CONFIG_MAPS}/large -X DELETE; done >/dev/null",
+    )
+    revision = json.loads(execute(node, CONFIG_MAPS))["metadata"]["resourceVersion"]
     run(k8s, f"compact --revision {revision} --confirm {k8s.name}")
     kubelet.await_write(node)
     full = attached.status(k8s)
     assert "stalls" in run(k8s, "defrag --size 1 --free 1 -y").err
-    now = attached.status(k8s)
+    defragmented = attached.status(k8s)
     assert all(
-        new["db_size"] < old["db_size"] for old, new in zip(full["members"], now["members"], strict=True)
+        new["db_size"] < old["db_size"]
+        for old, new in zip(full["members"], defragmented["members"], strict=True)
     )
-    follower = "n2" if now["leader"] == "n1" else "n1"
+    follower = "n2" if defragmented["leader"] == "n1" else "n1"
     run(k8s, f"move-leader --to {follower} -y")
     assert attached.status(k8s)["leader"] == follower
     assert "n3 is running" in run(k8s, f"remove-node --name n3 --confirm {k8s.name}", 4).err
@@ -80,7 +86,8 @@ def test_a_full_database_takes_writes_again(k8s):
     until(lambda: attached.processes(k8s)[0] not in (old, []), "the restart", pause=1.0)
     kubelet.await_write(node)
     execute(
-        node, f"for _ in $(seq 20); do {LARGE} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null; :"
+        node,
+        f"for _ in $(seq 20); do {LARGE} | {CONFIG_MAPS} --json @-; {CONFIG_MAPS}/large -X DELETE; done >/dev/null; :",
     )
     assert "alarms.resolve" in drive.run(k8s, "status").out
     run(k8s, f"alarms.resolve --confirm {k8s.name}")

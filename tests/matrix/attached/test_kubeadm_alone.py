@@ -24,7 +24,7 @@ FAILING_PROBE = (
 
 
 @pytest.fixture(scope="module")
-def alone(tmp_path_factory):
+def lab(tmp_path_factory):
     with kubelet.lab(tmp_path_factory.mktemp("kubeadm")) as lab:
         kubelet.start_stacked(lab, "3.6.18")
         lab.inventory.unlink(missing_ok=True)
@@ -32,52 +32,52 @@ def alone(tmp_path_factory):
         yield lab
 
 
-def test_a_damaged_database_is_salvaged_without_a_backup(alone):
-    (node,) = alone.nodes
+def test_a_damaged_database_is_salvaged_without_a_backup(lab):
+    (node,) = lab.nodes
     (program,) = applications.kubernetes("kubectl", "kubernetes-client", ["kubectl"])
     write(node, "/opt/kubectl", program.read_bytes(), 0o755)
     execute(node, f"{KUBECTL} create configmap last --from-literal=written=just-before")
     execute(node, f"pkill -STOP -x etcd; {power_damage.ZEROED_ROOT}; pkill -9 -x etcd")
 
-    done = run(alone, " ".join(power_damage.advised_command(alone, "member/snap/db")))
+    done = run(lab, " ".join(power_damage.advised_command(lab, "member/snap/db")))
     assert "No acknowledged write is lost" in done.err
     kubelet.await_write(node)
     assert execute(node, f"{KUBECTL} get configmap last -o jsonpath={{.data.written}}") == "just-before"
 
 
-def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(alone):
-    (node,) = alone.nodes
-    adopting.edit(alone, backup={"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}})
+def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(lab):
+    (node,) = lab.nodes
+    adopting.edit(lab, backup={"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}})
     execute(
         node, f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}})
     )
-    good = drive.document(alone, "backup")["name"]
+    good_backup = drive.document(lab, "backup")["name"]
     execute(node, MOVE_DATA)
-    until(lambda: attached.status(alone)["leader"], "the empty start", pause=1.0)
+    until(lambda: attached.status(lab)["leader"], "the empty start", pause=1.0)
 
-    status = attached.status(alone)
+    status = attached.status(lab)
     assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
-    assert run(alone, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
-    run(alone, "backup.prune --yes")
-    assert f"from {good}" in run(alone, "restore --from latest -n").out
-    attached.obey(alone, re.findall("`(.+?)`", status["advice"][0])[0])
-    assert attached.status(alone)["advice"] == []
+    assert run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
+    run(lab, "backup.prune --yes")
+    assert f"from {good_backup}" in run(lab, "restore --from latest -n").out
+    attached.obey(lab, re.findall("`(.+?)`", status["advice"][0])[0])
+    assert attached.status(lab)["advice"] == []
     kubelet.await_write(node)
     assert json.loads(execute(node, f"{MAPS}/precious"))["data"] == {"a": "kept"}
 
 
-def test_a_failing_probe_and_differing_cgroup_drivers_are_named(alone):
+def test_a_failing_probe_and_differing_cgroup_drivers_are_named(lab):
     """The lab's pods have no cgroups, so the drivers differ only in kubelet's file."""
-    (node,) = alone.nodes
+    (node,) = lab.nodes
     execute(node, "rm /etc/kubernetes/manifests/kube-apiserver.yaml; pkill -9 -x kube-apiserver; :")
     kubelet.edit_etcd(node, FAILING_PROBE)
-    until(lambda: "told-to-stop" in attached.status(alone)["advice_codes"], "the second restart", pause=5.0)
-    advice = attached.status(alone)["advice"][0]
+    until(lambda: "told-to-stop" in attached.status(lab)["advice_codes"], "the second restart", pause=5.0)
+    advice = attached.status(lab)["advice"][0]
     assert "startupProbe (/readyz on port 2399)" in advice
     assert "livenessProbe (/livez on port 2381)" in advice
     assert "both set to the cgroup driver cgroupfs" in advice
 
     execute(node, "sed -i s/cgroupfs/systemd/ /etc/kubelet/config.yaml")
-    finding = run(alone, "diagnose -o json", 1).json()["findings"][0]
+    finding = run(lab, "diagnose -o json", 1).json()["findings"][0]
     assert finding["code"] == "told-to-stop"
     assert "kubelet is set to systemd, and containerd to cgroupfs" in finding["help"]

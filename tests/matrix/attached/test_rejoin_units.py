@@ -22,7 +22,7 @@ EMPTY = 'systemctl stop "$1"; rm -r "$2"; systemctl start --no-block "$1"'
 
 
 @contextmanager
-def rejoining(lab, name, folder):
+def attached_cluster(lab, name, folder):
     """Attach to a cluster.
 
     After the block, n3 must be healthy and have the data, and the owner's files must be unchanged.
@@ -43,7 +43,7 @@ def await_advice(lab):
 
 def test_a_damaged_member_keeps_its_old_files(lab3, tmp_path):
     node = lab3.nodes[2]
-    with rejoining(lab3, "how-to", tmp_path) as installer:
+    with attached_cluster(lab3, "how-to", tmp_path) as installer:
         execute(node, DAMAGE, installer.unit, installer.data)
         await_advice(lab3)
         attached.run(lab3, f"{REJOIN} -y")
@@ -51,14 +51,14 @@ def test_a_damaged_member_keeps_its_old_files(lab3, tmp_path):
 
 
 def test_an_emptied_member_of_debians_package(lab3, tmp_path):
-    with rejoining(lab3, "debian", tmp_path) as installer:
+    with attached_cluster(lab3, "debian", tmp_path) as installer:
         execute(lab3.nodes[2], EMPTY, installer.unit, installer.data)
         await_advice(lab3)
         attached.run(lab3, f"{REJOIN} -y")
 
 
 def test_a_member_that_was_removed_by_hand(lab3, tmp_path):
-    with rejoining(lab3, "kubespray", tmp_path) as installer:
+    with attached_cluster(lab3, "kubespray", tmp_path) as installer:
         member_id = attached.status(lab3)["members"][2]["id"]
         execute(lab3.nodes[2], "systemctl stop etcd")
         await_quorum = ("get", "precious", "--command-timeout=20s")
@@ -70,7 +70,7 @@ def test_a_member_that_was_removed_by_hand(lab3, tmp_path):
 
 def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_path):
     command = f"{REJOIN} --confirm {lab3.name}"
-    with rejoining(lab3, "percona", tmp_path):
+    with attached_cluster(lab3, "percona", tmp_path):
         assert "is a healthy voter" in attached.run(lab3, f"{REJOIN} -y", 2).err
         for step in ("run a temporary etcd*", "move * aside*"):
             attached.kill_after(lab3, step, command)
@@ -80,8 +80,11 @@ def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_
 
 
 def test_an_emptied_member_of_a_restored_cluster(lab3, tmp_path):
-    """It starts with the cluster's former ID. The leader's log begins with a snapshot, which the learner then receives."""
-    with rejoining(lab3, "how-to", tmp_path) as installer:
+    """The member starts with the cluster's former ID.
+
+    The leader's log begins with a snapshot, which the learner then receives.
+    """
+    with attached_cluster(lab3, "how-to", tmp_path) as installer:
         attached.run(lab3, "backup")
         attached.run(lab3, f"restore --from latest --confirm {lab3.name}")
         execute(lab3.nodes[2], EMPTY, installer.unit, f"{installer.data}/member")

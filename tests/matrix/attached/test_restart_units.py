@@ -27,7 +27,7 @@ def lab1(lab_factory):
 
 
 @contextmanager
-def cluster(lab, name, folder):
+def attached_cluster(lab, name, folder):
     with installed(lab, INSTALLERS[name], folder):
         adopting.attach(lab)
         before = attached.owners_files(lab)
@@ -38,7 +38,7 @@ def cluster(lab, name, folder):
 
 
 @contextmanager
-def changed(node, path, script):
+def edited_file(node, path, script):
     execute(node, f'set -e; cp -a "$1" /root/kept; {script}; systemctl daemon-reload', path)
     try:
         yield
@@ -47,7 +47,7 @@ def changed(node, path, script):
 
 
 @contextmanager
-def more_variables(node):
+def extra_environment_file(node):
     drop_in = f"{UNIT}.d/variables.conf"
     text = "[Service]\nEnvironmentFile=/srv/more.env"
     execute(node, 'touch /srv/more.env; echo "$2" >$1; systemctl daemon-reload', drop_in, text)
@@ -55,7 +55,7 @@ def more_variables(node):
     execute(node, "rm /srv/more.env $1; systemctl daemon-reload", drop_in)
 
 
-def refusal(lab):
+def restart_refusal(lab):
     before = attached.processes(lab)
     done = run(lab, f"restart --confirm {lab.name}", 4)
     assert attached.processes(lab) == before
@@ -63,7 +63,7 @@ def refusal(lab):
 
 
 def test_three_members_restart_and_start(lab3, tmp_path):
-    with cluster(lab3, "kubespray", tmp_path) as node:
+    with attached_cluster(lab3, "kubespray", tmp_path) as node:
         execute(node, "systemd-run --unit client -p Requires=etcd.service sleep 300")
         client = execute(node, "systemctl show -p MainPID client")
         before = attached.processes(lab3)
@@ -73,7 +73,7 @@ def test_three_members_restart_and_start(lab3, tmp_path):
 
         execute(node, "systemctl stop etcd")
         assert "quorum" in run(lab3, "restart -y --node n1", 4).err
-        with changed(node, "/etc/etcd.env", 'echo ETCD_FORCE_NEW_CLUSTER=true >>"$1"'):
+        with edited_file(node, "/etc/etcd.env", 'echo ETCD_FORCE_NEW_CLUSTER=true >>"$1"'):
             assert "force-new-cluster" in str(run(lab3, "start -y", 1))
         execute(node, "mv /var/lib/etcd/member /root/")
         assert "n3 is not started" in str(run(lab3, "start -y", 1))
@@ -83,12 +83,12 @@ def test_three_members_restart_and_start(lab3, tmp_path):
 
 @pytest.mark.parametrize("name", sorted(INSTALLERS.keys() - {"kubespray"}))
 def test_the_trial_passes(lab1, tmp_path, name):
-    with cluster(lab1, name, tmp_path):
+    with attached_cluster(lab1, name, tmp_path):
         assert "not tried" not in str(run(lab1, f"restart --confirm {lab1.name}"))
 
 
 def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
-    with cluster(lab1, "kubespray", tmp_path) as node, more_variables(node):
+    with attached_cluster(lab1, "kubespray", tmp_path) as node, extra_environment_file(node):
         for path, script, words in (
             (UNIT, "sed -i '/^ExecStart/s/$/ --colour/' $1", "not defined: -colour"),
             (UNIT, "sed -i '/^ExecStart/s/$/ --name=n1/' $1", "ETCD_NAME: conflicting"),
@@ -97,9 +97,9 @@ def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
             ("/srv/more.env", "rm $1", "does not exist"),
             ("/etc/ssl/etcd/ssl/peer-key.pem", "rm $1", "no such file"),
         ):
-            with changed(node, path, script):
-                said = refusal(lab1)
-                assert (path in said, words in said) == (True, True)
+            with edited_file(node, path, script):
+                output = restart_refusal(lab1)
+                assert (path in output, words in output) == (True, True)
         for path, script, words in (
             ("/etc/etcd.env", "echo ETCD_FORCE_NEW_CLUSTER=1 >>$1", "/etc/etcd.env sets force-new-cluster"),
             ("/etc/etcd.env", "echo ETCD_DATA_DIR=/srv >>$1", "another data-dir"),
@@ -107,20 +107,20 @@ def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
             ("/etc/etcd.env", "rm $1", "/etc/etcd.env"),
             (UNIT, "ln -sf /dev/null $1", "is masked"),
         ):
-            with changed(node, path, script):
-                assert words in refusal(lab1)
+            with edited_file(node, path, script):
+                assert words in restart_refusal(lab1)
                 assert words in run(lab1, "may --act restart --node n1 -o json", 4).out
 
 
 def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
     path = INSTALLERS["percona"].config
-    with cluster(lab1, "percona", tmp_path) as node:
-        with changed(node, path, "echo 'max-wals: many' >>$1"):
-            assert re.search(f"max-wals.*{path}", refusal(lab1))
-        with changed(node, path, "cp -a /var/lib/etcd /data; echo 'data-dir: /data' >>$1"):
-            assert "runs with /var/lib/etcd" in refusal(lab1)
+    with attached_cluster(lab1, "percona", tmp_path) as node:
+        with edited_file(node, path, "echo 'max-wals: many' >>$1"):
+            assert re.search(f"max-wals.*{path}", restart_refusal(lab1))
+        with edited_file(node, path, "cp -a /var/lib/etcd /data; echo 'data-dir: /data' >>$1"):
+            assert "runs with /var/lib/etcd" in restart_refusal(lab1)
         execute(node, "rm -r /data")
-        with changed(node, UNIT, ":"):
+        with edited_file(node, UNIT, ":"):
             execute(node, f"sed -i '/^ExecStart=/i Environment=EDITED=yes' {UNIT}")
             run(lab1, f"restart --confirm {lab1.name}")
             assert "EDITED=yes" in execute(node, "systemctl show -p Environment etcd")
@@ -131,24 +131,24 @@ def test_the_trial_needs_no_data_directory(lab3, tmp_path):
     needs_data = (
         r"sed -i '1a WorkingDirectory=/var/lib/etcd\nReadWritePaths=/var/lib/etcd\nProtectSystem=strict' $1"
     )
-    with cluster(lab3, "percona", tmp_path) as node, changed(node, UNIT, needs_data):
+    with attached_cluster(lab3, "percona", tmp_path) as node, edited_file(node, UNIT, needs_data):
         run(lab3, "backup")
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd")
-        said = str(run(lab3, f"restore --from latest --confirm {lab3.name}"))
-        assert f"{node.name} | check that etcd accepts" in said
-        assert "not tried" not in said
+        output = str(run(lab3, f"restore --from latest --confirm {lab3.name}"))
+        assert f"{node.name} | check that etcd accepts" in output
+        assert "not tried" not in output
 
 
 def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
     fill = "mount -t tmpfs -o size=4k,uid=$(id -u etcd) full $1; head -c 4096 /dev/zero >$1/filler"
-    with cluster(lab3, "percona", tmp_path) as node:
+    with attached_cluster(lab3, "percona", tmp_path) as node:
         run(lab3, "backup")
         execute(node, "systemctl stop etcd")
         execute(node, fill, "/var/lib/etcd")
         try:
-            said = str(run(lab3, f"restore --from latest --confirm {lab3.name}", 4))
+            output = str(run(lab3, f"restore --from latest --confirm {lab3.name}", 4))
         finally:
             execute(node, "umount /var/lib/etcd; systemctl start etcd")
-        assert f"{node.name} | check that etcd accepts" in said
-        assert "not tried" not in said
-        assert "has 0 KiB free" in said.partition("check that etcd accepts")[2]
+        assert f"{node.name} | check that etcd accepts" in output
+        assert "not tried" not in output
+        assert "has 0 KiB free" in output.partition("check that etcd accepts")[2]

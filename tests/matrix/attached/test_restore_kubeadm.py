@@ -27,7 +27,7 @@ STEPS = (
 )
 
 
-def create(lab, name):
+def create_config_map(lab, name):
     assert "resourceVersion" in execute(
         lab.nodes[0], f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": name}})
     )
@@ -36,8 +36,10 @@ def create(lab, name):
 def config_maps(lab):
     """Return the ConfigMaps' names and the revision, once the API server accepts writes."""
     kubelet.await_write(lab.nodes[0])
-    listed = json.loads(execute(lab.nodes[0], MAPS))
-    return {each["metadata"]["name"] for each in listed["items"]}, int(listed["metadata"]["resourceVersion"])
+    listing = json.loads(execute(lab.nodes[0], MAPS))
+    return {item["metadata"]["name"] for item in listing["items"]}, int(
+        listing["metadata"]["resourceVersion"]
+    )
 
 
 def lose_disks(*nodes):
@@ -52,13 +54,13 @@ def lose_disks(*nodes):
 @pytest.fixture(scope="module")
 def restore(k8s):
     """Back up the ConfigMap `precious`, and return the command that restores it."""
-    create(k8s, "precious")
+    create_config_map(k8s, "precious")
     run(k8s, "backup")
     return f"restore --from latest --confirm {k8s.name}"
 
 
 @pytest.fixture
-def deleted(k8s, restore):
+def revision_after_delete(k8s, restore):
     """Delete the ConfigMap, and yield the revision. Afterwards the hosts' files must be unchanged."""
     before = attached.owners_files(k8s)
     execute(k8s.nodes[0], f"{MAPS}/precious -X DELETE; :")
@@ -69,8 +71,8 @@ def deleted(k8s, restore):
     attached.await_healthy(k8s)
 
 
-def test_a_restore_and_its_undo_raise_the_revision(k8s, restore, deleted):
-    create(k8s, "later")
+def test_a_restore_and_its_undo_raise_the_revision(k8s, restore, revision_after_delete):
+    create_config_map(k8s, "later")
     run(k8s, restore)
     names, restored = config_maps(k8s)
     assert names & {"precious", "later"} == {"precious"}
@@ -78,7 +80,7 @@ def test_a_restore_and_its_undo_raise_the_revision(k8s, restore, deleted):
     run(k8s, f"restore --undo --confirm {k8s.name}")
     names, undone = config_maps(k8s)
     assert names & {"precious", "later"} == {"later"}
-    assert deleted < restored < undone
+    assert revision_after_delete < restored < undone
 
 
 def test_a_stray_manifest_is_refused(k8s, restore):
@@ -90,7 +92,7 @@ def test_a_stray_manifest_is_refused(k8s, restore):
 
 
 def test_with_two_disks_lost_every_write_is_kept(k8s):
-    create(k8s, "acknowledged")
+    create_config_map(k8s, "acknowledged")
     before, _ = config_maps(k8s)
     # Their pods stay off, as on broken disks. Otherwise the last member, which lists all, may rejoin by itself.
     for node in k8s.nodes[1:]:
@@ -109,17 +111,17 @@ def test_the_first_member_starts_empty_and_alone(k8s):
     assert config_maps(k8s)[0] > before
 
 
-def test_a_killed_restore_is_undone(k8s, restore, deleted):
+def test_a_killed_restore_is_undone(k8s, restore, revision_after_delete):
     attached.kill_after(k8s, "move * aside*", restore)
     run(k8s, f"restore --undo --confirm {k8s.name}")
     names, revision = config_maps(k8s)
-    assert ("precious" in names, revision > deleted) == (False, True)
+    assert ("precious" in names, revision > revision_after_delete) == (False, True)
 
 
 @pytest.mark.parametrize("step", STEPS)
-def test_a_killed_restore_is_finished(k8s, restore, deleted, step):
+def test_a_killed_restore_is_finished(k8s, restore, revision_after_delete, step):
     attached.kill_after(k8s, step, restore)
     assert attached.says_unfinished(k8s)
     run(k8s, restore)
     names, revision = config_maps(k8s)
-    assert ("precious" in names, revision > deleted) == (True, True)
+    assert ("precious" in names, revision > revision_after_delete) == (True, True)

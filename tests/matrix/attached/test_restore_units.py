@@ -45,8 +45,8 @@ def test_restore_undo_and_recover(lab3, tmp_path, name):
         assert etcdctl("get", "precious") == "last"
 
 
-@pytest.mark.parametrize(("then", "value"), [("--from latest", "kept"), ("--undo", "later")])
-def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, then, value):
+@pytest.mark.parametrize(("flags", "value"), [("--from latest", "kept"), ("--undo", "later")])
+def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, flags, value):
     confirm = f"--confirm {lab3.name}"
     with changed_after_backup(lab3, "percona", tmp_path) as etcdctl:
         attached.kill_after(lab3, "move * aside*", f"restore --from latest {confirm}")
@@ -55,12 +55,12 @@ def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, then, value):
         assert "has not finished" in run(lab3, f"defrag {confirm}", 4).err
         assert "nothing to recover" in run(lab3, f"recover {confirm}", 4).err
         assert "has not reached every host" in run(lab3, "start -y", 4).err
-        run(lab3, f"restore {then} {confirm}")
+        run(lab3, f"restore {flags} {confirm}")
         assert etcdctl("get", "precious") == value
 
 
 def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(lab3, tmp_path):
-    restore, undo = (f"restore {what} --confirm {lab3.name}" for what in ("--from latest", "--undo"))
+    restore, undo = (f"restore {flags} --confirm {lab3.name}" for flags in ("--from latest", "--undo"))
     with changed_after_backup(lab3, "kubespray", tmp_path) as etcdctl:
         attached.kill_after(lab3, "start etcd", restore)
         etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
@@ -88,7 +88,7 @@ def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3
 
 
 def test_an_undo_skips_data_that_was_never_in_use_and_a_run_that_changed_nothing(lab3, tmp_path):
-    restore, undo = (f"restore {what} --confirm {lab3.name}" for what in ("--from latest", "--undo"))
+    restore, undo = (f"restore {flags} --confirm {lab3.name}" for flags in ("--from latest", "--undo"))
     with changed_after_backup(lab3, "percona", tmp_path) as etcdctl:
         (older,) = lab3.inventory.parent.rglob("*Z.db")
         run(lab3, "backup")

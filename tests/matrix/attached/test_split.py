@@ -38,12 +38,12 @@ def recover_every_key(lab, etcdctl):
     restart = drive.run(lab, "restart", "--confirm", lab.name)
     assert (restart.code, "is split" in restart.err) == (4, True), restart
 
-    said = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
-    print(said)
-    assert "n2 has 2 keys that n1 lacks" in said
-    assert "n3 has 3 keys that n1 lacks" in said
-    assert "to keep them" not in said
-    for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+)`", said)):
+    output = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
+    print(output)
+    assert "n2 has 2 keys that n1 lacks" in output
+    assert "n3 has 3 keys that n1 lacks" in output
+    assert "to keep them" not in output
+    for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+)`", output)):
         drive.must(lab, *shlex.split(command), "-y")
     assert len(etcdctl(lab.nodes[2], "get", "/app/", "--prefix", "--keys-only").split()) == 6
 

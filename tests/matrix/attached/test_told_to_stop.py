@@ -18,9 +18,10 @@ SIGNAL = 'pid=$(pgrep -x etcd); kill "$pid"; while [ -e "/proc/$pid" ]; do sleep
 RESTART_LOOP = "for _ in 1 2 3; do sleep 10; systemctl restart --no-block etcd; done; systemctl start etcd"
 
 
-def findings(lab):
+def evidence_by_code(lab):
     return {
-        each["code"]: each["evidence"] for each in drive.run(lab, "diagnose", "-o", "json").json()["findings"]
+        finding["code"]: finding["evidence"]
+        for finding in drive.run(lab, "diagnose", "-o", "json").json()["findings"]
     }
 
 
@@ -36,11 +37,11 @@ def test_signals_are_counted_while_an_attached_member_is_up_and_forgotten_once_t
             execute(node, f"sleep 2; {SIGNAL}; sleep 1")
             until(lambda: execute(node, "systemctl is-active etcd; :").strip() == "active", "the restart")
         status = attached.status(lab)
-        found = findings(lab)
-        assert (status["state"], status["advice_codes"]) == ("degraded", ["told-to-stop"]), found
+        evidence = evidence_by_code(lab)
+        assert (status["state"], status["advice_codes"]) == ("degraded", ["told-to-stop"]), evidence
         assert "n1 was told to stop 3 times" in status["advice"][0]
-        assert "was told to stop 3 times" in found["told-to-stop"]
-        assert "crashing" not in found
+        assert "was told to stop 3 times" in evidence["told-to-stop"]
+        assert "crashing" not in evidence
         (command,) = re.findall("`(.+?)`", status["advice"][0])
         assert "shutting down" in execute(node, command)
         attached.await_healthy(lab)
@@ -54,13 +55,13 @@ def test_our_own_restarts_are_no_finding_but_those_of_a_timer_and_a_signal_are(l
     for _ in range(6):
         drive.must(lab, "restart", "--confirm", lab.name)
     assert drive.document(lab, "status")["advice"] == []
-    assert "told-to-stop" not in findings(lab)
+    assert "told-to-stop" not in evidence_by_code(lab)
 
     execute(node, RESTART_LOOP)
     (advice,) = drive.document(lab, "status")["advice"]
     assert re.match("n1 was told to stop 3 times .* through systemd", advice)
 
     execute(node, f"sleep 3; {SIGNAL}")
-    assert re.search("was told to stop 1 time .* by a signal", findings(lab)["told-to-stop"])
+    assert re.search("was told to stop 1 time .* by a signal", evidence_by_code(lab)["told-to-stop"])
     drive.must(lab, "start", "--yes")
     assert drive.document(lab, "status")["advice"] == []

@@ -1,4 +1,4 @@
-"""Faults whose cause is not where their owner looks first."""
+"""Faults whose cause is not where an operator would look first."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.cluster
 
 FILL = "for n in $(seq 40); do head -c 200000 /dev/zero | etcdctl put $n >/dev/null 2>&1 || break; sleep 0.1; done"
 RAISE_IN_ENVIRONMENT = "Type=notify\nEnvironment=ETCD_QUOTA_BACKEND_BYTES=8000000000"
-ISSUE = """cd "$1"; new='openssl req -newkey ed25519 -nodes -keyout /dev/null'
+ISSUE_CERTIFICATES = """cd "$1"; new='openssl req -newkey ed25519 -nodes -keyout /dev/null'
 $new -subj /CN=calico | openssl x509 -req -CA ca.pem -CAkey ca-key.pem -days 0 -out calico.pem
 $new -subj /CN=web -x509 -addext basicConstraints=CA:FALSE -out other-ca.pem"""
 
@@ -49,11 +49,11 @@ def test_an_expired_client_certificate_beside_the_members_is_listed(lab_factory,
     lab = lab_factory(1)
     installer = INSTALLERS["kubespray"]
     with installed(lab, installer, tmp_path):
-        execute(lab.nodes[0], ISSUE, installer.leaves)
+        execute(lab.nodes[0], ISSUE_CERTIFICATES, installer.leaves)
         adopting.attach(lab)
-        listed = drive.run(lab, "certs").out
-        assert list(drive.lines_with(listed, "calico.pem", "expired"))
-        assert "other-ca.pem" not in listed
+        listing = drive.run(lab, "certs").out
+        assert list(drive.lines_with(listing, "calico.pem", "expired"))
+        assert "other-ca.pem" not in listing
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("healthy", ["certificate-expired"])
         assert f"{installer.leaves}/calico.pem" in status["advice"][0]

@@ -1,4 +1,4 @@
-"""Clusters under other tools' units: from `attach`, by the printed advice, to healthy and then adopted."""
+"""Clusters under other tools' units are attached, repaired by the printed advice, and then adopted."""
 
 from __future__ import annotations
 
@@ -82,8 +82,8 @@ def test_stopped_members_are_found_saved_and_started(lab3, tmp_path, name):
             execute(node, 'systemctl stop "$1"', installer.unit)
         with drive.untouched(lab3):
             assert f"etcd {installer.version}" in adopting.attach(lab3).out
-            saved = run(lab3, "backup", 1)
-        assert "there was no quorum" in saved.err
+            backup = run(lab3, "backup", 1)
+        assert "there was no quorum" in backup.err
         assert {next_command([line], lab3).text for line in attached.status(lab3)["advice"]} == {"start"}
         run(lab3, "start -y")
         attached.await_healthy(lab3)
