@@ -80,12 +80,12 @@ def modules() -> list[ast.Module]:
     return [tree_of(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
 
 
-def listed(codes: str) -> set[str]:
+def split_codes(codes: str) -> set[str]:
     return {code.strip() for code in codes.split(",")}
 
 
 def arguments(function: str, position: int) -> Iterator[str]:
-    """Yield the texts that the package gives a function at that position."""
+    """Yield the strings that the package passes to `function` as the argument at `position`."""
     for module in modules():
         for call in find_all(module, ast.Call):
             if name_of(call.func) == function:
@@ -93,39 +93,41 @@ def arguments(function: str, position: int) -> Iterator[str]:
 
 
 def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
-    """Yield what an expression can be. A parameter, or the code of an error, is written out elsewhere."""
+    """Yield the strings that an expression can have. A parameter or an error's code has its literal elsewhere."""
     match value:
         case ast.Constant(value=str(text)):
             yield text
         case ast.IfExp():
             yield from (*texts(value.body, module), *texts(value.orelse, module))
         case ast.Name(id=name):
-            for each in assigned(name, find_all(module, ast.Assign)):
+            for each in assigned_values(name, find_all(module, ast.Assign)):
                 yield from texts(each, module)
         case _:
             assert ast.unparse(value) == "problem.code", "write the code out"
 
 
-def assigned(name: str, nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
+def assigned_values(name: str, nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
     return (n.value for n in nodes if isinstance(n, ast.Assign) and ast.unparse(n.targets[0]) == name)
 
 
 def test_the_codes_of_errors_are_unchanged() -> None:
     classes = (node for module in modules() for node in module.body if isinstance(node, ast.ClassDef))
-    found = assigned("code", (statement for each in classes for statement in each.body))
-    assert set(map(ast.literal_eval, found)) == listed(ERRORS)
+    codes = assigned_values("code", (statement for each in classes for statement in each.body))
+    assert set(map(ast.literal_eval, codes)) == split_codes(ERRORS)
 
 
 def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
-    assert {*arguments("Coded", 0), *arguments("coded", 0), *arguments("reports", 0)} == listed(SENTENCES)
+    assert {*arguments("Coded", 0), *arguments("coded", 0), *arguments("reports", 0)} == split_codes(
+        SENTENCES
+    )
 
 
 def test_the_names_of_checks_are_unchanged() -> None:
-    assert {*arguments("Finding", 1), *arguments("finding", 0)} == listed(CHECKS)
+    assert {*arguments("Finding", 1), *arguments("finding", 0)} == split_codes(CHECKS)
 
 
 def test_the_verdicts_on_certificates_are_unchanged() -> None:
-    assert set(Validity) == listed(CERTIFICATES)
+    assert set(Validity) == split_codes(CERTIFICATES)
 
 
 def test_the_manual_lists_only_codes_that_exist() -> None:
@@ -133,7 +135,7 @@ def test_the_manual_lists_only_codes_that_exist() -> None:
     cells = re.findall(r"\| ([^|]*) \|$", section.split("\n#")[0], re.M)
     named = set(re.findall("`(.+?)`", " ".join(cells)))
     assert "outage" in named
-    assert named <= listed(ERRORS) | listed(SENTENCES)
+    assert named <= split_codes(ERRORS) | split_codes(SENTENCES)
 
 
 @pytest.mark.parametrize(
@@ -150,17 +152,20 @@ def test_the_manual_lists_only_codes_that_exist() -> None:
 )
 def test_status_gives_the_code_of_a_members_fault(n3, advice, error) -> None:
     others = {name: host for name, host in healthy_hosts().items() if name != "n3"}
-    found = reports.status_document(
+    document = reports.status_document(
         status_of({**others, "n3": n3}) if n3 else status_of(others, n3="timed out")
     )
-    assert (found["advice_codes"], found["members"][2]["error_code"]) == (advice, error)
+    assert (document["advice_codes"], document["members"][2]["error_code"]) == (advice, error)
 
 
 def test_each_host_of_an_error_keeps_its_own_code() -> None:
     problems = {"n1": HostKeyRefused("n1: its key has changed"), "n2": SudoFailed("n2: no sudo")}
     for error in (gather(problems, "connect"), none_reached(problems)):
-        found = failures.document(error)
-        assert (found["error_code"], found["host_codes"]) == ("unreachable", {"n1": "host-key", "n2": "sudo"})
+        document = failures.document(error)
+        assert (document["error_code"], document["host_codes"]) == (
+            "unreachable",
+            {"n1": "host-key", "n2": "sudo"},
+        )
 
 
 def test_a_gate_that_closes_during_a_run_gives_its_code_to_the_error() -> None:
@@ -172,11 +177,11 @@ def test_a_gate_that_closes_during_a_run_gives_its_code_to_the_error() -> None:
 
 
 def test_a_refused_deploy_gives_the_code_of_each_hosts_fault(tmp_path) -> None:
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    state = replace(state, hosts={**state.hosts, "n2": replace(state.hosts["n2"], data=Data.ABSENT)})
     with pytest.raises(Refused) as refused:
-        refuse_unsafe(want, now)
+        refuse_unsafe(desired, state)
     assert failures.document(refused.value)["host_codes"] == {"n2": "data-lost"}
 
 

@@ -32,7 +32,7 @@ def test_an_address_without_a_login_stays(text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "left"),
+    ("text", "expected"),
     [
         ("https://me:s3cret@mirror/etcd failed", "https://…@mirror/etcd failed"),
         ("https://s3cret@github.example/x", "https://…@github.example/x"),
@@ -42,7 +42,7 @@ def test_an_address_without_a_login_stays(text: str) -> None:
         ("Environment=HTTPS_PROXY=http://me:s3cret@proxy", "Environment=HTTPS_PROXY=http://…@proxy"),
     ],
 )
-def test_a_login_is_shown_nowhere(text: str, left: str, tmp_path: Path) -> None:
+def test_a_login_is_shown_nowhere(text: str, expected: str, tmp_path: Path) -> None:
     out = io.StringIO()
     err = io.StringIO()
     for form in ("text", "json"):
@@ -54,10 +54,10 @@ def test_a_login_is_shown_nowhere(text: str, left: str, tmp_path: Path) -> None:
     journal(StepFailed("n1", text, text))
     journal.end(1, text)
     written = (tmp_path / "journal").read_text("utf-8")
-    assert json.loads(written.splitlines()[-1])["message"] == left
+    assert json.loads(written.splitlines()[-1])["message"] == expected
     for shown in (out.getvalue(), err.getvalue(), written):
         assert "cret" not in shown
-    assert json.loads(out.getvalue().partition("\n")[2]) == {"seen": [left]}
+    assert json.loads(out.getvalue().partition("\n")[2]) == {"seen": [expected]}
 
 
 @pytest.mark.parametrize(
