@@ -36,11 +36,11 @@ def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step):
     saved_cluster.restore(lab3)
     leave_free_pages(lab3)
     clients.equip(lab3, tmp_path)
-    with clients.writing(lab3, tmp_path, retry=True, **CLIENTS) as seen:
+    with clients.writing(lab3, tmp_path, retry=True, **CLIENTS) as writes:
         done = finish_on_busy_hosts(lab3, *task.split())
     assert step in done.err
-    assert all(client.acked for client in seen.values())
-    assert clients.lost(lab3, seen) == []
+    assert all(client.acked for client in writes.values())
+    assert clients.lost(lab3, writes) == []
     drive.assert_converged(lab3)
 
 
