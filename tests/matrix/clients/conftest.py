@@ -9,5 +9,5 @@ from tests.cluster import postgres
 
 @pytest.fixture(scope="session")
 def programs():
-    with postgres.folder() as made:
-        yield made / "environment" / "bin"
+    with postgres.folder() as folder:
+        yield folder / "environment" / "bin"

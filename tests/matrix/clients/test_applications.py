@@ -1,4 +1,7 @@
-"""Real applications, set up from the delivered files, through every task. Only what a plan advises is done by hand."""
+"""Real applications, set up from the delivered files, keep working through every task.
+
+Only what a plan advises is done by hand.
+"""
 
 from __future__ import annotations
 
@@ -43,13 +46,13 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         def task(*words, before=lambda: None):
             since = time.time()
             before()
-            advised = words[0] in RESTARTING and "#3118" in drive.must(lab, *words, "-n").out
-            with applications.patroni_paused(host) if advised else nullcontext():
+            needs_pause = words[0] in RESTARTING and "#3118" in drive.must(lab, *words, "-n").out
+            with applications.patroni_paused(host) if needs_pause else nullcontext():
                 done = drive.must(lab, *words)
             gap = applications.assert_working(host, words[0], since)
-            shown = " ".join(word for word in words if word != lab.name)
+            command = " ".join(word for word in words if word != lab.name)
             record_property(
-                SUMMARY_LINE, f"{patroni}: {shown}: {done.seconds:.0f} s, longest gap in SQL {gap:.1f} s"
+                SUMMARY_LINE, f"{patroni}: {command}: {done.seconds:.0f} s, longest gap in SQL {gap:.1f} s"
             )
             return done
 

@@ -1,4 +1,4 @@
-"""`auth: true` and back, and every task while auth is on: by the inventory, or by hand."""
+"""Auth is turned on, by the inventory or by hand, and off again. Every task works while it is on."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ DECLARED = {
 }
 
 
-def test_auth_waits_for_undeclared_clients_and_leads_back(lab3):
+def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     n1, n2, _ = lab3.nodes
     clients.declare(lab3, **DECLARED)
     drive.deploy(lab3)
@@ -47,46 +47,57 @@ def test_auth_waits_for_undeclared_clients_and_leads_back(lab3):
     ):
         drive.must(lab3, *words)
     assert clients.auth_state(n1) == state
-    scheduled_backup_works(lab3)
+    assert_scheduled_backup_works(lab3)
 
-    old = clients.read(lab3, n1, "pg", "password")
-    drive.must(lab3, "rotate-certs", "--passwords", "-y")
-    assert (clients.read(lab3, n1, "pg", "username"), clients.read(lab3, n1, "pg", "password") != old) == (
-        "pg@2",
-        True,
-    )
-    assert clients.ask(lab3, n1, "pg", "put", "/service/a", "1") == "OK"
+    rotate_passwords(lab3)
+    restore_a_backup_from_before_auth(lab3)
+    narrow_access_and_turn_auth_off(lab3)
+    drive.must(lab3, "destroy", "--confirm", lab3.name)
+
+
+def rotate_passwords(lab):
+    n1 = lab.nodes[0]
+    old = clients.read(lab, n1, "pg", "password")
+    drive.must(lab, "rotate-certs", "--passwords", "-y")
+    username, password = (clients.read(lab, n1, "pg", name) for name in ("username", "password"))
+    assert (username, password != old) == ("pg@2", True)
+    assert clients.ask(lab, n1, "pg", "put", "/service/a", "1") == "OK"
     assert "pg" not in clients.users(n1)
 
-    first = min(one["name"] for one in drive.document(lab3, "backup.list")["stores"][0]["backups"])
-    drive.must(lab3, "restore", "--from", first, "--confirm", lab3.name)  # from before auth
-    assert clients.auth_state(n1)[0]
-    assert clients.ask(lab3, n1, "pg", "put", "/service/a", "2") == "OK"
-    drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    assert clients.ask(lab3, n1, "pg", "get", "/service/a") == "1"
 
-    clients.declare(lab3, True, app={**DECLARED["app"], "prefix": "/app/"})
-    drive.deploy(lab3)
-    assert "permission denied" in clients.ask(lab3, n1, "app", "get", "/other/a")
+def restore_a_backup_from_before_auth(lab):
+    n1 = lab.nodes[0]
+    oldest = min(backup["name"] for backup in drive.document(lab, "backup.list")["stores"][0]["backups"])
+    drive.must(lab, "restore", "--from", oldest, "--confirm", lab.name)
+    assert clients.auth_state(n1)[0]
+    assert clients.ask(lab, n1, "pg", "put", "/service/a", "2") == "OK"
+    drive.must(lab, "restore", "--undo", "--confirm", lab.name)
+    assert clients.ask(lab, n1, "pg", "get", "/service/a") == "1"
+
+
+def narrow_access_and_turn_auth_off(lab):
+    n1 = lab.nodes[0]
+    clients.declare(lab, True, app={**DECLARED["app"], "prefix": "/app/"})
+    drive.deploy(lab)
+    assert "permission denied" in clients.ask(lab, n1, "app", "get", "/other/a")
     assert clients.users(n1) == ["app", "etcdctl-n1", "etcdctl-n2", "etcdctl-n3", "root", "theirs"]
-    clients.declare(lab3, None, app=DECLARED["app"])
-    drive.assert_converged(lab3)
-    clients.declare(lab3, False, app=DECLARED["app"])
-    drive.deploy(lab3)
+    clients.declare(lab, None, app=DECLARED["app"])
+    drive.assert_converged(lab)
+    clients.declare(lab, False, app=DECLARED["app"])
+    drive.deploy(lab)
     assert (clients.auth_state(n1)[0], clients.users(n1), execute(n1, "etcdctl.sh role list")) == (
         False,
         ["theirs"],
         "",
     )
-    drive.assert_converged(lab3)
-    drive.must(lab3, "destroy", "--confirm", lab3.name)
+    drive.assert_converged(lab)
 
 
-def scheduled_backup_works(lab):
+def assert_scheduled_backup_works(lab):
     """The backup runs as etcd's user, which cannot read the key."""
     script = "rm -f /var/backups/etcd-*/*; systemctl start etcd-backup; ls /var/backups/etcd-*/ /run"
-    found = "".join(each(lab.nodes, lambda node: execute(node, script)))
-    assert (".db" in found, "backup-key" in found) == (True, False), found
+    listing = "".join(each(lab.nodes, lambda node: execute(node, script)))
+    assert (".db" in listing, "backup-key" in listing) == (True, False), listing
 
 
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.37", "3.6.18"])
@@ -129,10 +140,10 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     (node,) = lab.nodes
     secrets.opened_by("a passphrase")
     env = {"PHRASE": "a passphrase"}
-    words = ("--confirm", lab.name)
+    confirm = ("--confirm", lab.name)
     drive.edit(lab, pki="{ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}")
     clients.declare(lab, True, **DECLARED)
-    assert drive.run(lab, "deploy", *words, env=env).code == 0
+    assert drive.run(lab, "deploy", *confirm, env=env).code == 0
     store = lab.state / "certs" / lab.name
     assert [path.name for path in store.glob("passwords*")] == ["passwords.key.age"]
     shutil.copy(store / "passwords.key.age", tmp_path)
@@ -141,20 +152,20 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     done = drive.run(lab, "rotate-certs", "-y", env=env)
     assert (done.code, "does not accept its password" in done.err) == (1, True), done
     assert clients.ask(lab, node, "pg", "put", "/service/a", "1") == "OK"
-    assert drive.run(lab, "deploy", *words, env=env).code == 0
+    assert drive.run(lab, "deploy", *confirm, env=env).code == 0
     assert clients.ask(lab, node, "pg", "put", "/service/a", "2") == "OK"
 
 
 def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(lab_factory):
     lab = lab_factory(1)
     (node,) = lab.nodes
-    words = ("--confirm", lab.name)
+    confirm = ("--confirm", lab.name)
     declared = {"pg": {**DECLARED["pg"], "reload": "test ! -e /run/etcd-broken"}}
     clients.declare(lab, **declared)
     drive.deploy(lab)
     clients.declare(lab, True, **declared)
     execute(node, "touch /run/etcd-broken")
-    done = drive.run(lab, "deploy", *words)
+    done = drive.run(lab, "deploy", *confirm)
     assert (done.code, "auth is STILL OFF" in done.err, "run `deploy`" in done.err) == (1, True, True), done
     execute(node, "rm /run/etcd-broken")
     drive.deploy(lab)

@@ -14,10 +14,10 @@ from tests.waiting import until
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def checked(lab):
+def check_clients(lab):
     done = drive.run(lab, "check", "-o", "json")
-    found = [each for each in done.json()["result"] if each["check"] in ("client", "sudo log")]
-    return done.code, "\n".join("{result} {node} {message}".format(**each) for each in found)
+    rows = [row for row in done.json()["result"] if row["check"] in ("client", "sudo log")]
+    return done.code, "\n".join("{result} {node} {message}".format(**row) for row in rows)
 
 
 def test_check_finds_what_would_leave_a_client_out(lab_factory):
@@ -27,35 +27,35 @@ def test_check_finds_what_would_leave_a_client_out(lab_factory):
     away = {"hosts": {"closed": {"ip": node.address, "ssh": {"port": 23}}}}
     clients.declare(lab, pg=pg, away=away, exposed={"hosts": ["n1"], "to": "/srv/open/app"})
     execute(node, "mkdir -m 777 /srv/open")
-    code, said = checked(lab)
+    code, output = check_clients(lab)
     assert code == 1
-    assert "fail db pg: there is no group postgress" in said
-    assert "fail closed away: " in said
-    assert "fail n1 exposed: another user than root can change /srv/open" in said
+    assert "fail db pg: there is no group postgress" in output
+    assert "fail closed away: " in output
+    assert "fail n1 exposed: another user than root can change /srv/open" in output
 
     execute(node, "groupadd postgres")
     write(node, "/usr/local/bin/patroni", b"#!/bin/sh\necho patroni 3.0.2\n", 0o755)
     clients.declare(lab, True, pg=pg | {"group": "postgres"})
-    code, said = checked(lab)
-    assert (code, "pass db pg: " in said, "warn db Patroni 3.0.2 " in said) == (0, True, True), said
+    code, output = check_clients(lab)
+    assert (code, "pass db pg: " in output, "warn db Patroni 3.0.2 " in output) == (0, True, True), output
 
     write(node, "/etc/sudoers.d/record", b"Defaults log_input, iolog_dir=/srv/sudo-io\n", 0o440)
-    assert "fail db sudo records the input" in checked(lab)[1]
+    assert "fail db sudo records the input" in check_clients(lab)[1]
 
 
-def test_a_prometheus_on_this_computer_is_no_stranger(lab_factory):
+def test_a_connection_from_this_computer_is_taken_for_its_declared_prometheus(lab_factory):
     lab = lab_factory(1)
     node = lab.node("n1")
     clients.declare(lab, metrics={"kind": "prometheus"})
     drive.must(lab, "deploy", "--confirm", lab.name)
     clients.declare(lab, True, metrics={"kind": "prometheus"})
     with socket.create_connection((node.address, 2379)) as scraper:
-        here = scraper.getsockname()[0]
-        said = drive.run(lab, "plan").out
-        assert (f"{here} is taken to be metrics@laptop" in said, "may shut it out" in said) == (
+        own_address = scraper.getsockname()[0]
+        output = drive.run(lab, "plan").out
+        assert (f"{own_address} is taken to be metrics@laptop" in output, "may shut it out" in output) == (
             True,
             False,
-        ), said
+        ), output
 
         execute(node, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
         until(lambda: "etcdctl" in execute(node, "ss -Htnp dport = :2379"))
@@ -63,4 +63,4 @@ def test_a_prometheus_on_this_computer_is_no_stranger(lab_factory):
         assert "if it is metrics, auth does not affect it" in line
 
         clients.declare(lab, True)
-        assert f"{here} is connected, and auth may shut it out" in drive.run(lab, "plan").out
+        assert f"{own_address} is connected, and auth may shut it out" in drive.run(lab, "plan").out

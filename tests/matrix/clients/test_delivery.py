@@ -11,25 +11,25 @@ from tests.cluster.killing import CUT, KILLED
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-NOTE = "echo x >>/run/etcd-reloads"
+RECORD_RELOAD = "echo x >>/run/etcd-reloads"
 
 
-def reloads(*nodes):
+def reload_counts(*nodes):
     return [execute(node, "cat /run/etcd-reloads 2>/dev/null; :").count("x") for node in nodes]
 
 
-def on_disk(lab):
+def verdicts_on_disk(lab):
     rows = drive.run(lab, "certs", "-o", "json").json()["certificates"]
     return {f"{row['node']} {row['place']}": row["verdict"] for row in rows if "@" in row["place"]}
 
 
-def test_a_failed_ready_stops_that_client_only_and_its_reload_is_made_up_for(lab3):
+def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(lab3):
     n1, n2, n3 = lab3.nodes
     drive.name_only(lab3, "n1")
     hosts = {"a": n2.address, "b": n3.address}
     clients.declare(
         lab3,
-        web={"hosts": hosts, "reload": f"{NOTE}; test ! -e /run/etcd-broken"},
+        web={"hosts": hosts, "reload": f"{RECORD_RELOAD}; test ! -e /run/etcd-broken"},
         local={"reload": "cp clients/*/local/current/client.crt copied.crt"},
         typo={"hosts": ["n1"], "group": "no-such-group"},
     )
@@ -37,14 +37,14 @@ def test_a_failed_ready_stops_that_client_only_and_its_reload_is_made_up_for(lab
         "typo@n1 is left out: there is no group no-such-group"
         in drive.run(lab3, "deploy", "--confirm", lab3.name).err
     )
-    assert reloads(n2, n3) == [0, 0]
+    assert reload_counts(n2, n3) == [0, 0]
     execute(n1, "groupadd no-such-group")
     execute(n2, "touch /run/etcd-broken")
     done = drive.run(lab3, "rotate-certs", "--force", "-y")
-    assert (done.code, reloads(n2, n3)) == (1, [1, 0]), done
+    assert (done.code, reload_counts(n2, n3)) == (1, [1, 0]), done
     drive.assert_line(done, "web@a", "`clients.web.reload` failed")
     assert (lab3.state / "copied.crt").read_text().startswith("-----BEGIN CERTIFICATE")
-    assert on_disk(lab3) == {
+    assert verdicts_on_disk(lab3) == {
         "web disk@a": "not loaded",
         "web disk@b": "differs from laptop",
         "local disk@laptop": "ok",
@@ -52,7 +52,7 @@ def test_a_failed_ready_stops_that_client_only_and_its_reload_is_made_up_for(lab
     }
     execute(n2, "rm /run/etcd-broken")
     drive.must(lab3, "rotate-certs", "--if-needed", "-y")
-    assert (reloads(n2, n3), set(on_disk(lab3).values())) == ([2, 1], {"ok"})
+    assert (reload_counts(n2, n3), set(verdicts_on_disk(lab3).values())) == ([2, 1], {"ok"})
     assert drive.must(lab3, "rotate-certs", "--if-needed", "-y").out == ""
 
     clients.declare(lab3)
@@ -67,24 +67,24 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     away = lab.node("n4")
     drive.shorten_connect_timeout(lab)
     drive.name_only(lab, "n1", "n2", "n3")
-    clients.declare(lab, app={"hosts": [{"name": "db", "ip": away.address}, "n1"], "reload": NOTE})
+    clients.declare(lab, app={"hosts": [{"name": "db", "ip": away.address}, "n1"], "reload": RECORD_RELOAD})
     drive.deploy(lab)
-    first = drive.served(n1, 2379).issuer
+    old_issuer = drive.served(n1, 2379).issuer
     execute(away, "systemctl stop ssh")
     done = drive.run(lab, "rotate-certs", "--ca", "-y")
-    assert (done.code, drive.served(n1, 2379).issuer) == (1, first), done
+    assert (done.code, drive.served(n1, 2379).issuer) == (1, old_issuer), done
     drive.assert_line(done, "paused after state 1 of 3")
-    assert (reloads(n1), "app@db" in done.err) == ([1], True)
+    assert (reload_counts(n1), "app@db" in done.err) == ([1], True)
     assert clients.ask(lab, n1, "app", "put", "a", "1") == "OK"
     execute(away, "systemctl start ssh")
     drive.must(lab, "rotate-certs", "--ca", "-y")
-    assert drive.served(n1, 2379).issuer != first
+    assert drive.served(n1, 2379).issuer != old_issuer
     assert clients.read(lab, away, "app", "ca.crt").count("BEGIN") == 1
     assert clients.ask(lab, n1, "app", "put", "a", "2") == "OK"
     drive.assert_converged(lab)
 
 
-def killed_until_done(lab, *words):
+def kill_until_done(lab, *words):
     """Kill each run after its first step, until one has nothing left to do. Return how many were killed."""
     for killed in range(20):
         if (done := drive.run(lab, "any", "0", "after", *words, program=CUT)).code != KILLED:
@@ -99,11 +99,11 @@ def test_a_run_killed_after_any_step_of_the_clients_is_finished_by_the_next(lab3
     words = ("deploy", "--confirm", lab3.name)
     clients.declare(lab3, auth=True)
     drive.must(lab3, *words)
-    app = {"hosts": {"a": n2.address, "b": n1.address}, "prefix": "/app/", "reload": NOTE}
+    app = {"hosts": {"a": n2.address, "b": n1.address}, "prefix": "/app/", "reload": RECORD_RELOAD}
     clients.declare(lab3, auth=True, app=app)
-    assert killed_until_done(lab3, *words) >= 4
+    assert kill_until_done(lab3, *words) >= 4
     assert drive.run(lab3, "a", "0", "after", "rotate-certs", "--force", "-y", program=CUT).code == KILLED
-    assert killed_until_done(lab3, "rotate-certs", "-y") >= 2
-    assert (reloads(n1, n2), set(on_disk(lab3).values())) == ([1, 1], {"ok"})
+    assert kill_until_done(lab3, "rotate-certs", "-y") >= 2
+    assert (reload_counts(n1, n2), set(verdicts_on_disk(lab3).values())) == ([1, 1], {"ok"})
     assert clients.ask(lab3, n1, "app", "put", "/app/a", "1") == "OK"
     drive.assert_converged(lab3)

@@ -1,4 +1,4 @@
-"""Data that is moved back as it is must not name a former primary. These tests write Patroni's keys themselves."""
+"""Data that is moved back unchanged must not name a former primary. These tests write Patroni's keys themselves."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ SCOPE = "/service/sql/"
 HARM = "would promote pg1, although pg2 has been the primary since"
 
 
-def lead(lab, name):
+def write_leader(lab, name):
     """Write Patroni's keys with this leader. The scope is paused, so that no restore waits for a primary."""
     for key, value in {"initialize": "7", "config": '{"pause": true}', "leader": name}.items():
         drive.put(lab.nodes[0], SCOPE + key, value)
@@ -25,12 +25,12 @@ def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(
     saved_cluster.restore(lab3)
     first = lab3.nodes[0]
     confirm = ("--confirm", lab3.name)
-    lead(lab3, "pg1")
+    write_leader(lab3, "pg1")
     drive.put(first, "/app", "old")
     drive.must(lab3, "destroy", *confirm)
     date = execute(first, "ls -d /var/lib/etcd.* /var/lib/etcd/moved* 2>/dev/null || true").strip()[-15:]
     drive.deploy(lab3)
-    lead(lab3, "pg2")
+    write_leader(lab3, "pg2")
     drive.must(lab3, "destroy", *confirm)
 
     done = drive.run(lab3, "destroy", "--undo", "--date", date, *confirm)
@@ -44,13 +44,13 @@ def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(
 def test_undo_by_renames_is_refused_while_etcd_is_down(lab3):
     saved_cluster.restore(lab3)
     confirm = ("--confirm", lab3.name)
-    lead(lab3, "pg1")
+    write_leader(lab3, "pg1")
     damaged_value.put(lab3)
     drive.must(lab3, "backup")
     damaged_value.damage(lab3.node("n1"))
     drive.must(lab3, "restore", "--from", "latest", *confirm)
     execute(lab3.node("n3"), "rm /var/lib/etcd/moved-aside.*/member/snap/db")  # leaves one against one
-    lead(lab3, "pg2")
+    write_leader(lab3, "pg2")
     drive.must(lab3, "stop", *confirm)
 
     done = drive.run(lab3, "restore", "--undo", *confirm)

@@ -1,4 +1,4 @@
-"""A real Patroni through a restore that misses a client's host, and through one that a colleague has to end."""
+"""A real Patroni keeps its primary if a restore cannot reach a client's host, or if a colleague has to end the restore."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from tests.cluster import drive, patroni_pair
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
 
 
-def lead_where_patroni_is(lab, pair):
+def move_leader_to_patronis_member(lab, pair):
     """Move etcd's leadership to the member that the primary's Patroni uses.
 
     The leader restarts last, so no earlier failure makes Patroni read the member list again.
@@ -35,7 +35,7 @@ def second_addresses(lab3):
 
 def test_a_new_client_port(lab3, programs):
     with patroni_pair.deployed(lab3, programs, declared=True, auth=True) as pair:
-        lead_where_patroni_is(lab3, pair)
+        move_leader_to_patronis_member(lab3, pair)
         drive.edit(lab3, ports="{client: 2479}")
         with pair.keeping("pg1"):
             drive.must(lab3, "deploy", "-y")
@@ -44,7 +44,7 @@ def test_a_new_client_port(lab3, programs):
 
 def test_new_addresses_for_all_members(lab3, programs, second_addresses):
     with patroni_pair.deployed(lab3, programs, declared=False) as pair:
-        lead_where_patroni_is(lab3, pair)
+        move_leader_to_patronis_member(lab3, pair)
         for node, address in second_addresses.items():
             drive.edit_node(lab3, node.name, f"{{address: {address}, host: {node.address}}}")
         with pair.keeping("pg1"):

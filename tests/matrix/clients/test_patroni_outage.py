@@ -18,7 +18,7 @@ def advice(lab):
 
 
 def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
-    """The backup names pg1 as the leader, which lacks commits by now."""
+    """The backup names pg1 as the leader, but pg1 now lacks commits."""
     restore = f"restore --from latest --confirm {lab3.name}"
     with patroni_pair.deployed(lab3, programs, declared=True) as pair:
         drive.must(lab3, "backup")

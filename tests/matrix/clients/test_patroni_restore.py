@@ -1,4 +1,4 @@
-"""No task that brings old keys back changes PostgreSQL's primary, although the replica lags and led before."""
+"""No task that brings old keys back changes PostgreSQL's primary, although the replica lags and was the primary before."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PATIENT = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
 RESTORE = ("restore", "--from", "latest")
 
 
-def confirmed(lab, *words):
+def run_confirmed(lab, *words):
     return drive.must(lab, *words, "--confirm", lab.name)
 
 
@@ -32,12 +32,12 @@ def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, pro
         pair.patronictl("edit-config --force -s primary_start_timeout=77")
         pair.lag("pg2")
         with pair.keeping("pg2"):
-            restored = confirmed(lab, *RESTORE)
+            restored = run_confirmed(lab, *RESTORE)
         assert pair.config == {**PATIENT, "primary_start_timeout": 77}
         pair.switch_over("pg1")
         pair.lag("pg1")
         with pair.keeping("pg1"):
-            undone = confirmed(lab, "restore", "--undo")
+            undone = run_confirmed(lab, "restore", "--undo")
         for done in (restored, undone):
             assert "1 key with a lease (locks, leaders) will come back" in done.out + done.err
             assert "Patroni at /service/sql/ keeps its present" in done.out + done.err
@@ -64,9 +64,9 @@ def test_a_primary_that_demoted_itself_comes_back_on_blank_hosts(lab3, programs)
         with pair.keeping("pg2", running=False):
             faults.reset(lab3)
             pair.until(lambda: pair.primaries == [])
-            confirmed(lab3, *RESTORE)
+            run_confirmed(lab3, *RESTORE)
         with pair.keeping("pg2", running=False):
-            confirmed(lab3, "destroy")
+            run_confirmed(lab3, "destroy")
             pair.until(lambda: pair.primaries == [])
             done = drive.must(lab3, "destroy", "--undo", "-y")
         assert "3 keys with a lease" in done.out + done.err
@@ -85,7 +85,7 @@ def test_a_recovery_from_a_member_that_missed_the_switchover(lab3, programs, syn
             for node in lab3.nodes[1:]:
                 execute(node, "systemctl stop etcd; rm -rf /var/lib/etcd/*")
             pair.until(lambda: pair.primaries == [])
-            confirmed(lab3, "recover")
+            run_confirmed(lab3, "recover")
         pair.until(lambda: ("Sync Standby" in pair.patronictl("list")) == synchronous)
 
 
@@ -95,7 +95,7 @@ def test_without_its_primary_patroni_stays_paused_and_the_printed_commands_help(
         pair.switch_over("pg2")
         pair.lag("pg2")
         with pair.keeping("pg2", running=False):
-            confirmed(lab3, "stop")
+            run_confirmed(lab3, "stop")
             pair.until(lambda: pair.primaries == [])
             pair.stop("pg2")
             done = drive.run(lab3, *RESTORE, "--confirm", lab3.name)
@@ -117,5 +117,7 @@ def test_an_old_request_for_a_failover_does_not_come_back(lab3, programs):
         revision = execute(lab3.nodes[0], history).split()[-1]
         pair.switch_over("pg1")
         with pair.keeping("pg1"):
-            done = confirmed(lab3, "restore", "--revision", revision, "--prefix", "/service/", "--overwrite")
+            done = run_confirmed(
+                lab3, "restore", "--revision", revision, "--prefix", "/service/", "--overwrite"
+            )
         drive.assert_line(done, "primary are left out", "/service/sql/failover")

@@ -1,4 +1,4 @@
-"""From Debian 12's etcd with a Patroni on the v2 API to etcd 3.6, by the printed steps."""
+"""The printed steps upgrade Debian 12's etcd to 3.6, under a Patroni that uses the v2 API."""
 
 from __future__ import annotations
 
@@ -51,9 +51,9 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         )
         pair.patronictl("resume")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
-        (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
+        (v2_keys_file,) = lab.state.glob("snapshots/*/*-v2-keys.json")
         assert {"config", "initialize"} <= {
-            each["key"].rpartition("/")[2] for each in json.loads(saved.read_text())
+            entry["key"].rpartition("/")[2] for entry in json.loads(v2_keys_file.read_text())
         }
         assert pair.config == config
         drive.assert_converged(lab)

@@ -45,7 +45,7 @@ def log_in(lab, user, password):
 def forged_token_gives_root(lab, key):
     """Whether a token that is signed with this key gives root's rights."""
 
-    def encoded(data):
+    def base64url(data):
         return base64.urlsafe_b64encode(data).rstrip(b"=")
 
     claims = {
@@ -53,10 +53,12 @@ def forged_token_gives_root(lab, key):
         "revision": clients.auth_state(lab.nodes[0])[1],
         "exp": int(time.time()) + 600,
     }
-    text = b".".join(encoded(json.dumps(each).encode()) for each in ({"alg": "ES256", "typ": "JWT"}, claims))
+    text = b".".join(
+        base64url(json.dumps(part).encode()) for part in ({"alg": "ES256", "typ": "JWT"}, claims)
+    )
     signed = serialization.load_pem_private_key(key.encode(), None).sign(text, ec.ECDSA(hashes.SHA256()))
     signature = b"".join(number.to_bytes(32) for number in utils.decode_dss_signature(signed))
-    return "users" in post(lab, "user/list", {}, (text + b"." + encoded(signature)).decode())
+    return "users" in post(lab, "user/list", {}, (text + b"." + base64url(signature)).decode())
 
 
 @pytest.mark.preinstalled
@@ -97,17 +99,17 @@ def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp
         drive.must(lab, "backup")
         password = clients.read(lab, node, "app", "password")
 
-        def old_password():
+        def put_with_old_password():
             return execute(node, 'etcdctl.sh --user "app:$1" put /app/a 1 2>&1 | tail -n 1', password).strip()
 
-        assert old_password() == "OK"
+        assert put_with_old_password() == "OK"
         adopting.edit(lab, tls={"clients": "both", "peers": "off"})
         drive.assert_line(
             confirmed(lab, "deploy"), "app is known by its certificate", "`password` are removed"
         )
-        assert "authentication failed" in old_password()
+        assert "authentication failed" in put_with_old_password()
         confirmed(lab, "restore", "--from", "latest")
-        assert "authentication failed" in old_password()
+        assert "authentication failed" in put_with_old_password()
         assert clients.ask(lab, node, "app", "put", "/app/a", "2") == "OK"
         drive.assert_converged(lab)
 

@@ -18,13 +18,13 @@ pytestmark = [pytest.mark.cluster, pytest.mark.alone]
 @pytest.fixture
 def lab(tmp_path, release):
     archive = release(NEWEST)
-    with kubelet.lab(tmp_path) as made:
-        drive.edit(made, version=NEWEST)
-        preinstalled.preinstall(made, NEWEST, archive)
-        yield made
+    with kubelet.lab(tmp_path) as kubelet_lab:
+        drive.edit(kubelet_lab, version=NEWEST)
+        preinstalled.preinstall(kubelet_lab, NEWEST, archive)
+        yield kubelet_lab
 
 
-def as_in_the_manual():
+def client_from_the_manual():
     example = re.search(r"```yaml\n(.*?)```", (drive.ROOT / "docs/clients.md").read_text(), re.S)[1]
     return yaml.safe_load(example)["clients"]["kube"] | {"hosts": ["n1"]}
 
@@ -43,7 +43,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
     clients.declare(lab, kube={"kind": "apiserver", "hosts": ["n1"]})
     drive.must(lab, "deploy", *confirm, program=compatibility.program(former))
     kubelet.start(node, files)
-    first = kubelet.api_server(node)
+    first_process = kubelet.api_server(node)
     drive.must(lab, "rotate-certs", "--force", *confirm, program=compatibility.program(former))
     assert not pod_has_the_files()
 
@@ -52,9 +52,9 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
         assert pod_has_the_files()
     drive.must(lab, "restart", *confirm)
     kubelet.await_write(node)
-    assert kubelet.api_server(node) == first
+    assert kubelet.api_server(node) == first_process
 
-    clients.declare(lab, kube=as_in_the_manual())
+    clients.declare(lab, kube=client_from_the_manual())
     drive.must(lab, "rotate-certs", "--ca", *confirm)
     kubelet.await_write(node)
     drive.edit(lab, ports="{client: 2479}")

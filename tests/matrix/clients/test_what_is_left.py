@@ -1,4 +1,4 @@
-"""A client keeps a host that leaves the cluster, and `status` says what a killed task has left of the clients' part."""
+"""A client keeps a host that leaves the cluster, and `status` says what a killed task has not yet done for the clients."""
 
 from __future__ import annotations
 
@@ -36,19 +36,19 @@ def test_status_says_that_an_old_password_still_works(lab_factory):
     (node,) = lab.nodes
     clients.declare(lab, True, web=WEB)
     drive.deploy(lab)
-    old = f"web:{clients.read(lab, node, 'web', 'password')}"
+    old_login = f"web:{clients.read(lab, node, 'web', 'password')}"
 
-    def with_old_password():
-        return execute(node, 'etcdctl.sh --user "$1" put /app/a 1 2>&1 | tail -n 1', old).strip()
+    def put_with_old_password():
+        return execute(node, 'etcdctl.sh --user "$1" put /app/a 1 2>&1 | tail -n 1', old_login).strip()
 
     killed = drive.run(
         lab, "all", "write /etc/etcd-clients/*", "after", "rotate-certs", "--passwords", "-y", program=CUT
     )
     assert killed.code == KILLED, killed
-    assert with_old_password() == "OK"
+    assert put_with_old_password() == "OK"
     assert advice_codes(lab) == ["password-change-unfinished"]
     assert follow(lab) == ["deploy"]
-    assert "authentication failed" in with_old_password()
+    assert "authentication failed" in put_with_old_password()
     assert clients.ask(lab, node, "web", "put", "/app/a", "2") == "OK"
 
 
