@@ -48,7 +48,11 @@ def assert_refused(lab, code, *words):
 def failing_in_health(lab):
     health = drive.run(lab, "health", "-o", "json")
     assert health.code == 1, health
-    return {each["node"]: each["error_code"] for each in health.json()["endpoints"] if not each["healthy"]}
+    return {
+        endpoint["node"]: endpoint["error_code"]
+        for endpoint in health.json()["endpoints"]
+        if not endpoint["healthy"]
+    }
 
 
 def restore_two_by_hand(lab):
@@ -104,7 +108,7 @@ def test_the_first_start_after_a_restore_by_hand_leaves_the_empty_member_out(lab
 
 
 def roll_back_two_disks(lab):
-    """Leave n3 stopped with 100 newer keys. Once `status` has seen that, clients write 110 others."""
+    """Leave n3 stopped with 100 keys that n1 and n2 have lost. Run `status`, and then write 110 other keys."""
     saved_cluster.restore(lab)
     n1, n2, n3 = lab.nodes
     drive.must(lab, "stop", "--confirm", lab.name)
@@ -122,7 +126,7 @@ def roll_back_two_disks(lab):
     put_keys(n1, "/later/", 110)
 
 
-def advised_ways(lab):
+def advised_commands(lab):
     print(drive.run(lab, "status").out)  # shown if the test then fails
     status = drive.document(lab, "status")
     assert (status["state"], status["advice_codes"][0]) == ("degraded", "newer-data")
@@ -135,7 +139,12 @@ def test_newer_data_comes_back_after_the_majority_has_written_past_it(lab3):
     roll_back_two_disks(lab3)
     for task in ("start", "deploy", "recover", "replace-node --name n3", "remove-node --name n3"):
         assert_refused(lab3, "newer-data", *task.split())
-    assert advised_ways(lab3) == ["backup", "recover --node n3", "backup --accept", "replace-node --name n3"]
+    assert advised_commands(lab3) == [
+        "backup",
+        "recover --node n3",
+        "backup --accept",
+        "replace-node --name n3",
+    ]
 
     backup = drive.run(lab3, "backup", "-o", "json").json()
     assert backup["problem_codes"] == ["newer-data"]
@@ -166,6 +175,6 @@ def test_newer_data_stays_known_after_systemd_has_started_its_member(lab3):
     roll_back_two_disks(lab3)
     execute(lab3.nodes[2], "systemctl start --no-block etcd")
     assert "n3" in failing_in_health(lab3)
-    assert advised_ways(lab3)[:3] == ["backup", "recover --node n3", "backup --accept"]
+    assert advised_commands(lab3)[:3] == ["backup", "recover --node n3", "backup --accept"]
     assert answered(lab3, "recover", "--node", "n3").code == 0
     assert count_keys(lab3, "/newer/") == [100] * 3

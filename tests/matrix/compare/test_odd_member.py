@@ -25,7 +25,7 @@ def lab(lab3):
     return lab3
 
 
-def failing(lab, code, *words):
+def failure_report(lab, code, *words):
     done = drive.run(lab, *words, "-o", "json")
     assert done.code == code, done
     assert GOOD[4:] not in done.out + done.err, "a value was shown"
@@ -33,7 +33,7 @@ def failing(lab, code, *words):
 
 
 def commands(hint):
-    return [shlex.split(each) for each in re.findall(r"`([^`]+)`", hint)]
+    return [shlex.split(command) for command in re.findall(r"`([^`]+)`", hint)]
 
 
 def obey(lab, *advised):
@@ -52,9 +52,9 @@ def test_backup_is_taken_from_the_majority_and_names_the_odd_member(lab):
     done = drive.run(lab, "backup", "--node", "n3", "-o", "json")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert_repaired(lab)
-    saved = done.json()
-    assert (done.code, saved["node"], saved["problem_codes"]) == (1, "n2", ["data-differs"])
-    assert saved["agreement"] == {
+    backup = done.json()
+    assert (done.code, backup["node"], backup["problem_codes"]) == (1, "n2", ["data-differs"])
+    assert backup["agreement"] == {
         "verdict": "confirmed",
         "members": ["n1", "n2"],
         "others": ["n3"],
@@ -77,9 +77,9 @@ def test_compare_finds_damage_after_a_compaction_and_its_advice_repairs_it(lab_f
     leader = drive.document(lab, "status")["leader"]
     damage(lab.node(leader))
     with drive.untouched(lab, but="/var/lib/etcd/member/"):
-        found = failing(lab, 1, "compare")
-    assert (found["odd"], [each["key"] for each in found["differences"]]) == ([leader], [KEY])
-    obey(lab, *commands(found["hint"]))
+        report = failure_report(lab, 1, "compare")
+    assert (report["odd"], [difference["key"] for difference in report["differences"]]) == ([leader], [KEY])
+    obey(lab, *commands(report["hint"]))
     assert_repaired(lab)
 
 
@@ -89,22 +89,22 @@ def test_sound_follower_that_cannot_start_is_not_replaced_from_the_odd_leader(la
     crashes = "journalctl -u etcd | grep -c 'data inconsistency' || true"
     until(lambda: int(execute(lab.node("n2"), crashes)), lambda: "n2 has started")
     for task in ("replace-node", "remove-node"):
-        refused = failing(lab, 4, task, "--name", "n2", "--confirm", lab.name)
+        refused = failure_report(lab, 4, task, "--name", "n2", "--confirm", lab.name)
         assert "one against one" in refused["error"]
-    assert failing(lab, 1, "backup")["agreement"]["verdict"] == "disputed"
+    assert failure_report(lab, 1, "backup")["agreement"]["verdict"] == "disputed"
     assert drive.run(lab, "backup.list", "--check").code == 1
-    found = failing(lab, 1, "compare")
-    assert (found["majority"], found["odd"]) == (["n2", "n3"], ["n1"])
-    obey(lab, *commands(found["hint"]))
+    report = failure_report(lab, 1, "compare")
+    assert (report["majority"], report["odd"]) == (["n2", "n3"], ["n1"])
+    obey(lab, *commands(report["hint"]))
     assert_repaired(lab)
 
 
 def test_one_against_one_shows_how_to_decide(lab):
     damage(lab.node("n1"))
     execute(lab.node("n2"), "systemctl stop etcd && rm -r /var/lib/etcd/member")
-    found = failing(lab, 1, "compare")
-    assert (found["groups"], found["odd"]) == ([["n1"], ["n3"]], [])
-    read_n1, read_n3, _, stop, _, from_n3 = commands(found["hint"])
+    report = failure_report(lab, 1, "compare")
+    assert (report["groups"], report["odd"]) == ([["n1"], ["n3"]], [])
+    read_n1, read_n3, _, stop, _, from_n3 = commands(report["hint"])
     assert [drive.must(lab, *read).out.split()[-1] for read in (read_n1, read_n3)] == [EVIL, GOOD]
     obey(lab, stop, from_n3)
     assert_repaired(lab)
@@ -113,9 +113,9 @@ def test_one_against_one_shows_how_to_decide(lab):
 def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
     damage(lab.node("n3"))
     execute(lab.node("n3"), "systemctl restart etcd || true")
-    found = failing(lab, 1, "compare")
-    assert found["odd"] == ["n3"]
-    obey(lab, *commands(found["hint"]))
+    report = failure_report(lab, 1, "compare")
+    assert report["odd"] == ["n3"]
+    obey(lab, *commands(report["hint"]))
     assert_repaired(lab)
 
 
@@ -124,14 +124,14 @@ def test_backup_without_a_quorum_passes_over_the_odd_member(lab):
     damage(lab.node("n1"))
     for node in reversed(lab.nodes):
         execute(node, "systemctl stop etcd")
-    saved = failing(lab, 1, "backup")
-    assert (saved["agreement"]["verdict"], saved["agreement"]["others"]) == ("unconfirmed", ["n1"])
-    drive.must(lab, "restore", "--from", saved["name"], "--confirm", lab.name)
+    backup = failure_report(lab, 1, "backup")
+    assert (backup["agreement"]["verdict"], backup["agreement"]["others"]) == ("unconfirmed", ["n1"])
+    drive.must(lab, "restore", "--from", backup["name"], "--confirm", lab.name)
     assert_repaired(lab)
 
 
 def test_undo_does_not_spread_the_odd_members_old_data(lab):
-    """Of equal logs, that of n3 would be chosen."""
+    """The logs are equal, so without the comparison the data of n3 would be chosen."""
     drive.must(lab, "backup")
     damage(lab.node("n3"))
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
@@ -148,7 +148,7 @@ def test_recover_does_not_choose_between_survivors_that_differ(lab_factory):
     for node in lab.nodes[2:]:
         execute(node, "systemctl stop etcd && rm -r /var/lib/etcd/member")
     drive.must(lab, "stop", "--confirm", lab.name)
-    assert "one against one" in failing(lab, 4, "recover", "--confirm", lab.name)["error"]
+    assert "one against one" in failure_report(lab, 4, "recover", "--confirm", lab.name)["error"]
     drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name)
     assert_repaired(lab)
 
@@ -167,7 +167,7 @@ def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
         "replace-node --name n2 --with n4 -y",
         "remove-node --name n3 -y",
     ):
-        assert "the data of n1 differs" in failing(lab, 4, *words.split())["error"]
+        assert "the data of n1 differs" in failure_report(lab, 4, *words.split())["error"]
     drive.must(lab, "replace-node", "--name", "n1", "--with", "n4", "--confirm", lab.name)
     assert values(lab.nodes[1:]) == {GOOD}
 
@@ -176,5 +176,5 @@ def test_keys_are_not_restored_from_the_odd_leaders_history(lab):
     damage(lab.node("n1"))
     revision = execute(lab.node("n2"), 'etcdctl.sh get "$1" -w fields | grep ModRevision', KEY).split()[-1]
     execute(lab.node("n2"), 'etcdctl.sh del "$1"', KEY)
-    refused = failing(lab, 4, "restore", "--revision", revision, "--key", KEY, "-y")
+    refused = failure_report(lab, 4, "restore", "--revision", revision, "--key", KEY, "-y")
     assert (refused["error_code"], values(lab.nodes)) == ("data-differs", {""})

@@ -17,7 +17,7 @@ STALL = "while :; do pkill -STOP -x etcd; sleep 0.2; pkill -CONT -x etcd; sleep 
 
 
 @contextmanager
-def looping(node, script):
+def background_loop(node, script):
     execute(node, 'systemd-run -q --unit=loop -p RuntimeMaxSec=1200 sh -c "$1"', script)
     try:
         yield
@@ -29,7 +29,7 @@ def test_health_passes_every_time_under_writes_and_with_a_slow_member(lab3):
     saved_cluster.restore(lab3)
     n1, _, n3 = lab3.nodes
     drive.must(lab3, "move-leader", "--to", "n1", "-y")
-    with looping(n1, WRITE), looping(n3, STALL):
+    with background_loop(n1, WRITE), background_loop(n3, STALL):
         runs = [drive.run(lab3, "health") for _ in range(RUNS)]
     assert [run for run in runs if run.code] == []
     fields = execute(n1, "etcdctl.sh get busy -w fields").splitlines()

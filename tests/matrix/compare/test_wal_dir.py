@@ -58,7 +58,7 @@ def peer_url(node):
     return f"https://{node.address}:2380"
 
 
-def members(nodes):
+def initial_cluster(nodes):
     return ",".join(f"{node.name}={peer_url(node)}" for node in nodes)
 
 
@@ -78,15 +78,15 @@ def restore_by_hand(nodes, installer, commands):
             "FILE": SNAPSHOT,
             "NAME": node.name,
             "PEER_URL": peer_url(node),
-            "MEMBERS": members(nodes),
+            "MEMBERS": initial_cluster(nodes),
             "TOKEN": "restored",
         }
-        script = re.sub("[A-Z_]{4,}", lambda found, values=values: values[found[0]], commands)
+        script = re.sub("[A-Z_]{4,}", lambda match, values=values: values[match[0]], commands)
         execute(node, 'sudo -u "$1" sh -c "PATH=$2:$PATH; $3"', installer.user, installer.bin, script)
     systemctl(nodes, "start", installer)
 
 
-def manuals_restore(installer):
+def restore_from_the_manual(installer):
     (commands,) = re.findall(r"```sh\n(cd DATA_DIR.*?)```", MANUAL.read_text(), re.S)
     if installer is ON_3_4:
         return commands.replace("etcdutl", "etcdctl").replace(
@@ -101,13 +101,13 @@ def join_after_a_restore_that_keeps_the_log(lab):
     hand_out_snapshot(lab, ON_3_4)
     systemctl(lab.nodes, "stop", ON_3_4)
     for node in lab.nodes:
-        edit = 's/state="new"/state="existing"/' if node is new else f"s|,{members([new])}||"
+        edit = 's/state="new"/state="existing"/' if node is new else f"s|,{initial_cluster([new])}||"
         execute(
             node, 'sed -i "$1" "$2" && systemctl daemon-reload', edit, f"{installers.UNITS}/{ON_3_4.unit}"
         )
         execute(node, 'rm -r "$1/member" "$2"', ON_3_4.data, WAL)
     systemctl(old, "start", ON_3_4)
-    without_log, _, _ = manuals_restore(ON_3_4).partition("mkdir")
+    without_log, _, _ = restore_from_the_manual(ON_3_4).partition("mkdir")
     restore_by_hand(old, ON_3_4, f"{without_log} rm -r member && mv new/member . && rmdir new")
     etcdctl = (f"{ON_3_4.bin}/etcdctl", *installers.etcdctl_flags(old[0], ON_3_4))
     add = ("member", "add", new.name, "--peer-urls", peer_url(new))
@@ -115,8 +115,8 @@ def join_after_a_restore_that_keeps_the_log(lab):
     systemctl([new], "start", ON_3_4)
 
 
-def type_repair(lab, name):
-    """Type each command of the refusal where it says, and return them all."""
+def type_printed_repair(lab, name):
+    """Run each command of the refusal on the host that it names, and return the commands."""
     refusal = attached.run(lab, f"replace-node --name {name} -y", 4).err
     printed = re.findall(r"^ +on (this computer|\w+): `(.*)`$", refusal, re.M)
     for host, command in printed:
@@ -143,15 +143,15 @@ def test_a_member_that_joins_empty_is_found_and_gets_all_keys(lab_factory, tmp_p
         advice = status["advice"][status["advice_codes"].index("data-differs")]
         assert "revision" in advice
         assert "`compare`" in advice
-        saved = attached.run(lab, "backup -o json", 1).json()
-        assert saved["problem_codes"] == ["data-differs"]
-        assert saved["agreement"]["members"] == ["n1", "n2", "n3"]
-        assert saved["content"]["keys"] == 201  # with the installer's own key
-        assert saved["stored"]
+        backup = attached.run(lab, "backup -o json", 1).json()
+        assert backup["problem_codes"] == ["data-differs"]
+        assert backup["agreement"]["members"] == ["n1", "n2", "n3"]
+        assert backup["content"]["keys"] == 201  # with the installer's own key
+        assert backup["stored"]
         compared = attached.run(lab, "compare", 1)
         assert "`replace-node --name n4`" in compared.out + compared.err
 
-        type_repair(lab, "n4")
+        type_printed_repair(lab, "n4")
 
         assert key_counts(lab, ON_3_4) == [200] * 4
         attached.run(lab, "health")
@@ -169,12 +169,12 @@ def test_a_leader_with_wrong_values_and_a_member_without_directories_are_repaire
         systemctl([node], "start", ON_3_6)
         attached.run(lab3, "move-leader --to n3 -y")
         attached.run(lab3, "compare", 1)
-        assert type_repair(lab3, "n3")[0] == "move-leader --to n1"
+        assert type_printed_repair(lab3, "n3")[0] == "move-leader --to n1"
         assert "EVIL" not in installers.etcdctl(node, ON_3_6, "get", "/app/", "--prefix")
 
         systemctl([node], "stop", ON_3_6)
         execute(node, 'rm -r "$@"', ON_3_6.data, WAL)
-        type_repair(lab3, "n3")
+        type_printed_repair(lab3, "n3")
         assert key_counts(lab3, ON_3_6) == [200] * 3
 
 
@@ -186,5 +186,5 @@ def test_the_manuals_restore_brings_keys_back_also_to_an_emptied_host(lab3, tmp_
         installers.etcdctl(lab3.nodes[0], installer, "del", "/app/", "--prefix")
         systemctl(lab3.nodes[2:], "stop", installer)
         execute(lab3.nodes[2], 'rm -r "$1/member" "$2"', installer.data, WAL)
-        restore_by_hand(lab3.nodes, installer, manuals_restore(installer))
+        restore_by_hand(lab3.nodes, installer, restore_from_the_manual(installer))
         assert key_counts(lab3, installer) == [200] * 3
