@@ -24,7 +24,7 @@ SUDOERS = "Defaults secure_path=/sbin:/bin:/usr/sbin:/usr/bin\nDefaults log_inpu
 """RHEL's `secure_path`, and the input logging that auditors ask for."""
 PACKAGE = "/root/etcd-server.deb"
 INSTALL = f"dpkg -i --force-depends {PACKAGE} >/dev/null 2>&1 && systemctl is-enabled -q etcd"
-KEYS = "find /var/log/sudo-io -type f -exec zgrep -l 'PRIVATE KEY' {} + || :"
+FIND_LOGGED_KEYS = "find /var/log/sudo-io -type f -exec zgrep -l 'PRIVATE KEY' {} + || :"
 
 
 @pytest.fixture(scope="module")
@@ -55,22 +55,22 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     )
     execute(third, "apt-get purge -y etcd-server")
 
-    said = _findings(lab3)
-    assert said["package"].keys() == {"n1"}
-    assert said["sudo log"].keys() == {"n1", "n2", "n3"}
+    findings = _findings(lab3)
+    assert findings["package"].keys() == {"n1"}
+    assert findings["sudo log"].keys() == {"n1", "n2", "n3"}
     with drive.untouched(lab3):
         drive.fails(lab3, 4, "private keys", "NOLOG_INPUT")
     for node in lab3.nodes:
-        _obey(node, said["sudo log"][node.name])
+        _obey(node, findings["sudo log"][node.name])
     drive.deploy(lab3)
-    assert each(lab3.nodes, lambda node: execute(node, KEYS)) == [""] * 3
+    assert each(lab3.nodes, lambda node: execute(node, FIND_LOGGED_KEYS)) == [""] * 3
 
     wrapper = re.search(r"`(sudo \S+etcdctl\.sh member list)`", Path("docs/files.md").read_text("utf-8"))
     assert wrapper
     assert _as_ops(first, wrapper[1]).count("started") == 3
 
     execute(second, INSTALL)
-    running = drive.pids(lab3)
+    pids = drive.pids(lab3)
     (note,) = (note for note in drive.document(lab3, "plan")["notes"] if "etcd-server" in note)
     assert note.startswith("n1, n2: ")
     for node in (first, second):
@@ -79,7 +79,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
             node,
             "! dpkg -l etcd-server 2>/dev/null | grep -E '^[a-z]{2} ' && id etcd && systemctl is-enabled etcd",
         )
-    assert drive.pids(lab3) == running
+    assert drive.pids(lab3) == pids
     assert "package" not in _findings(lab3)
 
     execute(
@@ -97,11 +97,11 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
 
 def _findings(lab: Lab) -> dict[str, dict[str, str]]:
     """Return what `check` warns of: messages by check and node."""
-    found: dict[str, dict[str, str]] = {}
-    for one in drive.run(lab, "check", "-o", "json").json()["result"]:
-        if one["result"] != "pass":
-            found.setdefault(one["check"], {})[one["node"]] = one["message"]
-    return found
+    findings: dict[str, dict[str, str]] = {}
+    for row in drive.run(lab, "check", "-o", "json").json()["result"]:
+        if row["result"] != "pass":
+            findings.setdefault(row["check"], {})[row["node"]] = row["message"]
+    return findings
 
 
 def _obey(node: LabNode, advice: str) -> None:

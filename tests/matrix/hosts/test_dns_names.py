@@ -20,7 +20,7 @@ LISTENING = "ss -Hltn 'sport = :2380'"
 
 
 @pytest.fixture
-def named(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
+def named_lab(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
     """The lab under DNS names. This computer knows them from its OpenSSH configuration, the nodes from /etc/hosts."""
     blocks = (f"Host {NAMES[node.name]}\n  HostName {node.address}\n" for node in lab3.nodes)
     (tmp_path / "config").write_text("".join(blocks))
@@ -31,84 +31,87 @@ def named(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterato
     for node in lab3.nodes:
         execute(node, "cp /etc/hosts /run/hosts.before; cp /etc/resolv.conf /run/resolv.before")
         execute(node, "echo nameserver 127.0.0.1 >/etc/resolv.conf")  # no query leaves the node
-        _resolve(lab3, node, {})
+        _set_resolver(lab3, node, {})
     yield lab3
     for node in lab3.nodes:
         execute(node, "cat /run/hosts.before >/etc/hosts; cat /run/resolv.before >/etc/resolv.conf")
 
 
-def _resolve(lab: Lab, host: LabNode, otherwise: Mapping[str, list[str]]) -> None:
+def _set_resolver(lab: Lab, host: LabNode, overrides: Mapping[str, list[str]]) -> None:
     """Make a host resolve each node's name to the node's address, or to the addresses given."""
-    found = {node.name: [node.address] for node in lab.nodes} | dict(otherwise)
-    lines = "".join(f"{address} {NAMES[name]}\n" for name, each in found.items() for address in each)
+    resolved = {node.name: [node.address] for node in lab.nodes} | dict(overrides)
+    lines = "".join(
+        f"{address} {NAMES[name]}\n" for name, addresses in resolved.items() for address in addresses
+    )
     execute(host, '(cat /run/hosts.before; echo "$1") >/etc/hosts', lines)
 
 
-def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named: Lab) -> None:
+def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named_lab: Lab) -> None:
     """n1 has Debian's 127.0.1.1 line, and n3 has it beside its real address."""
-    n1, n2, n3 = named.nodes
-    _resolve(named, n1, {"n1": ["127.0.1.1"]})
-    _resolve(named, n3, {"n3": [n3.address, "127.0.1.1"]})
+    n1, n2, n3 = named_lab.nodes
+    _set_resolver(named_lab, n1, {"n1": ["127.0.1.1"]})
+    _set_resolver(named_lab, n3, {"n3": [n3.address, "127.0.1.1"]})
     drive.edit(
-        named, settings="{quota-backend-bytes: 8GiB, heartbeat-interval: 250ms, election-timeout: 2.5s}"
+        named_lab, settings="{quota-backend-bytes: 8GiB, heartbeat-interval: 250ms, election-timeout: 2.5s}"
     )
-    drive.deploy(named)
-    drive.must(named, "status")
-    listed = drive.must(named, "etcdctl", "-c", "member list").out
-    for node in named.nodes:
-        assert f"https://{NAMES[node.name]}:2380" in listed
+    drive.deploy(named_lab)
+    drive.must(named_lab, "status")
+    member_list = drive.must(named_lab, "etcdctl", "-c", "member list").out
+    for node in named_lab.nodes:
+        assert f"https://{NAMES[node.name]}:2380" in member_list
         assert f"{node.address}:2380" in execute(node, LISTENING)
-        certified = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/server.crt"', drive.PKI)
-        assert f"DNS:{NAMES[node.name].lower()}" in certified
-    drive.assert_converged(named)
+        alt_names = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/server.crt"', drive.PKI)
+        assert f"DNS:{NAMES[node.name].lower()}" in alt_names
+    drive.assert_converged(named_lab)
     drive.edit(
-        named, settings="{quota-backend-bytes: 8589934592, heartbeat-interval: 250, election-timeout: 2500}"
+        named_lab,
+        settings="{quota-backend-bytes: 8589934592, heartbeat-interval: 250, election-timeout: 2500}",
     )
-    drive.assert_converged(named)
+    drive.assert_converged(named_lab)
 
-    _resolve(named, n2, {"n2": []})
+    _set_resolver(named_lab, n2, {"n2": []})
     drive.assert_line(
-        drive.must(named, "status"), f"n2: {NAMES['n2']} does not resolve", f"using {n2.address}"
+        drive.must(named_lab, "status"), f"n2: {NAMES['n2']} does not resolve", f"using {n2.address}"
     )
-    _resolve(named, n2, {})
+    _set_resolver(named_lab, n2, {})
 
     execute(n3, "systemctl stop etcd ssh.socket ssh; true")
     try:
         for task in ("status", "check", "certs.list"):
-            done = drive.run(named, task)
+            done = drive.run(named_lab, task)
             assert "n3" in done.out + done.err, str(done)
             assert "Traceback" not in done.err, str(done)
-        drive.must(named, "remove-node", "--name", "n3", "-y", "--confirm", named.name)
+        drive.must(named_lab, "remove-node", "--name", "n3", "-y", "--confirm", named_lab.name)
     finally:
         execute(n3, "systemctl start ssh")
-    assert re.findall(r"name: (\w+)", named.inventory.read_text()) == ["n1", "n2"]
-    drive.assert_converged(named)
+    assert re.findall(r"name: (\w+)", named_lab.inventory.read_text()) == ["n1", "n2"]
+    drive.assert_converged(named_lab)
 
 
-def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(named: Lab) -> None:
-    n1, n2, _ = named.nodes
-    _resolve(named, n1, {"n1": []})
-    _resolve(named, n2, {"n2": ["192.0.2.9"]})
-    with drive.untouched(named):
-        done = drive.fails(named, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
+def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(named_lab: Lab) -> None:
+    n1, n2, _ = named_lab.nodes
+    _set_resolver(named_lab, n1, {"n1": []})
+    _set_resolver(named_lab, n2, {"n2": ["192.0.2.9"]})
+    with drive.untouched(named_lab):
+        done = drive.fails(named_lab, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
     drive.assert_line(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")
 
 
-def test_names_that_no_longer_resolve_are_blamed_and_no_firewall(named: Lab) -> None:
-    def blames(what: str, *task: str) -> None:
-        done = drive.run(named, *task)
-        assert what in done.out + done.err, str(done)
+def test_names_that_no_longer_resolve_are_blamed_and_no_firewall(named_lab: Lab) -> None:
+    def assert_blames(cause: str, *task: str) -> None:
+        done = drive.run(named_lab, *task)
+        assert cause in done.out + done.err, str(done)
         assert not re.search("a firewall|open that port", done.out + done.err), str(done)
 
-    drive.deploy(named)
-    _resolve(named, named.node("n1"), {"n3": ["127.0.1.1"]})
-    blames(f"{NAMES['n3']} resolves to", "status")
-    for node in named.nodes:
-        _resolve(named, node, {name: [] for name in NAMES})
+    drive.deploy(named_lab)
+    _set_resolver(named_lab, named_lab.node("n1"), {"n3": ["127.0.1.1"]})
+    assert_blames(f"{NAMES['n3']} resolves to", "status")
+    for node in named_lab.nodes:
+        _set_resolver(named_lab, node, {name: [] for name in NAMES})
     for task in (["status"], ["check"], ["restart", "-y"]):
-        blames("cannot resolve", *task)
-    execute(named.node("n2"), "systemctl restart --no-block etcd")
-    blames("cannot resolve", "status")
-    for node in named.nodes:  # the name server now times out instead of refusing
+        assert_blames("cannot resolve", *task)
+    execute(named_lab.node("n2"), "systemctl restart --no-block etcd")
+    assert_blames("cannot resolve", "status")
+    for node in named_lab.nodes:  # the name server now times out instead of refusing
         execute(node, "iptables -A INPUT -p udp --dport 53 -j DROP")
-    blames("cannot resolve", "status")
+    assert_blames("cannot resolve", "status")

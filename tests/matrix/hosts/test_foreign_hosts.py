@@ -15,7 +15,7 @@ from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-LOOKING = ("check", "status", "health", "plan", "certs", "members", "logs", "backup", "versions", "alarms")
+READ_ONLY = ("check", "status", "health", "plan", "certs", "members", "logs", "backup", "versions", "alarms")
 CHANGING = (
     ("deploy", "-y"),
     ("start", "-y"),
@@ -25,7 +25,7 @@ CHANGING = (
     ("add-node", "--name", "n3", "-y"),
     ("replace-node", "--name", "n3", "-y"),
 )
-NAMING = ("stop", "destroy", "recover")
+NEED_CONFIRM = ("stop", "destroy", "recover")
 """The tasks that need `--confirm`."""
 HARMFUL = ("quorum", "systemctl", "disable", "move", "empty", "restart", "`deploy`", "`start`")
 """Words that would show advice to stop or replace a serving etcd."""
@@ -50,7 +50,7 @@ REINSTALL = """systemctl disable --now etcd
 rm -r /etc/etcd /opt/etcd /etc/systemd/system/etcd.service /usr/local/bin/etcd*
 userdel etcd; groupdel etcd; systemctl daemon-reload
 """
-"""Creates what remains of a member on a separate disk after its host is reinstalled."""
+"""Imitates a reinstalled host: only the member's data remains, as on a separate disk."""
 
 
 def install(lab: Lab, data: str) -> None:
@@ -73,18 +73,18 @@ def install(lab: Lab, data: str) -> None:
     each(lab.nodes, lambda node: execute(node, "systemctl daemon-reload; systemctl start etcd"))
 
 
-def get(lab: Lab) -> list[str]:
+def precious_values(lab: Lab) -> list[str]:
     """Read on every node what was written to the other cluster."""
-    ask = 'ETCDCTL_API=3 "/opt/etcd/v$1/etcdctl" get precious --print-value-only'
-    return [execute(node, ask, NEWEST).strip() for node in lab.nodes]
+    script = 'ETCDCTL_API=3 "/opt/etcd/v$1/etcdctl" get precious --print-value-only'
+    return [execute(node, script, NEWEST).strip() for node in lab.nodes]
 
 
-def recognised(lab: Lab, *task: str, says: str) -> None:
+def assert_refused(lab: Lab, *task: str, message: str) -> None:
     """Assert that a task is refused with each host's owner, and gives no harmful advice."""
     done = drive.run(lab, *task)
     assert done.code == 4, done
     for node in lab.nodes:
-        drive.assert_line(done, f"{node.name}:", says)
+        drive.assert_line(done, f"{node.name}:", message)
     assert not [word for word in HARMFUL if word in f"{done.out}{done.err}"], done
     assert ("--replace" in done.err) == (task[0] == "deploy"), done
 
@@ -92,22 +92,24 @@ def recognised(lab: Lab, *task: str, says: str) -> None:
 def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) -> None:
     install(lab3, "/var/lib/etcd/default")
     execute(lab3.nodes[0], 'ETCDCTL_API=3 "/opt/etcd/v$1/etcdctl" put precious kept', NEWEST)
-    runs = f"etcd {NEWEST} from another installation is running here and has data: etcd.service runs /usr/bin/etcd"
+    running = f"etcd {NEWEST} from another installation is running here and has data: etcd.service runs /usr/bin/etcd"
     with drive.untouched(lab3, but="/var/lib/etcd/"):
-        for task in LOOKING:
-            recognised(lab3, task, says=runs)
-        for words in (*CHANGING, *((task, "--confirm", lab3.name) for task in NAMING)):
-            recognised(lab3, *words, says=runs)
+        for task in READ_ONLY:
+            assert_refused(lab3, task, message=running)
+        for words in (*CHANGING, *((task, "--confirm", lab3.name) for task in NEED_CONFIRM)):
+            assert_refused(lab3, *words, message=running)
         replacing = drive.run(lab3, "deploy", "--replace", "--confirm", lab3.name)
         assert (replacing.code, "the key precious was written" in replacing.err) == (4, True), replacing
-    assert get(lab3) == ["kept"] * 3
+    assert precious_values(lab3) == ["kept"] * 3
     assert not (lab3.state / "certs").exists()
 
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
     for task in (("status",), ("deploy", "-y")):
-        recognised(lab3, *task, says="from another installation is stopped here and has data: etcd.service")
+        assert_refused(
+            lab3, *task, message="from another installation is stopped here and has data: etcd.service"
+        )
 
-    def contain(node: LabNode) -> None:
+    def move_into_container(node: LabNode) -> None:
         write(node, "/etc/systemd/system/kv.service", POD.encode())
         execute(
             node,
@@ -115,14 +117,14 @@ def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) ->
         )
         execute(node, "systemctl daemon-reload; systemctl start kv")
 
-    each(lab3.nodes, contain)
+    each(lab3.nodes, move_into_container)
     for task in (("status",), ("deploy", "-y")):
-        recognised(
+        assert_refused(
             lab3,
             *task,
-            says="an etcd from another installation is running here and has data: kv.service, in a container",
+            message="an etcd from another installation is running here and has data: kv.service, in a container",
         )
-    assert get(lab3) == ["kept"] * 3
+    assert precious_values(lab3) == ["kept"] * 3
     each(lab3.nodes, lambda node: execute(node, "systemctl stop kv; rm -r /srv/pod"))
 
 
@@ -130,7 +132,7 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
     saved_cluster.restore(lab3)
     copy = tmp_path / "inventory.yaml"
     copy.write_text(lab3.inventory.read_text().replace(f"cluster: {lab3.name}", "cluster: other"))
-    for task in (*LOOKING, "deploy", "start"):
+    for task in (*READ_ONLY, "deploy", "start"):
         words = (task, "-y") if task in ("deploy", "start") else (task,)
         done = drive.run(lab3, *words, inventory=copy)
         assert done.code == 4, done
@@ -175,23 +177,23 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
 
 
 def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
-    theirs = "/etc/etcd /etc/etcd/ssl /etc/etcd/ssl/key /etc/etcd/pki /etc/etcd/pki/ca.pem"
+    foreign_paths = "/etc/etcd /etc/etcd/ssl /etc/etcd/ssl/key /etc/etcd/pki /etc/etcd/pki/ca.pem"
     make = "mkdir -p /etc/etcd/ssl /etc/etcd/pki; echo x | tee /etc/etcd/ssl/key >/etc/etcd/pki/ca.pem"
 
-    def look() -> list[str]:
-        return each(lab3.nodes, lambda node: execute(node, f"stat -c '%n %a %U:%G' {theirs}"))
+    def owners_and_modes() -> list[str]:
+        return each(lab3.nodes, lambda node: execute(node, f"stat -c '%n %a %U:%G' {foreign_paths}"))
 
     each(lab3.nodes, lambda node: execute(node, make))
-    before = look()
+    before = owners_and_modes()
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
-    assert look() == before
+    assert owners_and_modes() == before
     drive.must(lab3, "backup")
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    assert (look(), drive.get(lab3.nodes[1], "precious")) == (before, "kept")
+    assert (owners_and_modes(), drive.get(lab3.nodes[1], "precious")) == (before, "kept")
     drive.assert_converged(lab3)
     drive.must(lab3, "destroy", "--confirm", lab3.name)
-    assert look() == before
+    assert owners_and_modes() == before
     each(lab3.nodes, lambda node: execute(node, "rm -r /etc/etcd"))
 
 
@@ -202,10 +204,10 @@ def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Fac
     drive.must(lab, "backup")
     make = 'cd /var/lib/etcd; for name do mkdir -p "$name/member"; echo x >"$name/member/mine"; done'
     execute(node, make, "restored", "restored.new")
-    look = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"
-    before = execute(node, look)
+    list_files = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"
+    before = execute(node, list_files)
     restore = "restore --from latest"
     destroy = "destroy --delete-data"
     for words in (restore, "restore --undo", destroy, restore, "destroy", "deploy -y"):
         drive.must(lab, *words.split(), "--confirm", lab.name)
-        assert execute(node, look) == before, words
+        assert execute(node, list_files) == before, words

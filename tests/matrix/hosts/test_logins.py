@@ -41,13 +41,13 @@ def test_deploy_works_with_unusual_shells_umask_locale_and_proxies(lab_factory: 
     variants.login_shell(dash, "/bin/dash")
     execute(chatty, 'printf "%s" "$1" | tee -a /home/ops/.bashrc /etc/profile >/etc/bash.bashrc', NOISE)
     with _proxies_of_systemd(lab):
-        each(lab.nodes, _odd)
+        each(lab.nodes, _make_unusual)
         drive.deploy(lab)
         drive.assert_converged(lab)
         assert drive.must(lab, "health").out.count("is healthy") == 3
         for node in lab.nodes:
-            seen = execute(node, 'stat -c "%n %a %U:%G" "$@"', *MODES)
-            assert dict(line.split(" ", 1) for line in seen.splitlines()) == MODES
+            modes = execute(node, 'stat -c "%n %a %U:%G" "$@"', *MODES)
+            assert dict(line.split(" ", 1) for line in modes.splitlines()) == MODES
             assert execute(node, "find /opt/etcd ! -perm -444 ! -type l") == ""
             environ = execute(node, "tr '\\0' '\\n' <\"/proc/$(systemctl show -P MainPID etcd)/environ\"")
             assert "ETCDCTL_REMOTE_DIGEST=" in environ
@@ -55,7 +55,7 @@ def test_deploy_works_with_unusual_shells_umask_locale_and_proxies(lab_factory: 
         assert drive.leftovers(lab) == []
 
 
-def _odd(node: LabNode) -> None:
+def _make_unusual(node: LabNode) -> None:
     variants.umask_077(node)
     variants.foreign_locale(node)
     variants.proxies(node)
@@ -66,8 +66,8 @@ def _odd(node: LabNode) -> None:
 @contextmanager
 def _proxies_of_systemd(lab: Lab) -> Iterator[None]:
     """Give proxies to every service, as `DefaultEnvironment=` does; nothing listens there."""
-    given = [f"{name}=http://127.0.0.1:9" for name in PROXIES]
-    each(lab.nodes, lambda node: execute(node, 'systemctl set-environment "$@"', *given))
+    variables = [f"{name}=http://127.0.0.1:9" for name in PROXIES]
+    each(lab.nodes, lambda node: execute(node, 'systemctl set-environment "$@"', *variables))
     try:
         yield
     finally:

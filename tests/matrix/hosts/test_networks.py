@@ -17,7 +17,7 @@ from tests.lab.fixture_types import LabFactory
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-NOT_THE_JUMP = 'iptables -w -A INPUT -p tcp --dport 22 ! -s "$1" -j REJECT'
+ALLOW_ONLY_JUMP = 'iptables -w -A INPUT -p tcp --dport 22 ! -s "$1" -j REJECT'
 NEW_KEYS = """mkdir /root/kept && cp -p /etc/ssh/ssh_host_*_key* /root/kept && rm /etc/ssh/ssh_host_*_key*
 ssh-keygen -q -A && systemctl restart ssh"""
 OLD_KEYS = "mv -f /root/kept/* /etc/ssh/ && rmdir /root/kept && systemctl restart ssh"
@@ -32,7 +32,7 @@ def test_deploy_works_with_ipv6_only(lab_factory: LabFactory) -> None:
         if node.address6 is None:
             pytest.skip("this machine's kernel has no IPv6, so the lab's network has none")
         drive.edit_node(lab, node.name, f'"{node.address6}"')
-    _deployed(lab)
+    _deploy_and_verify(lab)
     health = drive.must(lab, "health").out
     for node in lab.nodes:
         assert f"https://[{node.address6}]:2379 is healthy" in health
@@ -40,8 +40,8 @@ def test_deploy_works_with_ipv6_only(lab_factory: LabFactory) -> None:
         assert f"[{node.address6}]:2380" in listening
         assert node.address not in listening
         assert node.address not in execute(node, "cat /etc/systemd/system/etcd.service /etc/etcd/etcdctl.env")
-    listed = drive.must(lab, "etcdctl", "-c", "member list").out
-    assert all(f"https://[{node.address6}]:2380" in listed for node in lab.nodes)
+    member_list = drive.must(lab, "etcdctl", "-c", "member list").out
+    assert all(f"https://[{node.address6}]:2380" in member_list for node in lab.nodes)
 
 
 def test_certificates_rotate_with_a_second_peer_listener_on_another_port(lab3: Lab) -> None:
@@ -58,45 +58,51 @@ def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:")
     with _overlay(lab3):
-        _deployed(lab3)
+        _deploy_and_verify(lab3)
         health = drive.must(lab3, "health").out
         for number, node in enumerate(lab3.nodes, 11):
             assert f"https://192.0.2.{number}:2379 is healthy" in health
             assert node.address not in execute(node, "ss -Hltn 'sport = :2379 or sport = :2380'")
-            named = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/peer.crt"', drive.PKI)
-            assert f"IP Address:192.0.2.{number}" in named
-            assert node.address not in named
+            alt_names = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/peer.crt"', drive.PKI)
+            assert f"IP Address:192.0.2.{number}" in alt_names
+            assert node.address not in alt_names
 
 
 @contextmanager
 def _overlay(lab: Lab) -> Iterator[None]:
     """Give each node an address on an interface wg0, which the others reach through its first interface."""
-    own = {node: f"192.0.2.{number}" for number, node in enumerate(lab.nodes, 11)}
+    addresses = {node: f"192.0.2.{number}" for number, node in enumerate(lab.nodes, 11)}
     try:
-        for node, address in own.items():
+        for node, address in addresses.items():
             execute(node, 'ip link add wg0 type veth peer name wg0p && ip addr add "$1/32" dev wg0', address)
             execute(node, "ip link set wg0p up && ip link set wg0 up")
-            for other, there in own.items():
+            for other, other_address in addresses.items():
                 if other != node:
-                    execute(node, 'ip route add "$1" via "$2" src "$3"', there, other.address, address)
+                    execute(
+                        node, 'ip route add "$1" via "$2" src "$3"', other_address, other.address, address
+                    )
         yield
     finally:
         for node in lab.nodes:
-            execute(node, 'for there; do ip route del "$there" 2>/dev/null; done; true', *own.values())
+            execute(node, 'for there; do ip route del "$there" 2>/dev/null; done; true', *addresses.values())
             execute(node, "ip link del wg0 2>/dev/null; true")
 
 
 def test_deploy_works_behind_nat(lab3: Lab) -> None:
-    own = {node: f"198.51.100.{number}" for number, node in enumerate(lab3.nodes, 11)}
-    for node, public in own.items():
+    public_addresses = {node: f"198.51.100.{number}" for number, node in enumerate(lab3.nodes, 11)}
+    for node, public in public_addresses.items():
         drive.edit_node(lab3, node.name, f"{{address: {node.address}, advertise: {public}}}")
-    with _nat(own):
-        _deployed(lab3)
+    with _nat(public_addresses):
+        _deploy_and_verify(lab3)
         first, second, _ = lab3.nodes
-        listed = drive.must(lab3, "etcdctl", "-c", "member list").out
-        assert all(f"https://{public}:{port}" in listed for public in own.values() for port in (2379, 2380))
+        member_list = drive.must(lab3, "etcdctl", "-c", "member list").out
+        assert all(
+            f"https://{public}:{port}" in member_list
+            for public in public_addresses.values()
+            for port in (2379, 2380)
+        )
         script = 'etcdctl.sh --endpoints="https://$1:2379" get --print-value-only deployed'
-        assert execute(first, script, own[second]).strip() == "in the end"
+        assert execute(first, script, public_addresses[second]).strip() == "in the end"
 
 
 def test_deploy_works_when_members_advertise_their_node_names(lab3: Lab) -> None:
@@ -105,29 +111,33 @@ def test_deploy_works_when_members_advertise_their_node_names(lab3: Lab) -> None
     for node in lab3.nodes:
         execute(node, f"cp /etc/hosts /run/hosts.before; {names}", node.name, hosts)
         drive.edit_node(lab3, node.name, f"{{address: {node.address}, advertise: {node.name}}}")
-    _deployed(lab3)
+    _deploy_and_verify(lab3)
     drive.must(lab3, "rotate-certs", "-y")
     drive.assert_converged(lab3)
     each(lab3.nodes, lambda node: execute(node, "cat /run/hosts.before >/etc/hosts"))
 
 
 @contextmanager
-def _nat(own: dict[LabNode, str]) -> Iterator[None]:
+def _nat(public_addresses: dict[LabNode, str]) -> Iterator[None]:
     """Translate a public address to each node's own, on that node; the others route it there."""
     rule = "-d {} -m comment --comment lab-nat -j DNAT --to-destination {}"
     try:
-        for node, public in own.items():
+        for node, public in public_addresses.items():
             for chain in ("PREROUTING", "OUTPUT"):
                 execute(node, f"iptables -w -t nat -I {chain} {rule.format(public, node.address)}")
-            for other in own:
+            for other in public_addresses:
                 if other != node:
                     execute(other, 'ip route add "$1" via "$2"', public, node.address)
         yield
     finally:
         undo = "iptables-save -t nat | grep lab-nat | sed 's/^-A/-D/' | while read -r r; do iptables -w -t nat $r; done"
-        for node in own:
+        for node in public_addresses:
             execute(node, undo)
-            execute(node, 'for there; do ip route del "$there" 2>/dev/null; done; true', *own.values())
+            execute(
+                node,
+                'for there; do ip route del "$there" 2>/dev/null; done; true',
+                *public_addresses.values(),
+            )
 
 
 # -- routes ----------------------------------------------------------------------------------
@@ -137,7 +147,7 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
     lab = lab_factory(jump=True)
     jump = lab.jump
     assert jump
-    each(lab.nodes, lambda node: execute(node, NOT_THE_JUMP, jump.address))
+    each(lab.nodes, lambda node: execute(node, ALLOW_ONLY_JUMP, jump.address))
     execute(jump, NEW_KEYS)
     try:
         done = drive.fails(lab, 3, "has changed", jump.address, "ssh-keygen -R")
@@ -148,7 +158,7 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
         )
     finally:
         execute(jump, OLD_KEYS)
-    _deployed(lab)
+    _deploy_and_verify(lab)
     assert drive.must(lab, "health").out.count("is healthy") == 3
     for node in lab.nodes:
         accepted = execute(node, "journalctl --sync; journalctl -q -u ssh -o cat -g 'Accepted publickey'")
@@ -167,17 +177,17 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
         pki="{peer_ca: same, key: ecdsa-p384}",
         user="kvstore",
     )
-    _deployed(lab3)
+    _deploy_and_verify(lab3)
     assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
     for node in lab3.nodes:
         client = drive.served(node, 12379)
         peer = drive.served(node, 12380)
         assert client.issuer == peer.issuer
-        assert _key(client) == _key(peer) == "secp384r1"
-        owned = execute(
+        assert _key_type(client) == _key_type(peer) == "secp384r1"
+        owners = execute(
             node, "stat -c '%n %a %U' /etc/kv /srv/kv/data /mnt/kv/wal /usr/local/sbin/etcdctl.sh"
         )
-        assert owned.splitlines() == [
+        assert owners.splitlines() == [
             "/etc/kv 750 root",
             "/srv/kv/data 700 kvstore",
             "/mnt/kv/wal 700 kvstore",
@@ -189,10 +199,10 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
         assert execute(node, "ls -d /etc/etcd /var/lib/etcd /usr/local/bin/etcd* 2>/dev/null; true") == ""
         assert "etcd_server_has_leader 1" in _metrics(node, "-cert $p/etcdctl.crt -key $p/etcdctl.key")
         assert "etcd_server_has_leader" not in _metrics(node, "")
-    _wal_gone_and_back(lab3, lab3.node("n2"))
+    _unmount_and_remount_wal(lab3, lab3.node("n2"))
 
 
-def _wal_gone_and_back(lab: Lab, node: LabNode) -> None:
+def _unmount_and_remount_wal(lab: Lab, node: LabNode) -> None:
     execute(node, "systemctl stop etcd && mv /mnt/kv/wal /mnt/kv/unmounted && systemctl start etcd; true")
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.untouched(lab, "/srv/kv/"):
@@ -213,13 +223,13 @@ def _metrics(node: LabNode, certificate: str) -> str:
 def test_deploy_works_with_rsa_keys(lab_factory: LabFactory) -> None:
     lab = lab_factory(1)
     drive.edit(lab, pki="{key: rsa-2048}")
-    _deployed(lab)
-    assert _key(drive.served(lab.nodes[0], 2379)) == "rsa 2048"
+    _deploy_and_verify(lab)
+    assert _key_type(drive.served(lab.nodes[0], 2379)) == "rsa 2048"
     for authority in lab.state.glob("certs/*/ca/*/*.crt"):
-        assert _key(x509.load_pem_x509_certificate(authority.read_bytes())) == "rsa 2048"
+        assert _key_type(x509.load_pem_x509_certificate(authority.read_bytes())) == "rsa 2048"
 
 
-def _key(certificate: x509.Certificate) -> str:
+def _key_type(certificate: x509.Certificate) -> str:
     key = certificate.public_key()
     if isinstance(key, EllipticCurvePublicKey):
         return key.curve.name
@@ -227,10 +237,10 @@ def _key(certificate: x509.Certificate) -> str:
     return f"rsa {key.key_size}"
 
 
-# -- what tests share ------------------------------------------------------------------------
+# -- shared helpers --------------------------------------------------------------------------
 
 
-def _deployed(lab: Lab) -> None:
+def _deploy_and_verify(lab: Lab) -> None:
     """Deploy, and assert that nothing is left to do and that every member reads a new key."""
     drive.deploy(lab)
     drive.assert_converged(lab)

@@ -26,40 +26,40 @@ from tests.unit.observed.bolt import database, log
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA = "/var/lib/etcd"
-FIRST = f"{DATA}/member/wal/{'0' * 16}-{'0' * 16}.wal"
+FIRST_WAL = f"{DATA}/member/wal/{'0' * 16}-{'0' * 16}.wal"
 
-OTHERS = r"""
+CREATE_FILES_OF_ROOT = r"""
 mkdir -p /srv/theirs/member/snap /srv/theirs/wal
 for name in secret theirs/identity theirs/etcdctl-remote.identity theirs/pid theirs/whole theirs/member/snap/db; do
   echo "root's" >"/srv/$name"; chmod 600 "/srv/$name"
 done
 echo "root's" >/bystander
 """
-SEEN = "find /srv /bystander -printf '%p %y %m %u:%g %T@ %s\\n' | sort; find /srv -type f -exec cat {} +; cat /bystander"
+LISTING = "find /srv /bystander -printf '%p %y %m %u:%g %T@ %s\\n' | sort; find /srv -type f -exec cat {} +; cat /bystander"
 
 
 @contextmanager
-def others(lab: Lab) -> Iterator[None]:
+def files_of_root(lab: Lab) -> Iterator[None]:
     """Create files of root on every node, and assert after the test that they are unchanged."""
-    each(lab.nodes, lambda node: execute(node, OTHERS))
-    before = each(lab.nodes, lambda node: execute(node, SEEN))
+    each(lab.nodes, lambda node: execute(node, CREATE_FILES_OF_ROOT))
+    before = each(lab.nodes, lambda node: execute(node, LISTING))
     yield
-    assert each(lab.nodes, lambda node: execute(node, SEEN)) == before
+    assert each(lab.nodes, lambda node: execute(node, LISTING)) == before
 
 
-def his(node: LabNode, script: str, place: str = DATA) -> str:
+def as_etcd_user(node: LabNode, script: str, directory: str = DATA) -> str:
     """Run a script in a directory as etcd's user."""
-    return execute(node, 'cd "$1" && exec runuser -u etcd -- sh -euc "$2"', place, script)
+    return execute(node, 'cd "$1" && exec runuser -u etcd -- sh -euc "$2"', directory, script)
 
 
 @pytest.mark.parametrize("words", [(), ("--delete-data",)])
 def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words: tuple[str, ...]) -> None:
     saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
-    with others(lab3):
-        his(first, "ln -s /srv/secret etcdctl-remote.identity; ln -s /srv/theirs moved")
-        his(second, "mkfifo etcdctl-remote.identity; mkdir a; ln -s /srv/theirs a/b")
-        his(third, "mkdir etcdctl-remote.identity; ln -s /srv/secret etcdctl-remote.identity/a")
+    with files_of_root(lab3):
+        as_etcd_user(first, "ln -s /srv/secret etcdctl-remote.identity; ln -s /srv/theirs moved")
+        as_etcd_user(second, "mkfifo etcdctl-remote.identity; mkdir a; ln -s /srv/theirs a/b")
+        as_etcd_user(third, "mkdir etcdctl-remote.identity; ln -s /srv/secret etcdctl-remote.identity/a")
         drive.must(lab3, "destroy", "--confirm", lab3.name, "-y", *words)
     stays = {"n1": ["etcd", "etcd/moved"], "n2": ["etcd", "etcd/a", "etcd/a/b"], "n3": []}
     record = [] if words else ["etcdctl-remote", "etcdctl-remote/last-change"]
@@ -69,8 +69,8 @@ def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words
             assert f'"name": "{node.name}"' in execute(
                 node, f"cat {aside}/etcdctl-remote.identity && rm -r {aside}"
             )
-        found = execute(node, "cd /var/lib && find etcd* 2>/dev/null | sort").split()
-        assert found == [*stays[node.name], *record]
+        remaining = execute(node, "cd /var/lib && find etcd* 2>/dev/null | sort").split()
+        assert remaining == [*stays[node.name], *record]
 
 
 def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab, tmp_path: Path) -> None:
@@ -79,13 +79,13 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
     drive.put(first, "when", "before")
     drive.must(lab3, "backup")
     drive.put(first, "when", "after")
-    with others(lab3):
-        his(
+    with files_of_root(lab3):
+        as_etcd_user(
             first,
             f"ln -s /srv/theirs {PREPARED}; ln -s /srv/theirs {PREPARED}.new; ln -s /srv/theirs moved-aside.1",
         )
-        his(second, f"mkfifo {PREPARED} {PREPARED}.new")
-        his(
+        as_etcd_user(second, f"mkfifo {PREPARED} {PREPARED}.new")
+        as_etcd_user(
             third,
             f"mkdir {PREPARED}.new; cd {PREPARED}.new; ln -s /srv/theirs data; ln -s /srv/secret snapshot",
         )
@@ -93,21 +93,21 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
         assert drive.get(second, "when") == "before"
         invariants.assert_consistent(lab3.nodes)
 
-        his(
+        as_etcd_user(
             first,
             "cd moved-aside.2*; mv etcdctl-remote.identity mine; ln -s /srv/secret etcdctl-remote.identity",
         )
         done = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
         assert (done.code, "the data next to it; nothing was changed" in done.err) == (4, True), done
         assert "root's" not in execute(first, "cat /etc/etcd/identity")
-        his(first, "cd moved-aside.2*[0-9]; mv -T mine etcdctl-remote.identity")
+        as_etcd_user(first, "cd moved-aside.2*[0-9]; mv -T mine etcdctl-remote.identity")
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert drive.get(third, "when") == "after"
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)
 
 
-FORGE = f"""
+FORGE_PID_FILE = f"""
 nohup sh -c 'while :; do [ ! -d {PREPARED}.new ] || echo "$1" >{PREPARED}.new/pid; sleep 0.05; done' sh %s >/dev/null 2>&1 &
 echo $!
 """
@@ -124,9 +124,9 @@ def test_recover_kills_no_process_named_in_a_file_of_the_etcd_user(lab3: Lab) ->
         ),
     )
     bystander = execute(first, "nohup sleep 600 >/dev/null 2>&1 & echo $!").strip()
-    with others(lab3):
-        his(first, f"ln -s /srv/theirs {PREPARED}.new")
-        forger = his(first, FORGE % bystander).strip()
+    with files_of_root(lab3):
+        as_etcd_user(first, f"ln -s /srv/theirs {PREPARED}.new")
+        forger = as_etcd_user(first, FORGE_PID_FILE % bystander).strip()
         try:
             drive.must(lab3, "recover", "--confirm", lab3.name)
         finally:
@@ -139,22 +139,22 @@ def test_recover_kills_no_process_named_in_a_file_of_the_etcd_user(lab3: Lab) ->
 def test_status_and_defrag_withstand_planted_pipes_and_links(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     first = lab3.nodes[0]
-    with others(lab3):
-        his(first, f"mv {FIRST} {FIRST}.kept; mkfifo {FIRST}")
-        seen = drive.must(lab3, "status")
-        his(first, f"mv -T {FIRST}.kept {FIRST}")
-        assert seen.seconds < 20
-        his(
+    with files_of_root(lab3):
+        as_etcd_user(first, f"mv {FIRST_WAL} {FIRST_WAL}.kept; mkfifo {FIRST_WAL}")
+        status = drive.must(lab3, "status")
+        as_etcd_user(first, f"mv -T {FIRST_WAL}.kept {FIRST_WAL}")
+        assert status.seconds < 20
+        as_etcd_user(
             first,
             r"""cd member/snap; printf x >"$(printf 'db.tmp.1\nbystander')"; ln -s /srv/secret db.tmp.2
             touch -d '1 hour ago' db.tmp.1*""",
         )
         drive.must(lab3, "defrag", "-y")
-        assert his(first, "cd member/snap; ls -d db.tmp.1* || :") == ""
+        assert as_etcd_user(first, "cd member/snap; ls -d db.tmp.1* || :") == ""
     invariants.assert_consistent(lab3.nodes)
 
 
-FOLDERS = r"""
+PLANT_FOLDERS = r"""
 mkdir -p /var/tmp/etcdctl-remote/drill.mine /var/tmp/etcdctl-remote-snapshot.mine
 touch /var/tmp/etcdctl-remote-snapshot.mine/file; ln -s /srv/theirs /var/tmp/etcdctl-remote-snapshot.link
 """
@@ -163,8 +163,8 @@ touch /var/tmp/etcdctl-remote-snapshot.mine/file; ln -s /srv/theirs /var/tmp/etc
 def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
     first = lab3.nodes[0]
-    with others(lab3):
-        each(lab3.nodes, lambda node: execute(node, 'exec runuser -u nobody -- sh -euc "$1"', FOLDERS))
+    with files_of_root(lab3):
+        each(lab3.nodes, lambda node: execute(node, 'exec runuser -u nobody -- sh -euc "$1"', PLANT_FOLDERS))
         execute(first, "mkdir /var/tmp/etcdctl-remote-snapshot.ours")
         text = lab3.inventory.read_text("utf-8")
         drive.edit(lab3, release="{}")
@@ -181,20 +181,18 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
             f"--cert={drive.PKI}/etcdctl.crt",
             f"--key={drive.PKI}/etcdctl.key",
         )
-        with host(lab3, first) as there:
-            SaveSnapshot(first.name, (*words, *files), tmp_path / "a.db").run(there, lambda done, total: None)
+        with connect(lab3, first) as host:
+            SaveSnapshot(first.name, (*words, *files), tmp_path / "a.db").run(host, lambda done, total: None)
     assert (tmp_path / "a.db").stat().st_size > 512
     for node in lab3.nodes:
-        mine = (
+        planted = (
             "etcdctl-remote\netcdctl-remote-snapshot.link\netcdctl-remote-snapshot.mine\ndrill.mine\nfile\n"
         )
-        assert (
-            execute(
-                node,
-                "cd /var/tmp; ls -d etcdctl-remote*; ls etcdctl-remote etcdctl-remote-snapshot.mine | grep -v :",
-            ).replace("\n\n", "\n")
-            == mine
+        listing = execute(
+            node,
+            "cd /var/tmp; ls -d etcdctl-remote*; ls etcdctl-remote etcdctl-remote-snapshot.mine | grep -v :",
         )
+        assert listing.replace("\n\n", "\n") == planted
         assert execute(node, "ls -A -I last-change /var/lib/etcdctl-remote 2>/dev/null || :") == ""
 
 
@@ -203,14 +201,16 @@ def test_schedule_removal_deletes_planted_links_but_not_their_targets(lab3: Lab)
     drive.must(lab3, "backup.schedule", "--every", "6h", "-y")
     folder = f"/var/backups/etcd-{lab3.name}"
     name = f"{lab3.name}-20261220T000000Z.db"
-    with others(lab3):
-        his(lab3.nodes[0], f"ln -s /srv/secret {name}.part; ln -s /srv/theirs {name}.json.part", folder)
+    with files_of_root(lab3):
+        as_etcd_user(
+            lab3.nodes[0], f"ln -s /srv/secret {name}.part; ln -s /srv/theirs {name}.json.part", folder
+        )
         drive.must(lab3, "backup.schedule", "--remove", "-y")
     assert ".part" not in execute(lab3.nodes[0], 'ls -A "$1" 2>/dev/null || :', folder)
 
 
 @contextmanager
-def host(lab: Lab, node: LabNode) -> Iterator[Any]:
+def connect(lab: Lab, node: LabNode) -> Iterator[Any]:
     """Connect to a node as tasks do."""
     fleet, _ = Fleet.connect(reader.load(lab.inventory))
     try:
@@ -220,7 +220,7 @@ def host(lab: Lab, node: LabNode) -> Iterator[Any]:
 
 
 # One link for every second of the next minute. The clock is read once, or a slow loop would skip seconds.
-LINKS = """now=$(date +%s)
+PLANT_LINKS = """now=$(date +%s)
 for second in $(seq "$now" $((now + 60))); do
   ln -s /srv/theirs "moved-aside.$(date -u -d "@$second" +%Y%m%dT%H%M%S)"
 done"""
@@ -229,15 +229,15 @@ done"""
 def test_moving_a_first_start_aside_does_not_follow_planted_links(lab3: Lab) -> None:
     first = lab3.nodes[0]
     execute(first, "useradd --system etcd; install -d -m 700 -o etcd -g etcd /var/lib/etcd")
-    his(first, "mkdir -p member/snap member/wal; mkfifo member/snap/db")
-    write(first, FIRST, log(4, 1, 5, size=64 << 10))
+    as_etcd_user(first, "mkdir -p member/snap member/wal; mkfifo member/snap/db")
+    write(first, FIRST_WAL, log(4, 1, 5, size=64 << 10))
     write(first, f"{DATA}/empty", database())
     execute(first, "chown -R etcd: /var/lib/etcd")
-    with others(lab3), host(lab3, first) as there:
-        his(first, f"rm empty; {LINKS}")
+    with files_of_root(lab3), connect(lab3, first) as host:
+        as_etcd_user(first, f"rm empty; {PLANT_LINKS}")
         step = SetAside(first.name, DATA)
         with pytest.raises(CommandFailed, match="ermission denied"):
-            step.run(there, lambda done, total: None)
-        his(first, "rm moved-aside.*")
-        step.run(there, lambda done, total: None)
-    assert his(first, "ls; ls moved-aside.*/member/wal").startswith("moved-aside.")
+            step.run(host, lambda done, total: None)
+        as_etcd_user(first, "rm moved-aside.*")
+        step.run(host, lambda done, total: None)
+    assert as_etcd_user(first, "ls; ls moved-aside.*/member/wal").startswith("moved-aside.")

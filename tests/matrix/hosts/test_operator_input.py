@@ -17,7 +17,7 @@ from tests.unit.mirror import Mirror, serve
 
 pytestmark = pytest.mark.cluster
 
-ANYWHERE = (
+FIND_LOGIN = (
     "grep -rlE 's3cret|bWU6czNjcmV0' /etc /opt /run /usr/local /var/lib /var/log /tmp 2>/dev/null | head -n 3"
 )
 
@@ -38,18 +38,18 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
     lab.inventory.write_bytes(b"\xff\xfe" + text.replace("\n", "\r\n").encode("utf-16-le"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     try:
-        said = [drive.must(lab, "check"), drive.run(lab, "plan"), drive.deploy(lab)]
+        runs = [drive.must(lab, "check"), drive.run(lab, "plan"), drive.deploy(lab)]
         mirror.login = "me:another"
         monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "empty"))
-        said += [drive.run(lab, "check"), drive.must(lab, "audit")]
+        runs += [drive.run(lab, "check"), drive.must(lab, "audit")]
     finally:
         server.shutdown()
         server.server_close()
-    assert "laptop" in said[0].out
-    assert "others can read a login" in said[0].out
-    shown = "".join(done.out + done.err for done in said)
-    assert "s3cret" not in shown + beside(lab.inventory).read_text("utf-8")
-    assert execute(lab.nodes[0], ANYWHERE) == ""
+    assert "laptop" in runs[0].out
+    assert "others can read a login" in runs[0].out
+    output = "".join(done.out + done.err for done in runs)
+    assert "s3cret" not in output + beside(lab.inventory).read_text("utf-8")
+    assert execute(lab.nodes[0], FIND_LOGIN) == ""
 
     drive.must(lab, "backup", "--yes")
     environ = {**os.environ, "ETCDCTLREMOTE_INVENTORY": str(lab.inventory), "PYTHONPATH": str(drive.ROOT)}

@@ -22,9 +22,11 @@ ASSERTIONS = (
 )
 LINK_LOG = f"""systemctl stop etcd; mkdir {DATA}/logs; mv {DATA}/member/wal {DATA}/logs/; chown etcd: {DATA}/logs
 ln -s {DATA}/logs/wal {DATA}/member/wal; chown -h etcd: {DATA}/member/wal; systemctl start etcd"""
-SEND = f"systemctl stop etcd; sed -i 's#--data-dir={DATA}#&/default#' {UNIT}; systemctl daemon-reload"
+CHANGE_DATA_DIR = (
+    f"systemctl stop etcd; sed -i 's#--data-dir={DATA}#&/default#' {UNIT}; systemctl daemon-reload"
+)
 NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
-TOO_SLOW = """program=$(readlink -f /usr/local/bin/etcdctl); mv "$program" "$program.real"
+SLOW_DOWN_ETCDCTL = """program=$(readlink -f /usr/local/bin/etcdctl); mv "$program" "$program.real"
 printf '#!/bin/sh\\ncase "$*" in *-timeout=1s*) sleep 1; echo Error: context deadline exceeded >&2; exit 1;; esac
 exec %s.real "$@"\\n' "$program" >"$program"; chmod 755 "$program"; touch -r "$program.real" "$program"
 """
@@ -48,7 +50,7 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     execute(first, LINK_LOG)
     assert drive.get(first, "precious") == "kept"
 
-    execute(second, SEND)
+    execute(second, CHANGE_DATA_DIR)
     for program in (old_program, drive.PROGRAM):
         advice = drive.run(lab, "status", "-o", "json", program=program).json()["advice"]
         assert f"points etcd to {DATA}/default, but its data is in {DATA}" in "\n".join(advice)
@@ -70,6 +72,6 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
 def test_without_forwarding_members_are_healthy_although_etcdctl_is_too_slow(lab3):
     each(lab3.nodes, lambda node: execute(node, f"{SET_UP}; {NO_FORWARDING}"))
     drive.deploy(lab3)
-    each(lab3.nodes, lambda node: execute(node, TOO_SLOW))
+    each(lab3.nodes, lambda node: execute(node, SLOW_DOWN_ETCDCTL))
     drive.must(lab3, "status")
     drive.must(lab3, "restart", "--node", "n1", "-y")

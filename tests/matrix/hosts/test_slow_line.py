@@ -25,7 +25,7 @@ from tests.lab.fixture_types import LabFactory
 
 pytestmark = pytest.mark.cluster
 
-MOST = 30_000
+MAX_BYTES = 30_000
 """The most bytes that one observation may transfer from one host."""
 
 
@@ -41,22 +41,22 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
     drive.must(lab, "backup.schedule", "--every", "6h", "-y")
     with (
         slow_line(lab, round_trip=0, down=1e9) as line,
-        open_session(lab.inventory, read_policy("test")) as opened,
+        open_session(lab.inventory, read_policy("test")) as session,
     ):
-        hosts = opened.fleet.hosts
-        opened.observe()
-        planned = paths_to_observe(DesiredState(opened.cluster, opened.certs.prepare()))
-        for asked, dials in (
+        hosts = session.fleet.hosts
+        session.observe()
+        planned = paths_to_observe(DesiredState(session.cluster, session.certs.prepare()))
+        for paths, links in (
             (planned, AllLinks(hosts)),
             ({}, AllLinks(hosts)),
             ({}, AllLinks(hosts, shown=hosts)),
         ):
             line.clear()
-            now = opened.observe(asked, dials)
+            state = session.observe(paths, links)
             print(line.down.counted)
-            assert [len(host.wire.links) for host in now.hosts.values()] == [2, 2, 2]
+            assert [len(host.wire.links) for host in state.hosts.values()] == [2, 2, 2]
             assert line.down.counted.keys() == hosts.keys()
-            assert max(line.down.counted.values()) <= MOST, line.down.counted
+            assert max(line.down.counted.values()) <= MAX_BYTES, line.down.counted
     drive.must(lab, "backup.schedule", "--remove", "-y")
 
 
@@ -71,7 +71,7 @@ def test_a_member_restarts_over_a_slow_line(lab3: Lab) -> None:
     assert [name for name, pid in drive.pids(lab3).items() if pid != before[name]] == ["n2"]
 
 
-def test_a_long_upload_names_the_key_that_lets_hosts_download(lab3: Lab) -> None:
+def test_a_long_upload_names_the_setting_that_lets_hosts_download(lab3: Lab) -> None:
     """Three archives need over half a minute on this line."""
     with slow_line(lab3, round_trip=0, down=1e9, up=15e6):
         done = drive.deploy(lab3)
@@ -79,7 +79,7 @@ def test_a_long_upload_names_the_key_that_lets_hosts_download(lab3: Lab) -> None
 
 
 def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
-    """One has curl, one wget, one neither. Only the last one's line carries the archive."""
+    """n1 has curl, n2 has wget, and n3 has neither. So the archive is uploaded only to n3."""
     version = releases.FOR_TESTS[0]
     lend(lab3.nodes[0], "curl")
     lend(lab3.nodes[1], "wget")
@@ -120,7 +120,7 @@ def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: P
 def test_round_trips_of_an_earlier_connection_are_not_counted(lab3: Lab) -> None:
     """`bench` clears the count while the last task's connections are still closing."""
 
-    def greeted(port: int) -> socket.socket:
+    def connect(port: int) -> socket.socket:
         connection = socket.create_connection(("127.0.0.1", port), timeout=10)
         assert connection.recv(4096).startswith(b"SSH-2.0-")
         return connection
@@ -129,10 +129,10 @@ def test_round_trips_of_an_earlier_connection_are_not_counted(lab3: Lab) -> None
         connection.sendall(b"SSH-2.0-test\r\n")
         assert connection.recv(4096)
 
-    with slow_line(lab3, round_trip=0.02) as line, greeted(line.ports["n1"]) as earlier:
+    with slow_line(lab3, round_trip=0.02) as line, connect(line.ports["n1"]) as earlier:
         line.clear()
         ask(earlier)
         assert line.chain.round_trips == 0
-        with greeted(line.ports["n2"]) as later:
+        with connect(line.ports["n2"]) as later:
             ask(later)
             assert line.chain.round_trips == 1
