@@ -65,12 +65,12 @@ kubectl --kubeconfig super-admin.conf wait --for=create --timeout=120s serviceac
 
 
 @contextmanager
-def reading(lab, **clients):
+def guide_reader(lab, **clients):
     """Yield a reader of a guide. Its home has a short path, because pytest's would change the layout of the output."""
     with tempfile.TemporaryDirectory(prefix="") as home:
         Path(home, "etcd").mkdir()
-        own = {"HOME": home, "HISTFILE": "", "ETCDCTLREMOTE_INVENTORY": ""}
-        with screen(Path(home, "etcd"), rows=300, **own) as terminal:
+        environment = {"HOME": home, "HISTFILE": "", "ETCDCTLREMOTE_INVENTORY": ""}
+        with screen(Path(home, "etcd"), rows=300, **environment) as terminal:
             yield Reader(lab, terminal, Path(home), HOSTS | clients)
 
 
@@ -91,7 +91,7 @@ def own_lab(state, archive, **shape):
 def test_the_kubernetes_guide_ends_with_a_restored_namespace(release, tmp_path):
     with (
         own_lab(tmp_path, release(NEWEST), nodes=4, os=kubelet.OS, own_cgroups=True) as lab,
-        reading(lab, cp1="10.0.0.31") as reader,
+        guide_reader(lab, cp1="10.0.0.31") as reader,
     ):
         install_kubernetes(reader.nodes["cp1"])
         reader.examples["kubeadm init"] = "/opt/kubeadm-init"
@@ -112,7 +112,7 @@ def install_kubernetes(node):
 def test_the_patroni_guide_ends_with_a_primary_and_a_replica(release, tmp_path):
     with (
         own_lab(tmp_path, release(NEWEST), nodes=5) as lab,
-        reading(lab, db1="10.0.0.21", db2="10.0.0.22") as reader,
+        guide_reader(lab, db1="10.0.0.21", db2="10.0.0.22") as reader,
     ):
         first = reader.nodes["db1"]
         packages = applications.packages(lab.os, first, "patroni", PATRONI)
@@ -152,13 +152,13 @@ def install_patroni(name, node, packages):
 
 
 def test_the_first_guide_works_on_blank_hosts(lab3, tmp_path):
-    with reading(lab3) as reader:
+    with guide_reader(lab3) as reader:
         reader.follow("first-cluster.md", tmp_path / "transcript")
 
 
 @pytest.mark.preinstalled
 def test_the_production_guide_works_for_cron_prometheus_and_a_colleague(lab3, tmp_path):
-    with reading(lab3) as reader:
+    with guide_reader(lab3) as reader:
         for folder in ("nas", "bob"):
             (reader.home / folder).mkdir()
         reader.examples |= {
