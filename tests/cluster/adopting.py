@@ -17,29 +17,29 @@ from . import drive, installers
 ELECTION_TIMEOUT = 1.0
 
 
-def look(lab, *more, nodes=None, program=drive.PROGRAM, task="adopt"):
+def look(lab, *flags, nodes=None, program=drive.PROGRAM, task="adopt"):
     """Run `adopt --host …` or `attach --host …`, which inspects the hosts and writes the inventory."""
     hosts = [word for node in nodes or lab.nodes for word in ("--host", node.address)]
     login = ("--user", "ops", "--key", str(lab.key), "--known-hosts", str(lab.known_hosts))
-    return drive.run(lab, task, "--cluster", lab.name, *login, *hosts, *more, program=program)
+    return drive.run(lab, task, "--cluster", lab.name, *login, *hosts, *flags, program=program)
 
 
 def written(lab):
-    """Run `look`, and return the inventory that it wrote and the run.
+    """Run `adopt --host …`, and return the inventory that it wrote and the run.
 
     Then point the inventory to the lab's release archives.
     """
     done = look(lab)
     assert done.code == 0, done
-    found = yaml.safe_load(lab.inventory.read_text("utf-8"))
-    if "release" not in found:
+    inventory = yaml.safe_load(lab.inventory.read_text("utf-8"))
+    if "release" not in inventory:
         edit(lab, release={"archive": releases.pattern()})
-    return found, done
+    return inventory, done
 
 
-def attach(lab, *more, program=drive.PROGRAM):
+def attach(lab, *flags, program=drive.PROGRAM):
     """Attach, and point the inventory to the lab's release archives."""
-    done = look(lab, *more, program=program, task="attach")
+    done = look(lab, *flags, program=program, task="attach")
     assert done.code == 0, done
     edit(lab, release={"archive": releases.pattern()})
     return done
@@ -47,9 +47,9 @@ def attach(lab, *more, program=drive.PROGRAM):
 
 def edit(lab, **sections):
     """Replace top-level keys of the inventory; None removes one."""
-    data = yaml.safe_load(lab.inventory.read_text("utf-8")) | sections
-    kept = {key: value for key, value in data.items() if value is not None}
-    lab.inventory.write_text(yaml.safe_dump(kept, sort_keys=False), "utf-8")
+    inventory = yaml.safe_load(lab.inventory.read_text("utf-8")) | sections
+    remaining = {key: value for key, value in inventory.items() if value is not None}
+    lab.inventory.write_text(yaml.safe_dump(remaining, sort_keys=False), "utf-8")
 
 
 def managers(lab, installer):
@@ -70,15 +70,15 @@ def member_list(lab, installer):
 @contextmanager
 def traffic(lab, installer, folder, *, wait=0.2, pause=PAUSE):
     """Write as the cluster's old clients do. Afterwards no write has failed, and every member has them all."""
-    with writing(lab, folder, retry=True, wait=wait, pause=pause, scheme=installer.scheme) as seen:
-        yield seen
-    for mode, one in seen.items():
-        assert (len(one.acked) > 30, one.failed) == (True, []), mode
+    with writing(lab, folder, retry=True, wait=wait, pause=pause, scheme=installer.scheme) as logs:
+        yield logs
+    for mode, log in logs.items():
+        assert (len(log.acked) > 30, log.failed) == (True, []), mode
         for node in lab.nodes:
             words = installers.etcdctl(node, installer, "get", "--prefix", f"{mode}/").split()
-            held = dict(zip(words[::2], words[1::2], strict=True))
+            stored = dict(zip(words[::2], words[1::2], strict=True))
             assert [
-                number for number, _ in one.acked if held.get(f"{mode}/{number}") != one.value(number)
+                number for number, _ in log.acked if stored.get(f"{mode}/{number}") != log.value(number)
             ] == []
 
 
@@ -88,5 +88,5 @@ find etc usr/local opt -xdev -type f -print0 | sort -z | xargs -0 cksum"""
 
 def files(lab):
     """List the nodes' programs and configuration with names, permissions and contents, but without times."""
-    found = each(lab.nodes, lambda node: execute(node, _LISTING).splitlines())
-    return {f"{node.name}: {line}" for node, lines in zip(lab.nodes, found, strict=True) for line in lines}
+    listings = each(lab.nodes, lambda node: execute(node, _LISTING).splitlines())
+    return {f"{node.name}: {line}" for node, lines in zip(lab.nodes, listings, strict=True) for line in lines}

@@ -88,7 +88,7 @@ def installed(lab, node, *, newest):
 
 
 def start(lab, node):
-    """Point all three to the delivered files, start them, and wait until they work."""
+    """Point all three applications to the delivered files, start them, and wait until they work."""
     files = {name: declared_clients.directory(lab, name) for name in declared(node)}
     _configure_patroni(node, files["pg"])
     scraper = f"prometheus --config.file={files['metrics']}/prometheus.yml --storage.tsdb.path=/run/scraper"
@@ -102,7 +102,7 @@ def start(lab, node):
     for name, text in services.items():
         write(node, f"/etc/systemd/system/{name}.service", f"[Service]\n{text}\n".encode())
     execute(node, 'systemctl daemon-reload && systemctl start "$@"', *UNITS)
-    until(lambda: len(writes(node)) > 5, lambda: patroni_log(node)[-6000:])
+    until(lambda: len(write_times(node)) > 5, lambda: patroni_log(node)[-6000:])
     until(
         lambda: execute(node, f"{KUBECTL}/readyz; :") == "ok",
         lambda: execute(node, "journalctl -u kube-apiserver -n 30"),
@@ -113,18 +113,18 @@ def start(lab, node):
 
 
 def _configure_patroni(node, files):
-    local = {
+    addresses = {
         "listen": "127.0.0.1:5432",
         "connect_address": "127.0.0.1:5432",
         "data_dir": "/var/lib/postgresql/data",
     }
-    own = {
+    config = {
         "scope": "sql",
         "name": "pg1",
         "restapi": {"listen": "127.0.0.1:8008", "connect_address": "127.0.0.1:8008"},
         "bootstrap": {"dcs": PACE, "initdb": ["no-sync"]},
         "postgresql": {
-            **local,
+            **addresses,
             "bin_dir": execute(node, "echo /usr/lib/postgresql/*/bin").strip(),
             "authentication": {
                 "superuser": {"username": "postgres"},
@@ -134,12 +134,12 @@ def _configure_patroni(node, files):
         },
     }
     execute(node, 'mkdir /etc/sql && ln -s "$1/patroni.yml" /etc/sql/etcd.yml', files)
-    write(node, "/etc/sql/own.yml", yaml.safe_dump(own).encode())
+    write(node, "/etc/sql/own.yml", yaml.safe_dump(config).encode())
     write(node, "/etc/sql/writer.py", _WRITER.encode())
 
 
 def _kubeadm_flags(node, files):
-    """Have kubeadm write the API server's manifest from our section. Its flags for etcd must be those of our variable."""
+    """Return the flags that kubeadm makes from our `kubeadm.yaml`. Its etcd flags must equal our `KUBE_ETCD_ARGS`."""
     script = """set -e; { cat "$1/kubeadm.yaml"; echo "kubernetesVersion: v$2"; echo ---
     echo "apiVersion: kubeadm.k8s.io/v1beta4"; echo "kind: InitConfiguration"
     echo "localAPIEndpoint: {advertiseAddress: $3}"; } >/etc/kubeadm.yaml
@@ -147,9 +147,8 @@ def _kubeadm_flags(node, files):
         /opt/kubeadm init phase $phase --config /etc/kubeadm.yaml >&2
     done
     echo lab,admin,1,system:masters >/etc/kubernetes/tokens.csv; cat /etc/kubernetes/manifests/kube-apiserver.yaml"""
-    _, *flags = yaml.safe_load(execute(node, script, files, KUBERNETES, node.address))["spec"]["containers"][
-        0
-    ]["command"]
+    manifest = yaml.safe_load(execute(node, script, files, KUBERNETES, node.address))
+    _, *flags = manifest["spec"]["containers"][0]["command"]
     for_etcd = {flag for flag in flags if flag.startswith("--etcd-")}
     assert for_etcd == set(execute(node, '. "$1/kube-apiserver.env"; echo "$KUBE_ETCD_ARGS"', files).split())
     return [*(flag for flag in flags if flag not in for_etcd), "--token-auth-file=/etc/kubernetes/tokens.csv"]
@@ -168,7 +167,7 @@ def enable_failsafe_mode(node):
     until(lambda: "pg1" in execute(node, "curl -s 127.0.0.1:8008/failsafe; :"), "Patroni's failsafe mode")
 
 
-def writes(node):
+def write_times(node):
     return [float(line) for line in execute(node, "cat /var/lib/postgresql/written 2>/dev/null; :").split()]
 
 
@@ -190,28 +189,26 @@ def assert_working(node, name, since):
         f"{KUBECTL}/api/v1/namespaces/default/configmaps -H 'Content-Type: application/json' -d \"$1\"; :"
     )
     until(lambda: "resourceVersion" in execute(node, create, body), f"the API server writes after {name}")
-    return max(
-        after - before
-        for before, after in pairwise([since, *(at for at in writes(node) if at > since), time.time()])
-    )
+    times = [since, *(at for at in write_times(node) if at > since), time.time()]
+    return max(after - before for before, after in pairwise(times))
 
 
 def scraped(node):
     """Return the addresses of Prometheus' targets, each with its health."""
     targets = yaml.safe_load(execute(node, "curl -sf localhost:9090/api/v1/targets"))["data"]["activeTargets"]
-    return {each["labels"]["instance"].rpartition(":")[0]: each["health"] for each in targets}
+    return {target["labels"]["instance"].rpartition(":")[0]: target["health"] for target in targets}
 
 
-def packages(os, node, kept_as="applications", names=PACKAGES):
+def packages(os, node, cache_name="applications", names=PACKAGES):
     def fetch(work):
         (work / "status").write_text(execute(node, "cat /var/lib/dpkg/status"))
         options = ("-y", "--download-only", "--no-install-recommends", f"-oDir::State::status={work}/status")
         return downloads.apt_get(SUITES[os], work, "install", *options, *names)
 
-    return sorted(downloads.cached(f"{kept_as}-{SUITES[os]}", fetch).glob("*.deb"))
+    return sorted(downloads.cached(f"{cache_name}-{SUITES[os]}", fetch).glob("*.deb"))
 
 
-def kubernetes(kept_as="kubernetes", package="kubernetes-server", names=("kube-apiserver", "kubeadm")):
+def kubernetes(cache_name="kubernetes", package="kubernetes-server", names=("kube-apiserver", "kubeadm")):
     def fetch(work):
         if not shutil.which("micromamba"):
             pytest.skip("Kubernetes comes from conda-forge, and there is no micromamba here")
@@ -222,7 +219,7 @@ def kubernetes(kept_as="kubernetes", package="kubernetes-server", names=("kube-a
             shutil.copy(work / "env/bin" / name, work / "kept")
         return work / "kept"
 
-    folder = downloads.cached(f"{kept_as}-{KUBERNETES}", fetch)
+    folder = downloads.cached(f"{cache_name}-{KUBERNETES}", fetch)
     return [folder / name for name in names]
 
 

@@ -49,7 +49,7 @@ BY_AUDIT = "the kernel's audit"
 
 
 @dataclass
-class Seen:
+class RecordedArguments:
     """The recorded arguments. They are complete once the watch has ended."""
 
     texts: list[bytes] = field(default_factory=list)
@@ -58,24 +58,24 @@ class Seen:
 
 
 @contextmanager
-def watched(node: LabNode) -> Iterator[Seen]:
+def watched(node: LabNode) -> Iterator[RecordedArguments]:
     """Collect the arguments of all processes, here and on a node, while something runs."""
     ended = Event()
     obstacle = why_no_audit(node)
-    seen = Seen(by=f"looking at /proc, for {obstacle}" if obstacle else BY_AUDIT)
+    recorded = RecordedArguments(by=f"looking at /proc, for {obstacle}" if obstacle else BY_AUDIT)
     with ExitStack() as stack:
-        works: list[Callable[[], None]] = [
-            lambda: _look_here(seen, ended),
-            lambda: _look_at(node, seen, ended),
+        collectors: list[Callable[[], None]] = [
+            lambda: _poll_locally(recorded, ended),
+            lambda: _poll_node(node, recorded, ended),
         ]
         if not obstacle:
             audit = stack.enter_context(_audit())
-            works = [lambda: audit.listen(seen, ended)]
-        threads = [Thread(target=work) for work in works]
+            collectors = [lambda: audit.listen(recorded, ended)]
+        threads = [Thread(target=collector) for collector in collectors]
         for thread in threads:
             thread.start()
         try:
-            yield seen
+            yield recorded
         finally:
             ended.set()
             for thread in threads:
@@ -96,18 +96,18 @@ def why_no_audit(node: LabNode) -> str:
     return "somebody uses the audit" if pid or enabled else ""
 
 
-def _look_here(seen: Seen, ended: Event) -> None:
-    known: set[bytes] = set()
+def _poll_locally(recorded: RecordedArguments, ended: Event) -> None:
+    command_lines: set[bytes] = set()
     while not ended.wait(0.005):
         for path in Path("/proc").glob("[0-9]*/cmdline"):
             with suppress(OSError):
-                known.add(path.read_bytes())
-    seen.texts.extend(known)
+                command_lines.add(path.read_bytes())
+    recorded.texts.extend(command_lines)
 
 
-def _look_at(node: LabNode, seen: Seen, ended: Event) -> None:
+def _poll_node(node: LabNode, recorded: RecordedArguments, ended: Event) -> None:
     while not ended.is_set():
-        seen.texts.append(execute(node, "cat /proc/[0-9]*/cmdline 2>/dev/null || :").encode())
+        recorded.texts.append(execute(node, "cat /proc/[0-9]*/cmdline 2>/dev/null || :").encode())
 
 
 @contextmanager
@@ -156,7 +156,7 @@ class _Audit:
         self.socket = sock
         self.number = 0
 
-    def listen(self, seen: Seen, ended: Event) -> None:
+    def listen(self, recorded: RecordedArguments, ended: Event) -> None:
         """Record audit messages until all from before the end of the watch have arrived."""
         last = float("inf")
         while True:
@@ -169,15 +169,15 @@ class _Audit:
                     return
                 continue
             if kind == EXECUTED:
-                seen.texts.append(words(content))
+                recorded.texts.append(words(content))
             stamp = _TIME.search(content)
             if stamp and float(stamp[1]) > last:
                 return
 
     def status(self) -> tuple[int, ...]:
         """Return the audit's status: mask, enabled, failure, pid, rate, backlog limit, lost, backlog."""
-        found: tuple[int, ...] = _STATUS.unpack_from(self.ask(_GET))
-        return found
+        fields: tuple[int, ...] = _STATUS.unpack_from(self.ask(_GET))
+        return fields
 
     def set(self, enabled: int, pid: int, backlog: int) -> None:
         """Turn the audit on or off, and set the process that receives its messages."""
@@ -189,14 +189,14 @@ class _Audit:
         size = _HEADER.size + len(content)
         self.socket.send(_HEADER.pack(size, kind, _REQUEST_ACK, self.number, 0) + content)
         answer = b""
-        done = False
-        while not done or (kind == _GET and not answer):
+        acknowledged = False
+        while not acknowledged or (kind == _GET and not answer):
             tag, number, content = self._receive()
             if number == self.number and tag == _ERROR:
                 code = -struct.unpack_from("=i", content)[0]
                 if code:
                     raise OSError(code, os.strerror(code))
-                done = True
+                acknowledged = True
             elif number == self.number and tag == kind:
                 answer = content
         return answer
@@ -209,5 +209,5 @@ class _Audit:
 
 def words(record: bytes) -> bytes:
     """Decode the arguments in an audit record, which has each of them as plain text or in hexadecimal."""
-    found = _WORD.findall(record)
-    return b"\n".join(plain or bytes.fromhex(digits.decode()) for plain, digits in found)
+    matches = _WORD.findall(record)
+    return b"\n".join(plain or bytes.fromhex(digits.decode()) for plain, digits in matches)

@@ -18,16 +18,16 @@ from .installers import INSTALLERS, installed
 
 
 def run(lab, command, code=0):
-    """Run a task. What it prints must name no task that would be refused."""
-    return _checked(command, drive.run(lab, *command.split()), code)
+    """Run a task. Its output must not advise a task that attached clusters refuse."""
+    return _check_run(command, drive.run(lab, *command.split()), code)
 
 
 def obey(lab, command):
     """Run an advised task, and answer its question."""
-    return _checked(command, answered(lab, *command.split()), 0)
+    return _check_run(command, answered(lab, *command.split()), 0)
 
 
-def _checked(command, done, code):
+def _check_run(command, done, code):
     print(f"$ {command}\n{done}")  # shown if the test then fails
     assert done.code == code, done
     assert refused_commands(done.out + done.err) == [], done
@@ -70,9 +70,9 @@ def follow_status(lab):
 
 def save_stopped(lab):
     """Save the data of a stopped cluster, and return the backup's name. It is unconfirmed, so the task exits 1."""
-    saved = run(lab, "backup", 1).out
-    assert "test restore passed" in saved
-    return saved.partition(":")[0]
+    output = run(lab, "backup", 1).out
+    assert "test restore passed" in output
+    return output.partition(":")[0]
 
 
 def forget(lab):
@@ -84,7 +84,7 @@ def forget(lab):
 
 
 def look_with_every_task(lab):
-    """Return what each task printed. The hosts stay as they were, and none of their keys comes here."""
+    """Run every read-only task, and return the runs. The hosts must not change, and no key may be copied from them."""
     before = adopting.files(lab), processes(lab)
     tasks = (
         "status",
@@ -97,18 +97,18 @@ def look_with_every_task(lab):
         "certs",
         "alarms",
     )
-    said = {task.split()[0]: run(lab, task) for task in (*tasks, "backup", "backup.verify", "overview")}
-    assert "test restore passed" in said["backup"].out
-    assert len({line.split()[0] for line in said["health"].out.splitlines()}) == len(lab.nodes)
-    assert len(said["logs"].out.splitlines()) == 3 * len(lab.nodes)
-    said["diagnose"] = drive.run(lab, "diagnose")
-    print(said["diagnose"])
-    assert "is elected leader" in said["diagnose"].out
+    runs = {task.split()[0]: run(lab, task) for task in (*tasks, "backup", "backup.verify", "overview")}
+    assert "test restore passed" in runs["backup"].out
+    assert len({line.split()[0] for line in runs["health"].out.splitlines()}) == len(lab.nodes)
+    assert len(runs["logs"].out.splitlines()) == 3 * len(lab.nodes)
+    runs["diagnose"] = drive.run(lab, "diagnose")
+    print(runs["diagnose"])
+    assert "is elected leader" in runs["diagnose"].out
     watch_until_healthy(lab)
     assert (adopting.files(lab), processes(lab)) == before
     stored = {path.name for path in (lab.inventory.parent / "certs").rglob("*") if path.is_file()}
     assert stored <= {".gitignore", ".lock", "backups.key"}
-    return said
+    return runs
 
 
 def watch_until_healthy(lab):
@@ -125,7 +125,7 @@ def processes(lab):
 
 @contextmanager
 def changed_after_backup(lab, name, folder, attached_by=drive.PROGRAM):
-    """Yield the owner's etcdctl. `precious` was `kept` in the backup, and is `later` now."""
+    """Attach, back up, and then change the key `precious` from `kept` to `later`. Yield the owner's etcdctl."""
     installer = replace(INSTALLERS[name], nodes=3)
 
     def etcdctl(*words):

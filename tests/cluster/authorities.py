@@ -34,17 +34,17 @@ def replaced(lab: Lab, which: str) -> None:
     """Replace one CA. Assert two rolling restarts, and that only this CA's files and issuer have changed."""
     before = in_force(lab)
     starts = drive.started(lab)
-    wire = issuers(lab)
+    issuers_before = issuers(lab)
     drive.must(lab, "rotate-certs", "--ca-only", which, "-y", "--confirm", lab.name)
-    agreed = next(entry for entry in last_run(lab) if entry["event"] == "plan")
-    planned = restarts_in(agreed["stages"])
+    plan = next(entry for entry in last_run(lab) if entry["event"] == "plan")
+    planned = restarts_in(plan["stages"])
     assert sorted(planned) == sorted([node.name for node in lab.nodes] * 2)
     assert restarts(lab, starts) == {2}
     assert changed(before, in_force(lab)) == {node.name: FILES[which] for node in lab.nodes}
     after = issuers(lab)
     (other,) = PORTS.keys() - {which}
-    assert after[PORTS[other]] == wire[PORTS[other]]
-    assert not after[PORTS[which]] & wire[PORTS[which]]
+    assert after[PORTS[other]] == issuers_before[PORTS[other]]
+    assert not after[PORTS[which]] & issuers_before[PORTS[which]]
     assert len(after[PORTS[which]]) == 1
     drive.assert_converged(lab)
     drive.must(lab, "health")
@@ -66,21 +66,21 @@ def issuers(lab: Lab) -> dict[int, set[str]]:
 def in_force(lab: Lab) -> dict[str, str]:
     """Return the SHA-256 of each certificate file that a member uses, by `node/file`."""
     script = 'cd "$1" && sha256sum *'
-    found = each(lab.nodes, lambda node: execute(node, script, drive.PKI).splitlines())
+    listings = each(lab.nodes, lambda node: execute(node, script, drive.PKI).splitlines())
     return {
         f"{node.name}/{name}": digest
-        for node, lines in zip(lab.nodes, found, strict=True)
+        for node, lines in zip(lab.nodes, listings, strict=True)
         for digest, name in (line.split() for line in lines)
     }
 
 
 def changed(before: dict[str, str], after: dict[str, str]) -> dict[str, set[str]]:
     """Name the files that changed, by node."""
-    found: dict[str, set[str]] = {}
+    files_by_node: dict[str, set[str]] = {}
     for path in drive.changed(before, after):
         node, _, name = path.partition("/")
-        found.setdefault(node, set()).add(name)
-    return found
+        files_by_node.setdefault(node, set()).add(name)
+    return files_by_node
 
 
 def shown(node: LabNode, port: int) -> list[bytes]:
@@ -94,16 +94,16 @@ def verify(node: LabNode, port: int, root: Path, folder: Path) -> None:
     leaf, *rest = shown(node, port)
     (folder / "leaf.crt").write_bytes(leaf)
     (folder / "rest.crt").write_bytes(b"".join(rest))
-    behind = ("-untrusted", folder / "rest.crt") if rest else ()
+    intermediates = ("-untrusted", folder / "rest.crt") if rest else ()
     strict = ("-x509_strict", "-purpose", "sslserver", "-verify_ip", node.address, "-CAfile", root)
-    openssl("verify", "-no-CApath", "-no-CAstore", *strict, *behind, folder / "leaf.crt")
+    openssl("verify", "-no-CApath", "-no-CAstore", *strict, *intermediates, folder / "leaf.crt")
 
 
 def etcdctl(programs: Path, lab: Lab, files: Path, name: str, *words: str) -> str:
     """Use an application's files with a release's etcdctl on this machine, against all members."""
     urls = ",".join(f"https://{node.address}:2379" for node in lab.nodes)
-    own = (f"--cacert={files}/ca.crt", f"--cert={files}/{name}.crt", f"--key={files}/{name}.key")
-    argv = [str(programs / "etcdctl"), f"--endpoints={urls}", *own, *words]
+    tls_flags = (f"--cacert={files}/ca.crt", f"--cert={files}/{name}.crt", f"--key={files}/{name}.key")
+    argv = [str(programs / "etcdctl"), f"--endpoints={urls}", *tls_flags, *words]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert done.returncode == 0, (shlex.join(argv), done)
     return done.stdout
@@ -113,19 +113,29 @@ def etcdctl(programs: Path, lab: Lab, files: Path, name: str, *words: str) -> st
 def tunnel(lab: Lab, source: LabNode, target: LabNode, port: int) -> Iterator[int]:
     """Open an SSH tunnel to a member through another node, so that it sees that node's address. Yield the local port."""
     with socket.create_server(("127.0.0.1", 0)) as free:
-        here: int = free.getsockname()[1]
-    to = f"{here}:{target.address}:{port}"
+        local_port: int = free.getsockname()[1]
+    forwarding = f"{local_port}:{target.address}:{port}"
     options = ["-N", "-i", str(lab.key), "-o", f"UserKnownHostsFile={lab.known_hosts}", "-o", "BatchMode=yes"]
-    ssh = ["ssh", "-F", "none", *options, "-o", "ExitOnForwardFailure=yes", "-L", to, f"ops@{source.address}"]
+    ssh = [
+        "ssh",
+        "-F",
+        "none",
+        *options,
+        "-o",
+        "ExitOnForwardFailure=yes",
+        "-L",
+        forwarding,
+        f"ops@{source.address}",
+    ]
     with subprocess.Popen(ssh, stdin=subprocess.DEVNULL) as process:
         try:
-            _await(here, process)
-            yield here
+            _await_port(local_port, process)
+            yield local_port
         finally:
             process.terminate()
 
 
-def _await(port: int, process: subprocess.Popen[bytes]) -> None:
+def _await_port(port: int, process: subprocess.Popen[bytes]) -> None:
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline and process.poll() is None:
         try:
@@ -157,17 +167,17 @@ def asked(address: str, port: int, files: tuple[Path, Path], path: str = "/versi
 def saved(lab: Lab, node: LabNode, folder: Path) -> tuple[Path, Path]:
     """Copy a node's peer certificate and key from the store."""
     folder.mkdir()
-    held = lab.state / "certs" / lab.name / "current" / node.name
+    stored = lab.state / "certs" / lab.name / "current" / node.name
     files = (folder / "peer.crt", folder / "peer.key")
     for path in files:
-        shutil.copyfile(held / path.name, path)
+        shutil.copyfile(stored / path.name, path)
     return files
 
 
-def from_node(lab: Lab, source: LabNode, member: LabNode, own: tuple[Path, Path]) -> int:
+def from_node(lab: Lab, source: LabNode, member: LabNode, credentials: tuple[Path, Path]) -> int:
     """Connect to a member's peer port from a node, and return the HTTP status.
 
     etcd demands that the source address matches the certificate.
     """
     with tunnel(lab, source, member, 2380) as port:
-        return asked("127.0.0.1", port, own)[0]
+        return asked("127.0.0.1", port, credentials)[0]

@@ -27,4 +27,4 @@ def assert_cleaned_up(lab: Lab) -> None:
     first = lab.nodes[0]
     assert execute(first, f"etcdctl.sh get {PREFIX} --prefix --keys-only").strip() == ""
     assert not json.loads(execute(first, "etcdctl.sh lease list -w json")).get("leases")
-    matrix.same(lab)
+    matrix.assert_same_hash(lab)

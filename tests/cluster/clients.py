@@ -11,50 +11,50 @@ from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from tests.lab.writer import PAUSE, Client, Seen, equip, trust, writing
+from tests.lab.writer import PAUSE, Client, WriteLog, equip, trust, writing
 from tests.waiting import PATIENCE
 
-__all__ = ["accepted", "equip", "lost", "summary", "trust", "writing", "writing_on"]
+__all__ = ["equip", "trust", "writing"]
 
 REFUSALS = {"TLSV1_ALERT_UNKNOWN_CA", "SSLV3_ALERT_BAD_CERTIFICATE"}
 """The TLS alerts for a certificate from an untrusted CA. Any other error does not count as a refusal."""
 
 
-def writing_on(lab: Lab, folder: Path, pause: float = PAUSE) -> AbstractContextManager[dict[str, Seen]]:
+def writing_on(lab: Lab, folder: Path, pause: float = PAUSE) -> AbstractContextManager[dict[str, WriteLog]]:
     """Write with long timeouts, because other tests keep the machine busy. A write fails after 15 s instead of 3 s."""
     return writing(lab, folder, retry=True, pause=pause, wait=1.0)
 
 
-def summary(found: Mapping[str, Seen]) -> str:
+def summary(logs: Mapping[str, WriteLog]) -> str:
     """Describe the clients' writes in one line, for the summary of the test run."""
     return "; ".join(
-        f"{mode} {len(seen.acked)} writes, {len(seen.retried)} tried again, {len(seen.failed)} failed, "
-        f"longest gap {seen.longest_gap:.2f} s"
-        for mode, seen in found.items()
+        f"{mode} {len(log.acked)} writes, {len(log.retried)} tried again, {len(log.failed)} failed, "
+        f"longest gap {log.longest_gap:.2f} s"
+        for mode, log in logs.items()
     )
 
 
-def lost(lab: Lab, found: Mapping[str, Seen]) -> list[str]:
+def lost(lab: Lab, logs: Mapping[str, WriteLog]) -> list[str]:
     """Return the acknowledged writes that some member does not have."""
     missing = []
     for node in lab.nodes:
-        for mode, seen in found.items():
+        for mode, log in logs.items():
             text = execute(node, f"etcdctl.sh get --prefix {mode}/").split()
-            held = dict(zip(text[::2], text[1::2], strict=True))
+            stored = dict(zip(text[::2], text[1::2], strict=True))
             missing += [
                 f"{node.name}: {mode}/{number}"
-                for number, _ in seen.acked
-                if held.get(f"{mode}/{number}") != seen.value(number)
+                for number, _ in log.acked
+                if stored.get(f"{mode}/{number}") != log.value(number)
             ]
     return missing
 
 
-def accepted(lab: Lab, folder: Path) -> dict[str, bool]:
+def acceptance_by_member(lab: Lab, folder: Path) -> dict[str, bool]:
     """Return whether each member accepts the client in a folder. Waits for a member that is starting."""
-    return {node.name: _takes(f"https://{node.address}:2379", folder) for node in lab.nodes}
+    return {node.name: _accepts_client(f"https://{node.address}:2379", folder) for node in lab.nodes}
 
 
-def _takes(url: str, folder: Path) -> bool:
+def _accepts_client(url: str, folder: Path) -> bool:
     client = Client(folder, "fresh", [])
     deadline = time.monotonic() + PATIENCE
     while True:

@@ -17,10 +17,10 @@ from .killing import KILLED
 
 MAIN = drive.PROGRAM[1:]
 ETCD = "3.5.16"
-"""An etcd that every released version knows, and that Debian has: it need not be built."""
+"""A version of etcd that all our releases know. Debian has it, so it need not be built."""
 READING = ("plan", "status", "health", "members", "versions", "alarms", "certs", "backup.list", "audit")
 SLOWER = {"settings": "{heartbeat-interval: 200, election-timeout: 2000}"}
-ENDS = (
+EXIT_CASES = (
     (5, SLOWER, ("plan",)),
     (0, SLOWER, ("deploy", "--dry-run")),
     (4, {"paths": "{data: /srv/etcd}"}, ("deploy", "-y")),
@@ -34,18 +34,18 @@ STARTED = "start etcd"
 """Titles of steps in the released versions, to kill them at."""
 
 
-def program(former: Installed) -> tuple[str, ...]:
+def program(release: Installed) -> tuple[str, ...]:
     """Return the command line of a released version."""
-    return *former.python, *MAIN
+    return *release.python, *MAIN
 
 
-def kill_after(lab: Lab, former: Installed, step: str, *words: str) -> None:
+def kill_after(lab: Lab, release: Installed, step: str, *words: str) -> None:
     """Kill a released version once all hosts of a stage have done a step.
 
     This uses the release's own `kill_at_step.py`, which matches its code.
     """
-    script = former.source / "tests/cluster/kill_at_step.py"
-    done = drive.run(lab, "all", step, "held", *words, program=(*former.python, str(script)))
+    script = release.source / "tests/cluster/kill_at_step.py"
+    done = drive.run(lab, "all", step, "held", *words, program=(*release.python, str(script)))
     assert done.code == KILLED, done
 
 
@@ -90,17 +90,17 @@ def share_store(lab: Lab, folder: Path) -> None:
     drive.edit(lab, pki=json.dumps({"shared": shared}))
 
 
-def deploy_without_restart(lab: Lab, former: Installed, folder: Path) -> None:
+def deploy_without_restart(lab: Lab, release: Installed, folder: Path) -> None:
     """Deploy with this checkout, through a copy of the released `tasks.py`: only `etcdctl.sh` and the record change."""
-    shutil.copy(former.source / "tasks.py", folder)
+    shutil.copy(release.source / "tasks.py", folder)
     with drive.untouched(lab, r"/var/lib(/etcd|$)|/usr/local/bin(/etcdctl\.sh)?$"):
         drive.must(lab, "deploy", "-y", program=(*drive.INVOKE, "--search-root", str(folder)))
         drive.assert_converged(lab)
 
 
-def documents(lab: Lab, former: Installed, tasks: Sequence[str] = READING) -> dict[str, Any]:
+def documents(lab: Lab, release: Installed, tasks: Sequence[str] = READING) -> dict[str, Any]:
     """Return the JSON that a released version prints, by task."""
-    return {task: drive.must(lab, task, "-o", "json", program=program(former)).json() for task in tasks}
+    return {task: drive.must(lab, task, "-o", "json", program=program(release)).json() for task in tasks}
 
 
 def assert_fields_remain(lab: Lab, before: dict[str, Any]) -> None:
@@ -109,18 +109,19 @@ def assert_fields_remain(lab: Lab, before: dict[str, Any]) -> None:
         assert set(_fields(document)) - set(_fields(drive.document(lab, task))) == set(), task
 
 
-def assert_same_ends(lab: Lab, former: Installed) -> None:
+def assert_same_ends(lab: Lab, release: Installed) -> None:
     """A pending change, a dry run, a refusal and a mistake have the same exit code and keep their fields."""
     inventory = lab.inventory.read_bytes()
-    for code, change, words in ENDS:
+    for code, change, words in EXIT_CASES:
         drive.edit(lab, **change)
-        before, now = (
-            drive.run(lab, *words, "-o", "json", program=each) for each in (program(former), drive.PROGRAM)
+        before, after = (
+            drive.run(lab, *words, "-o", "json", program=command)
+            for command in (program(release), drive.PROGRAM)
         )
-        assert (before.code, now.code) == (code, code), (before, now)
-        assert set(_fields(before.json())) - set(_fields(now.json())) == set(), words
-        if former.version != "0.1.0":  # 0.2.0 reworded them
-            assert now.json().get("risks") == before.json().get("risks"), words
+        assert (before.code, after.code) == (code, code), (before, after)
+        assert set(_fields(before.json())) - set(_fields(after.json())) == set(), words
+        if release.version != "0.1.0":  # 0.2.0 reworded them
+            assert after.json().get("risks") == before.json().get("risks"), words
         lab.inventory.write_bytes(inventory)
 
 

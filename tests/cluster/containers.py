@@ -23,7 +23,7 @@ QUOTA = "--quota-backend-bytes=8388608"
 LISTEN = "-advertise-client-urls=http://127.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379"
 PACKAGES = {"podman": ("podman", "crun"), "docker": ("docker.io", "docker-cli", "docker-compose")}
 
-# A node has no overlay file system of its own, and may change no setting of the kernel.
+# A node has no overlay file system of its own, and must not change kernel settings.
 _CONFIGURE = {
     "podman": r"""mkdir -p /etc/containers/systemd; cd /etc/containers
 printf '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n' >storage.conf
@@ -117,14 +117,14 @@ def lab(state, engine="", size=1):
     """Yield a lab whose nodes have etcd's release, or this engine with etcd's image."""
     owner = owners.me()
     shape = labs.Shape(size, kubelet.OS, owner=owner, own_cgroups=True)
-    made = labs.up(f"test-{owner.partition(':')[0]}-{engine or 'plain'}", shape, state)
+    new_lab = labs.up(f"test-{owner.partition(':')[0]}-{engine or 'plain'}", shape, state)
     try:
-        preinstalled.preinstall(made, VERSION, releases.ensure(VERSION))
+        preinstalled.preinstall(new_lab, VERSION, releases.ensure(VERSION))
         if engine:
-            install(made, engine)
-        yield made
+            install(new_lab, engine)
+        yield new_lab
     finally:
-        labs.down(made.name, state=state)
+        labs.down(new_lab.name, state=state)
 
 
 def install(lab, engine):

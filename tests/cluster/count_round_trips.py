@@ -23,16 +23,16 @@ commands: list[str] = []
 calls: Counter[str] = Counter()
 
 
-def listen(owner, name, note) -> None:
+def spy_on(owner, name, record) -> None:
     """Wrap a function, so that `note` gets the result and the arguments of every call."""
     real = getattr(owner, name)
 
-    def listening(*args, **options):
+    def wrapper(*args, **options):
         result = real(*args, **options)
-        note(result, *args)
+        record(result, *args)
         return result
 
-    setattr(owner, name, listening)
+    setattr(owner, name, wrapper)
 
 
 def count(node: str) -> None:
@@ -43,11 +43,11 @@ def count(node: str) -> None:
             commands.append(sent.about)
 
     execute.FRESH = execute.JUST_NOW = math.inf
-    listen(SshHost, "run", command)
-    listen(SshHost, "hold", command)
-    listen(Session, "observe", lambda *_: calls.update(observed=1))
-    listen(execute.Executor, "_pause", lambda *_: calls.update(repeated=1))
-    listen(stability, "_why_unstable", lambda why, *_: calls.update(repeated=int(bool(why))))
+    spy_on(SshHost, "run", command)
+    spy_on(SshHost, "hold", command)
+    spy_on(Session, "observe", lambda *_: calls.update(observed=1))
+    spy_on(execute.Executor, "_pause", lambda *_: calls.update(repeated=1))
+    spy_on(stability, "_why_unstable", lambda why, *_: calls.update(repeated=int(bool(why))))
 
 
 if __name__ == "__main__":
@@ -57,5 +57,5 @@ if __name__ == "__main__":
     try:
         main()
     finally:
-        found = {"commands": commands, "observations": calls["observed"] - calls["repeated"]}
-        Path(result).write_text(json.dumps(found), "utf-8")
+        counts = {"commands": commands, "observations": calls["observed"] - calls["repeated"]}
+        Path(result).write_text(json.dumps(counts), "utf-8")

@@ -21,9 +21,9 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 
 from . import drive
 
-PIECE = 1_000_000
+TXN_BYTES = 1_000_000
 """Bytes in one transaction. etcd's limit is 1.5 MiB."""
-EACH = 100
+TXN_OPERATIONS = 100
 """Operations in one transaction. etcd's limit is 128."""
 
 
@@ -59,41 +59,41 @@ def text(raw: bytes) -> str:
     return base64.b64encode(raw).decode()
 
 
-def fill(ask: GatewayClient, megabytes: int, prefix: str = "fill") -> None:
+def fill(gateway: GatewayClient, megabytes: int, prefix: str = "fill") -> None:
     """Write this many megabytes, in values of ten kilobytes."""
     for number in range(megabytes):
         puts = [
             {
                 "requestPut": {
                     "key": text(f"{prefix}/{number:05}/{part:03}".encode()),
-                    "value": text(os.urandom(PIECE // EACH)),
+                    "value": text(os.urandom(TXN_BYTES // TXN_OPERATIONS)),
                 }
             }
-            for part in range(EACH)
+            for part in range(TXN_OPERATIONS)
         ]
-        ask("/v3/kv/txn", {"success": puts})
+        gateway("/v3/kv/txn", {"success": puts})
 
 
-def fill_with_text(ask: GatewayClient, size: int) -> None:
+def fill_with_text(gateway: GatewayClient, size: int) -> None:
     """Put JSON documents until the database has this many bytes. `gzip -1` leaves about 30 % of them."""
     for number in itertools.count():
-        if int(ask("/v3/maintenance/status", {})["dbSize"]) >= size:
+        if int(gateway("/v3/maintenance/status", {})["dbSize"]) >= size:
             return
         puts = [
             {"requestPut": {"key": text(b"text/%05d/%03d" % (number, part)), "value": text(document())}}
-            for part in range(EACH)
+            for part in range(TXN_OPERATIONS)
         ]
-        ask("/v3/kv/txn", {"success": puts})
+        gateway("/v3/kv/txn", {"success": puts})
 
 
 @contextmanager
-def writing(ask: GatewayClient) -> Iterator[None]:
+def writing(gateway: GatewayClient) -> Iterator[None]:
     """Write one key up to 50 times a second during the block, for ten minutes at most."""
     ended = threading.Event()
 
     def write() -> None:
         for _ in range(30_000):
-            ask("/v3/kv/put", {"key": text(b"busy"), "value": text(b"value")})
+            gateway("/v3/kv/put", {"key": text(b"busy"), "value": text(b"value")})
             if ended.wait(0.02):
                 return
 
@@ -115,19 +115,19 @@ def document() -> bytes:
     return json.dumps(items).encode()
 
 
-def delete(ask: GatewayClient, prefix: str, until: str = "") -> None:
+def delete(gateway: GatewayClient, prefix: str, until: str = "") -> None:
     """Delete the keys below a prefix, or only those before `until`. Their history stays until a compaction."""
     end = f"{prefix}/{until}" if until else f"{prefix}0"
-    ask("/v3/kv/deleterange", {"key": text(f"{prefix}/".encode()), "range_end": text(end.encode())})
+    gateway("/v3/kv/deleterange", {"key": text(f"{prefix}/".encode()), "range_end": text(end.encode())})
 
 
 def sizes(lab: Lab) -> dict[str, tuple[int, int]]:
     """Return how big each member's database is, and how much of it is in use."""
     output = each(lab.nodes, lambda node: execute(node, "etcdctl.sh endpoint status -w json"))
-    found = [json.loads(line)[0]["Status"] for line in output]
+    statuses = [json.loads(line)[0]["Status"] for line in output]
     return {
         node.name: (status["dbSize"], status["dbSizeInUse"])
-        for node, status in zip(lab.nodes, found, strict=True)
+        for node, status in zip(lab.nodes, statuses, strict=True)
     }
 
 
@@ -135,24 +135,24 @@ def sizes(lab: Lab) -> dict[str, tuple[int, int]]:
 def silences(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
     """Poll each member with serializable reads during the block. Yield each member's longest wait, in seconds."""
     longest = {node.name: 0.0 for node in lab.nodes}
-    over = threading.Event()
+    ended = threading.Event()
 
-    def look(node: LabNode) -> None:
-        ask = GatewayClient(node, context)
-        while not over.is_set():
+    def poll(node: LabNode) -> None:
+        gateway = GatewayClient(node, context)
+        while not ended.is_set():
             began = time.monotonic()
             with suppress(OSError, http.client.HTTPException):
-                ask("/v3/kv/range", {"key": text(b"x"), "serializable": True})
+                gateway("/v3/kv/range", {"key": text(b"x"), "serializable": True})
             longest[node.name] = max(longest[node.name], time.monotonic() - began)
-            over.wait(0.02)
-        ask.close()
+            ended.wait(0.02)
+        gateway.close()
 
-    threads = [threading.Thread(target=look, args=(node,), daemon=True) for node in lab.nodes]
+    threads = [threading.Thread(target=poll, args=(node,), daemon=True) for node in lab.nodes]
     for thread in threads:
         thread.start()
     try:
         yield longest
     finally:
-        over.set()
+        ended.set()
         for thread in threads:
             thread.join()

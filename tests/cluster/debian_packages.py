@@ -30,7 +30,7 @@ def build_of(package):
 
 def rebuilt(packages, folder):
     """Repack etcd's packages under a higher Debian revision, as a security update would."""
-    for package in (each for each in packages if each.name.startswith(NAMES)):
+    for package in (candidate for candidate in packages if candidate.name.startswith(NAMES)):
         tree = folder / package.stem
         build = build_of(package)
         _run("dpkg-deb", "-R", package, tree)

@@ -36,8 +36,8 @@ def users(node):
 
 def auth_state(node):
     """Return whether auth is on, and its revision, which every change raises."""
-    found = json.loads(execute(node, "etcdctl.sh auth status -w json"))
-    return found.get("enabled", False), found.get("authRevision", 0)
+    status = json.loads(execute(node, "etcdctl.sh auth status -w json"))
+    return status.get("enabled", False), status.get("authRevision", 0)
 
 
 def assert_canary_ran(done):

@@ -32,6 +32,6 @@ def apt_get(suite, work, *words):
         pytest.skip("this machine has no Debian package source")
     apt = releases._private_apt(mirror, suite, work / "apt")
     packages = work / "apt/cache/archives"
-    for each in (("update",), words):
-        subprocess.run([*apt, *each], cwd=packages, check=True, capture_output=True)
+    for arguments in (("update",), words):
+        subprocess.run([*apt, *arguments], cwd=packages, check=True, capture_output=True)
     return packages

@@ -32,7 +32,7 @@ from tests.waiting import PATIENCE
 from . import secrets
 from .fork_server import ForkedProcess
 
-Seen = TypeVar("Seen")
+Observation = TypeVar("Seen")
 
 ROOT = Path(__file__).parents[2]
 PROGRAM = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
@@ -57,7 +57,7 @@ _NEED_NO_INVENTORY = ("init", "lab.", "salvage", "overview")
 _TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(_NEED_NO_INVENTORY))
 _BLOCK = re.compile(r"(?<=\n\n)→ .*(?:\n  .*)*")
 _STRAY = re.compile(r"Enter PEM pass phrase|^\S+\.py:[0-9]+: \w*Warning: ", re.M)
-"""What our libraries print by themselves."""
+"""Prompts and warnings that libraries print, which must not reach the user."""
 _PRINTED = re.compile(rf"`(?:{_TASKS})(?: -[^`]*)?`")
 
 # One line for each path: type, permissions, modification time, and checksum or link target. Files above 1 MiB (programs,
@@ -105,12 +105,12 @@ def start(
     inventory: Path | None = None,
 ) -> Started:
     """Start the program on a lab's inventory, with no terminal."""
-    chosen = inventory or lab.inventory
-    given = [*program, *words, "--file" if words[0] == "overview" else "-i", str(chosen)]
+    inventory_path = inventory or lab.inventory
+    command = [*program, *words, "--file" if words[0] == "overview" else "-i", str(inventory_path)]
     path = os.pathsep.join(filter(None, [str(ROOT), os.environ.get("PYTHONPATH", "")]))
-    temporary = secrets.temporary(chosen)
+    temporary = secrets.temporary(inventory_path)
     process = Started(
-        given,
+        command,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -124,7 +124,7 @@ def start(
             **(env or {}),
         },
     )
-    process.inventory = chosen
+    process.inventory = inventory_path
     process.temporary = temporary
     process.released = sys.executable not in program
     return process
@@ -149,11 +149,11 @@ def await_event(lab: Lab, process: Started, event: str, text: str = "", runs: in
     deadline = time.monotonic() + 4 * PATIENCE
     while time.monotonic() < deadline:
         # Read the whole file and drop the last line, which may be only half written.
-        written = journal.read_text("utf-8").split("\n")[:-1] if journal.exists() else []
-        entries = [json.loads(line) for line in written]
-        known = list(dict.fromkeys(entry["run"] for entry in entries))[:runs]
+        lines = journal.read_text("utf-8").split("\n")[:-1] if journal.exists() else []
+        entries = [json.loads(line) for line in lines]
+        earlier_runs = list(dict.fromkeys(entry["run"] for entry in entries))[:runs]
         for entry in entries:
-            if entry["run"] not in known and entry["event"] == event and text in json.dumps(entry):
+            if entry["run"] not in earlier_runs and entry["event"] == event and text in json.dumps(entry):
                 return
         if process.poll() is not None:
             raise AssertionError(f"it ended before {event} {text}: {finish(process)}")
@@ -182,7 +182,7 @@ def finish(process: Started, timeout: float = 4 * PATIENCE) -> Done:
 
 
 def unfolded(text: str) -> str:
-    """Put each block of `status` on one line, so that a test can ask for words that belong together."""
+    """Put each block of `status` on one line, so that a test can look for several words in one line."""
 
     def as_line(block: re.Match[str]) -> str:
         return " ".join(re.sub(r"\n +then ", ", then ", block[0].replace("\n  fix ", " ")).split())
@@ -191,10 +191,10 @@ def unfolded(text: str) -> str:
 
 
 def without_inventory(inventory: Path, done: Done) -> Done:
-    """Assert that every printed command names the inventory. Then take that out, so that tests quote short commands."""
+    """Assert that every printed command names the inventory. Then remove that flag, so that tests quote short commands."""
     flag = f" -i {inventory}`"
-    said = f"{done.out}\n{done.err}"
-    assert [command for command in _PRINTED.findall(said) if " -i " not in command] == [], done
+    output = f"{done.out}\n{done.err}"
+    assert [command for command in _PRINTED.findall(output) if " -i " not in command] == [], done
     return replace(done, out=done.out.replace(flag, "`"), err=done.err.replace(flag, "`"))
 
 
@@ -203,10 +203,10 @@ def assert_no_leak(inventory: Path, temporary: Path, done: Done) -> None:
     assert not _STRAY.search(f"{done.out}\n{done.err}"), done
     journal = beside(inventory)
     keys = secrets.Keys.below(inventory.parent / "certs")
-    noted = journal.read_bytes() if journal.is_file() else b""
-    assert not keys.shown_in(f"{done.out}\n{done.err}\n".encode() + noted), "a private key was told"
-    left = list(temporary.iterdir())
-    assert done.code == -signal.SIGKILL or not left, left
+    journal_bytes = journal.read_bytes() if journal.is_file() else b""
+    assert not keys.shown_in(f"{done.out}\n{done.err}\n".encode() + journal_bytes), "a private key was told"
+    remaining_files = list(temporary.iterdir())
+    assert done.code == -signal.SIGKILL or not remaining_files, remaining_files
     assert not secrets.files_with(keys, temporary)
 
 
@@ -302,8 +302,8 @@ def get(node: LabNode, key: str) -> str:
 
 def pids(lab: Lab) -> dict[str, int]:
     """Return the process id of etcd on each node, 0 where it does not run."""
-    found = each(lab.nodes, lambda node: execute(node, "systemctl show -P MainPID etcd.service"))
-    return {node.name: int(pid) for node, pid in zip(lab.nodes, found, strict=True)}
+    outputs = each(lab.nodes, lambda node: execute(node, "systemctl show -P MainPID etcd.service"))
+    return {node.name: int(pid) for node, pid in zip(lab.nodes, outputs, strict=True)}
 
 
 STARTS = r"""journalctl --sync; journalctl -q -u etcd.service --no-pager -o cat | awk '
@@ -324,30 +324,30 @@ def started(lab: Lab) -> dict[str, int]:
     return {node.name: int(count) for node, count in zip(lab.nodes, counts, strict=True)}
 
 
-def in_one_term(lab: Lab, look: Callable[[], Seen]) -> tuple[str, Seen]:
-    """Call `look` until no election interrupts it, and return the leader and the result. A busy machine causes elections."""
+def in_one_term(lab: Lab, observe: Callable[[], Observation]) -> tuple[str, Observation]:
+    """Call `observe` until no election interrupts it, as a busy machine causes some. Return the leader and the result."""
     for _ in range(10):
-        before = _lead(lab)
-        seen = look()
-        if before[0] and _lead(lab) == before:
-            return before[0], seen
+        before = _leader_and_terms(lab)
+        observation = observe()
+        if before[0] and _leader_and_terms(lab) == before:
+            return before[0], observation
     raise AssertionError("they elect anew all the time")
 
 
-def _lead(lab: Lab) -> tuple[str, list[int]]:
-    found = document(lab, "status")
-    return found["leader"], [member["raft_term"] for member in found["members"]]
+def _leader_and_terms(lab: Lab) -> tuple[str, list[int]]:
+    status = document(lab, "status")
+    return status["leader"], [member["raft_term"] for member in status["members"]]
 
 
 def certificates(lab: Lab) -> dict[str, int]:
     """Return the serial of each leaf on each node, by `node/leaf`."""
-    found: dict[str, int] = {}
+    serials: dict[str, int] = {}
     for node in lab.nodes:
         for leaf in LEAVES:
             pem = execute(node, 'cat "$1"', f"{PKI}/{leaf}.crt")
             assert pem.startswith("-----BEGIN"), f"{node.name}: {leaf}.crt: {pem!r}"
-            found[f"{node.name}/{leaf}"] = x509.load_pem_x509_certificate(pem.encode()).serial_number
-    return found
+            serials[f"{node.name}/{leaf}"] = x509.load_pem_x509_certificate(pem.encode()).serial_number
+    return serials
 
 
 def served(node: LabNode, port: int) -> x509.Certificate:
@@ -361,15 +361,15 @@ def served(node: LabNode, port: int) -> x509.Certificate:
 
 def files(node: LabNode) -> dict[str, str]:
     """Describe every path below /etc, /usr/local, /opt and /var/lib/etcd* in one line each."""
-    found: dict[str, str] = {}
+    listing: dict[str, str] = {}
     for line in execute(node, _LISTING).splitlines():
         left, _, right = line.partition("|")
         if left.startswith(("etc", "usr", "opt", "var")):
-            found[f"/{left}"] = right
+            listing[f"/{left}"] = right
         else:
             # A file that was created after the first listing has only its checksum.
-            found[right] = f"{found.get(right, '')} {left}"
-    return found
+            listing[right] = f"{listing.get(right, '')} {left}"
+    return listing
 
 
 def all_files(lab: Lab) -> dict[str, str]:
@@ -384,12 +384,12 @@ def all_files(lab: Lab) -> dict[str, str]:
 
 def folder(path: Path) -> dict[str, str]:
     """Describe every path in a local folder: mode, owner, modification time and checksum."""
-    found = {}
+    listing = {}
     for entry in sorted(path.rglob("*")):
-        about = entry.lstat()
+        stat = entry.lstat()
         content = hashlib.sha256(entry.read_bytes()).hexdigest() if entry.is_file() else ""
-        found[str(entry)] = f"{about.st_mode:o} {about.st_uid} {about.st_mtime_ns} {content}"
-    return found
+        listing[str(entry)] = f"{stat.st_mode:o} {stat.st_uid} {stat.st_mtime_ns} {content}"
+    return listing
 
 
 def differences(before: Mapping[str, str], after: Mapping[str, str]) -> str:
@@ -410,8 +410,8 @@ def leftovers(lab: Lab) -> list[str]:
     """List what an interrupted run may leave behind: temporary files, partly unpacked releases, archives."""
     script = r"""find /etc /usr/local /opt /run -xdev \( -name '.etcdctl-remote*' -o -name 'etcdctl-remote.??????' \
         -o -name '*.part-*' -o -name '*.new.*' -o -name '*.broken.*' -o -name 'etcd-v*.tar.gz' \)"""
-    found = each(lab.nodes, lambda node: execute(node, script).split())
-    return [f"{node.name}:{path}" for node, paths in zip(lab.nodes, found, strict=True) for path in paths]
+    listings = each(lab.nodes, lambda node: execute(node, script).split())
+    return [f"{node.name}:{path}" for node, paths in zip(lab.nodes, listings, strict=True) for path in paths]
 
 
 @contextmanager
@@ -423,21 +423,21 @@ def untouched(lab: Lab, but: str = "") -> Iterator[None]:
     before = all_files(lab), pids(lab)
     yield
     after = all_files(lab), pids(lab)
-    kept = [
-        {path: line for path, line in seen[0].items() if not but or not re.search(but, path)}
-        for seen in (before, after)
+    listings = [
+        {path: line for path, line in snapshot[0].items() if not but or not re.search(but, path)}
+        for snapshot in (before, after)
     ]
-    changes = differences(*kept)
+    changes = differences(*listings)
     assert changes == "", changes
     assert after[1] == before[1]
 
 
-def fails(lab: Lab, code: int, *said: str, task: str = "deploy", inventory: Path | None = None) -> Done:
-    """Run a task, and assert its exit code and that standard error contains each text in `said`."""
-    agreed = {"deploy": ("-y",), "start": ("-y",), "stop": ("--confirm", lab.name)}
-    done = run(lab, task, *agreed.get(task, ()), inventory=inventory)
+def fails(lab: Lab, code: int, *phrases: str, task: str = "deploy", inventory: Path | None = None) -> Done:
+    """Run a task, and assert its exit code and that standard error contains each of `phrases`."""
+    confirmations = {"deploy": ("-y",), "start": ("-y",), "stop": ("--confirm", lab.name)}
+    done = run(lab, task, *confirmations.get(task, ()), inventory=inventory)
     assert done.code == code, str(done)
-    missing = [word for word in said if word not in done.err]
+    missing = [word for word in phrases if word not in done.err]
     assert not missing, f"not said: {missing}\n{done}"
     return done
 

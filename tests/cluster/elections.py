@@ -11,9 +11,9 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 
 JOURNAL = "journalctl --sync; journalctl -q -u etcd.service -o json --no-pager"
-LED = re.compile(r"\w+ became leader at term (\d+)")
-HANDED = re.compile(r"\w+ \[term (\d+)\] received MsgTimeoutNow from \w+ and starts an election")
-FOLLOWED = re.compile(r"skipped leadership transfer; local server is not leader")
+BECAME_LEADER = re.compile(r"\w+ became leader at term (\d+)")
+TRANSFER_RECEIVED = re.compile(r"\w+ \[term (\d+)\] received MsgTimeoutNow from \w+ and starts an election")
+STOPPED_AS_FOLLOWER = re.compile(r"skipped leadership transfer; local server is not leader")
 """What a follower logs when it stops."""
 
 
@@ -36,9 +36,9 @@ class Elections:
 
 def elections(lab: Lab, since: float) -> Elections:
     entries = [(node.name, line) for node in lab.nodes for line in _lines(node, since)]
-    terms = frozenset(int(found[1]) for _, line in entries if (found := LED.match(line)))
-    handed = frozenset(int(found[1]) + 1 for _, line in entries if (found := HANDED.match(line)))
-    followers = tuple(sorted(name for name, line in entries if FOLLOWED.match(line)))
+    terms = frozenset(int(match[1]) for _, line in entries if (match := BECAME_LEADER.match(line)))
+    handed = frozenset(int(match[1]) + 1 for _, line in entries if (match := TRANSFER_RECEIVED.match(line)))
+    followers = tuple(sorted(name for name, line in entries if STOPPED_AS_FOLLOWER.match(line)))
     return Elections(terms, terms & handed, followers)
 
 
@@ -46,6 +46,10 @@ def _lines(node: LabNode, since: float) -> Iterator[str]:
     """Yield what etcd logged since then, without systemd's own lines."""
     for line in execute(node, JOURNAL).splitlines():
         entry = json.loads(line)
-        said = entry["MESSAGE"]
-        if int(entry["__REALTIME_TIMESTAMP"]) > since * 1e6 and isinstance(said, str) and said[:1] == "{":
-            yield str(json.loads(said)["msg"])
+        message = entry["MESSAGE"]
+        if (
+            int(entry["__REALTIME_TIMESTAMP"]) > since * 1e6
+            and isinstance(message, str)
+            and message[:1] == "{"
+        ):
+            yield str(json.loads(message)["msg"])

@@ -46,7 +46,7 @@ SHELL = frozenset(
         "tar",
     ]
 )
-OWN = ("ssh-keygen -R ", "ssh ")
+LOCAL_PREFIXES = ("ssh-keygen -R ", "ssh ")
 """Prefixes of the commands that run on the operator's computer."""
 PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT|CONT)[A-Z]{2,}\b")
 LIMIT = 3
@@ -84,36 +84,38 @@ class Transcript:
         return AssertionError("\n\n".join([why, *self.said]))
 
 
-def follow(lab: Lab, *first: str, limit: int = LIMIT, **known: object) -> list[str]:
+def follow(lab: Lab, *first: str, limit: int = LIMIT, **placeholder_values: object) -> list[str]:
     """Follow all advice, beginning with that of `status` or of a first command; return the commands that it took."""
-    talk = Transcript(lab, {name: str(value) for name, value in known.items()})
-    message = _run(talk, Command(shlex.join(first))) if first else _look(talk)
+    transcript = Transcript(lab, {name: str(value) for name, value in placeholder_values.items()})
+    message = _run(transcript, Command(shlex.join(first))) if first else _current_advice(transcript)
     while message:
-        command = next_command(message, lab, talk.done) or _again(talk, message)
+        command = next_command(message, lab, transcript.done) or _command_to_repeat(transcript, message)
         if command is None:
-            raise talk.fail("the last message names no command that was not run yet")
-        if len(talk.commands) == limit:
-            raise talk.fail(f"not well after {limit} commands, and still told: {command.text}")
-        talk.commands.append(command.text)
-        message = _run(talk, command)
+            raise transcript.fail("the last message names no command that was not run yet")
+        if len(transcript.commands) == limit:
+            raise transcript.fail(f"not well after {limit} commands, and still told: {command.text}")
+        transcript.commands.append(command.text)
+        message = _run(transcript, command)
         if not message:
-            talk.done.append(command.text)
-            message = _look(talk)
-    print(*talk.said, sep="\n")  # shown if the test then fails
-    return talk.commands
+            transcript.done.append(command.text)
+            message = _current_advice(transcript)
+    print(*transcript.said, sep="\n")  # shown if the test then fails
+    return transcript.commands
 
 
-def _again(talk: Transcript, message: Iterable[str]) -> Command | None:
+def _command_to_repeat(transcript: Transcript, message: Iterable[str]) -> Command | None:
     """Return the previous command if the message says to run the task again."""
     again = any("run the task again" in line for line in message)
-    return Command(talk.commands[-1]) if again and talk.commands else None
+    return Command(transcript.commands[-1]) if again and transcript.commands else None
 
 
 def next_command(message: Iterable[str], lab: Lab, done: Collection[str] = ()) -> Command | None:
     """Pick the message's first command that changes something and has not run yet, or else its first read-only one."""
     names = [node.name for node in lab.nodes]
-    found = [each for each in _commands(message, names) if each.text not in done]
-    return next((each for each in found if not each.looks), found[0] if found else None)
+    candidates = [command for command in _commands(message, names) if command.text not in done]
+    return next(
+        (command for command in candidates if not command.looks), candidates[0] if candidates else None
+    )
 
 
 def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
@@ -121,22 +123,22 @@ def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
         host = re.search(rf"\b({'|'.join(map(re.escape, nodes))})\b", line)
         for text in re.findall(r"`([^`]+)`", line):
             first = text.split()[0]
-            if first in TASKS or first in SHELL or text.startswith(OWN):
+            if first in TASKS or first in SHELL or text.startswith(LOCAL_PREFIXES):
                 yield Command(text, host[1] if host else "")
 
 
-def _look(talk: Transcript) -> list[str]:
+def _current_advice(transcript: Transcript) -> list[str]:
     """Return the advice or error of `status`, `health` or `plan`; empty if the cluster is healthy."""
-    done = drive.run(talk.lab, "status", "-o", "json")
-    talk.said.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
+    done = drive.run(transcript.lab, "status", "-o", "json")
+    transcript.said.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
     if done.code:
         return error_lines(done)
     if advice := done.json()["advice"]:
         return list(advice)
-    for task, fine in (("health", 0), ("plan", 0)):
-        done = drive.run(talk.lab, task)
-        talk.said.append(f"$ {task}\n{done.out}{done.err}")
-        if done.code != fine:
+    for task, expected_code in (("health", 0), ("plan", 0)):
+        done = drive.run(transcript.lab, task)
+        transcript.said.append(f"$ {task}\n{done.out}{done.err}")
+        if done.code != expected_code:
             return (
                 error_lines(done)
                 if "error:" in done.err
@@ -145,20 +147,20 @@ def _look(talk: Transcript) -> list[str]:
     return []
 
 
-def _run(talk: Transcript, command: Command) -> list[str]:
+def _run(transcript: Transcript, command: Command) -> list[str]:
     """Run an advised command. Return the lines of its error; empty if it succeeded."""
     text = command.text
-    for name, value in talk.known.items():
+    for name, value in transcript.known.items():
         text = re.sub(rf"\b{name}\b", lambda _, value=value: shlex.quote(value), text)
-    if left := PLACEHOLDER.findall(text):
-        raise talk.fail(f"nobody can type this: {command.text} ({', '.join(left)})")
+    if placeholders := PLACEHOLDER.findall(text):
+        raise transcript.fail(f"nobody can type this: {command.text} ({', '.join(placeholders)})")
     words = shlex.split(text)
-    if text.startswith(OWN):
-        return _own(words)
+    if text.startswith(LOCAL_PREFIXES):
+        return _run_locally(words)
     if words[0] not in TASKS:
-        return _on_host(talk, command.host, text)
-    done = answered(talk.lab, *words)
-    talk.said.append(f"$ {text}\n{done.out}{done.err}")
+        return _run_on_host(transcript, command.host, text)
+    done = answered(transcript.lab, *words)
+    transcript.said.append(f"$ {text}\n{done.out}{done.err}")
     return error_lines(done) if done.code else []
 
 
@@ -175,25 +177,25 @@ def answered(lab: Lab, *words: str, env: Mapping[str, str] | None = None) -> dri
 
 def confirming_flags(done: drive.Done) -> list[str]:
     """Return the flags that a task without a terminal names in place of its question; none if it has not asked."""
-    found = _HOW_TO_CONFIRM.search(done.err)
-    return found[1].split() if found and done.code in (2, 4) else []
+    match = _HOW_TO_CONFIRM.search(done.err)
+    return match[1].split() if match and done.code in (2, 4) else []
 
 
-def _own(words: list[str]) -> list[str]:
+def _run_locally(words: list[str]) -> list[str]:
     """Run a command on this computer. An `ssh` login accepts the new host key and exits, as an operator would."""
     login = [words[0], "-o", "StrictHostKeyChecking=accept-new", *words[1:], "true"]
     done = subprocess.run(login if words[0] == "ssh" else words, capture_output=True, text=True, check=False)
     return [f"{shlex.join(words)}: {done.stderr}"] if done.returncode else []
 
 
-def _on_host(talk: Transcript, host: str, text: str) -> list[str]:
+def _run_on_host(transcript: Transcript, host: str, text: str) -> list[str]:
     if not host:
-        raise talk.fail(f"on which host? {text}")
+        raise transcript.fail(f"on which host? {text}")
     try:
-        out = execute(talk.lab.node(host), text)
+        out = execute(transcript.lab.node(host), text)
     except Failed as error:
-        raise talk.fail(f"{host}: {text}: {error}") from error
-    talk.said.append(f"{host}$ {text}\n{out}")
+        raise transcript.fail(f"{host}: {text}: {error}") from error
+    transcript.said.append(f"{host}$ {text}\n{out}")
     return []
 
 
@@ -201,5 +203,5 @@ def error_lines(done: drive.Done) -> list[str]:
     """Return the lines of the last error, with the hints (`→`) first, because an operator follows those."""
     text = done.err[done.err.rfind("error:") :] if "error:" in done.err else f"{done.out}{done.err}"
     lines = [line.strip() for line in text.splitlines()]
-    ways = [line for line in lines if line.startswith("→")]
-    return [*ways, *(line for line in lines if line not in ways)]
+    hints = [line for line in lines if line.startswith("→")]
+    return [*hints, *(line for line in lines if line not in hints)]

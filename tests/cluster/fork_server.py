@@ -29,23 +29,23 @@ import etcdctl_remote
 ROOT = Path(__file__).parents[2]
 ENVIRONMENT = dict(os.environ)
 """The server's environment. It is copied at import, so that it does not depend on which test starts the server."""
-LARGEST = 1 << 18
+MAX_REQUEST = 1 << 18
 """The maximum size of a request in bytes, with its arguments and environment."""
-ADOPTS_ORPHANS = 36
+SET_CHILD_SUBREAPER = 36
 """PR_SET_CHILD_SUBREAPER of prctl(2)."""
 
 
 class ForkedProcess(subprocess.Popen[str]):
     """A `Popen` that has the fork server run this Python's `-c CODE …` or `-m MODULE …`. Other commands start as usual."""
 
-    def _execute_child(self, *given: Any) -> None:
+    def _execute_child(self, *arguments: Any) -> None:
         """Request a fork instead of starting a process. The rest of `Popen` works unchanged."""
-        args = given[0]
-        folder = given[5]
-        environment = given[6]
-        streams = given[10:16]
+        args = arguments[0]
+        folder = arguments[5]
+        environment = arguments[6]
+        streams = arguments[10:16]
         if args[0] != sys.executable or args[1:3] == ["-m", "invoke"]:
-            super()._execute_child(*given)  # type: ignore[misc]
+            super()._execute_child(*arguments)  # type: ignore[misc]
             return
         self.pid = request_fork(args[1:], str(folder), environment, [streams[end] for end in (0, 3, 5)])
         self._child_created = True
@@ -56,16 +56,16 @@ def request_fork(
     words: Sequence[str], folder: str, environment: Mapping[str, str], streams: Sequence[int]
 ) -> int:
     """Have the fork server start a run, and return its process ID."""
-    work = start_server()
+    channel = start_server()
     request = json.dumps({"words": words, "folder": folder, "environment": dict(environment)}).encode()
-    socket.send_fds(work, [request], streams)
-    return int(work.recv(32))
+    socket.send_fds(channel, [request], streams)
+    return int(channel.recv(32))
 
 
 @functools.cache
 def start_server() -> socket.socket:
     """Start a fork server that ends with this process. This process becomes a subreaper, so it adopts the forks."""
-    ctypes.CDLL(None).prctl(ADOPTS_ORPHANS, 1, 0, 0, 0)
+    ctypes.CDLL(None).prctl(SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     command = [sys.executable, "-m", __name__, str(there.fileno())]
     subprocess.Popen(command, cwd=ROOT, env=ENVIRONMENT, pass_fds=[there.fileno()])
@@ -86,51 +86,51 @@ def load() -> None:
     gc.freeze()
 
 
-def serve(work: socket.socket) -> None:
+def serve(channel: socket.socket) -> None:
     """Fork a run for each request, until the socket is closed."""
     while True:
-        request, streams, _, _ = socket.recv_fds(work, LARGEST, 3)
+        request, streams, _, _ = socket.recv_fds(channel, MAX_REQUEST, 3)
         if not request:
             return
         reader, writer = os.pipe()
-        between = os.fork()
-        if between == 0:
+        intermediate = os.fork()
+        if intermediate == 0:
             run = os.fork()
             if run == 0:
-                begin(json.loads(request), streams)
+                run_request(json.loads(request), streams)
             os.write(writer, str(run).encode())
             os._exit(0)  # orphans the run, so that the test's process adopts it
-        os.waitpid(between, 0)
-        work.send(os.read(reader, 32))
-        for each in (reader, writer, *streams):
-            os.close(each)
+        os.waitpid(intermediate, 0)
+        channel.send(os.read(reader, 32))
+        for descriptor in (reader, writer, *streams):
+            os.close(descriptor)
 
 
-def begin(order: Mapping[str, Any], streams: Sequence[int]) -> NoReturn:
+def run_request(request: Mapping[str, Any], streams: Sequence[int]) -> NoReturn:
     """In the fork, take over the request's streams, folder and environment, run its command, and exit."""
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
     os.closerange(3, 256)
-    os.chdir(order["folder"])
+    os.chdir(request["folder"])
     os.environ.clear()
-    os.environ.update(order["environment"])
+    os.environ.update(request["environment"])
     try:
-        interpret(*order["words"])
+        interpret(*request["words"])
     except SystemExit as ended:
-        leave(ended.code)
-    leave(0)
+        exit_quickly(ended.code)
+    exit_quickly(0)
 
 
-def interpret(way: str, what: str, *words: str) -> None:
+def interpret(option: str, target: str, *words: str) -> None:
     """Run `-c CODE …` or `-m MODULE …`."""
-    sys.argv = [what, *words]
-    if way == "-c":
-        exec(compile(what, "<string>", "exec"), {"__name__": "__main__"})  # noqa: S102 - as Python itself would
+    sys.argv = [target, *words]
+    if option == "-c":
+        exec(compile(target, "<string>", "exec"), {"__name__": "__main__"})  # noqa: S102 - as Python itself would
     else:
-        runpy.run_module(what, run_name="__main__", alter_sys=True)
+        runpy.run_module(target, run_name="__main__", alter_sys=True)
 
 
-def leave(code: str | int | None) -> NoReturn:
+def exit_quickly(code: str | int | None) -> NoReturn:
     """Exit without freeing every module, which would copy most pages of the server.
 
     A run that still has threads exits in the usual way: they may delay or disturb that, and a test should see it.

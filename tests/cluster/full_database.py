@@ -12,46 +12,46 @@ QUOTA = 40
 """Megabytes."""
 
 
-def takes_writes_again(lab: Lab, ask: GatewayClient) -> None:
+def takes_writes_again(lab: Lab, gateway: GatewayClient) -> None:
     """Resolve a NOSPACE alarm twice: once caused by old revisions, and once by too many keys."""
-    old_revisions(lab, ask)
-    too_many_keys(lab, ask)
+    resolve_old_revisions(lab, gateway)
+    resolve_too_many_keys(lab, gateway)
 
 
-def old_revisions(lab: Lab, ask: GatewayClient) -> None:
+def resolve_old_revisions(lab: Lab, gateway: GatewayClient) -> None:
     """Fill the database by rewriting one megabyte. `alarms.resolve` alone must then free the space."""
-    overfill(ask, "again", 1)
+    overfill(gateway, "again", 1)
     assert {alarm["alarm"] for alarm in drive.document(lab, "alarms")["alarms"]} == {"NOSPACE"}
-    said = drive.must(lab, "status").out
-    assert said.startswith(f"{lab.name} is degraded: writes are refused\n"), said
-    assert "tolerates" not in said
+    output = drive.must(lab, "status").out
+    assert output.startswith(f"{lab.name} is degraded: writes are refused\n"), output
+    assert "tolerates" not in output
     drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "must list their keys again")
-    database_load.fill(ask, 1, "again")
+    database_load.fill(gateway, 1, "again")
     assert drive.document(lab, "alarms")["alarms"] == []
     assert execute(lab.nodes[0], "etcdctl.sh get etcdctl-remote --prefix --keys-only").strip() == ""
 
 
-def too_many_keys(lab: Lab, ask: GatewayClient) -> None:
+def resolve_too_many_keys(lab: Lab, gateway: GatewayClient) -> None:
     """Fill the database with live keys. `alarms.resolve` must fail until some are deleted."""
     prefixes = ("more", "and more", "and still more")
     for prefix in prefixes:  # each round leaves less to reclaim
-        overfill(ask, prefix, QUOTA)
+        overfill(gateway, prefix, QUOTA)
         done = drive.run(lab, "alarms.resolve", "-y")
         if done.code:
             break
     assert done.code == 1, done
     drive.assert_line(done, "delete keys", "quota-backend-bytes")
     for prefix in ("fill", "again", *prefixes):
-        database_load.delete(ask, prefix)
+        database_load.delete(gateway, prefix)
     drive.must(lab, "alarms.resolve", "-y")
     drive.put(lab.nodes[1], "after", "all")
 
 
-def overfill(ask: GatewayClient, prefix: str, megabytes: int) -> None:
+def overfill(gateway: GatewayClient, prefix: str, megabytes: int) -> None:
     """Rewrite this many megabytes of keys until etcd reports that the database is full."""
     for _ in range(2 * QUOTA):
         try:
-            database_load.fill(ask, megabytes, prefix)
+            database_load.fill(gateway, megabytes, prefix)
         except AssertionError as refusal:
             if "database space exceeded" in str(refusal):
                 return

@@ -78,16 +78,16 @@ def _faults(shown, real):
         yield f"failed:\n{real.output}"
     elif '|| echo "$out"' in shown.text and real.output != "[exit 0]\n":
         yield f"raised an alert:\n{real.output}"
-    rest = _normalised(real.output)
+    rest = _normalise(real.output)
     for line in shown.output.splitlines():
-        pieces = (re.escape(_normalised(piece)) for piece in line.split("…") if piece.strip())
-        if found := re.search(".*?".join(rf"(?<!\w){piece}(?!\w)" for piece in pieces), rest):
-            rest = rest[found.end() :]
+        pieces = (re.escape(_normalise(piece)) for piece in line.split("…") if piece.strip())
+        if match := re.search(".*?".join(rf"(?<!\w){piece}(?!\w)" for piece in pieces), rest):
+            rest = rest[match.end() :]
         else:
             yield f"did not print, or not in this order: {line}"
 
 
-def _normalised(text):
+def _normalise(text):
     """Collapse whitespace and mask what varies. Lines break elsewhere because the lab's addresses and paths are longer."""
     text = " ".join(text.split())
     for pattern, word in _VARYING.items():

@@ -46,26 +46,26 @@ class Reader:
             assert output.endswith("[exit 0]\n"), output
 
     def follow(self, name, transcript, before=lambda command: None):
-        """Do all that the page says, also past a failure. Then assert that it shows what was printed."""
+        """Run every step of the page, even after a failure. Then assert that the page shows the real output."""
         text = page(name)
         steps = [(step, self._for_lab(step)) for step in guide_pages.steps(text)]
-        back = {real: example for example, real in self.examples.items()}
-        with transcript.open("w", buffering=1, encoding="utf-8") as written:
+        to_examples = {real: example for example, real in self.examples.items()}
+        with transcript.open("w", buffering=1, encoding="utf-8") as file:
             for shown, step in steps:
                 for place in step.places.split(","):
                     if isinstance(step, Snippet):
                         self._add(place, step)
                     else:
                         before(step)
-                        output = _replaced(self._run(place, step.text), back)
-                        written.write(str(Command(place, shown.text, output)))
+                        output = _replace_words(self._run(place, step.text), to_examples)
+                        file.write(str(Command(place, shown.text, output)))
         shutil.copytree(self.folder / "certs", self.lab.state / "certs", symlinks=True)  # for the leak search
-        wrong = list(guide_pages.mismatches(text, transcript.read_text("utf-8")))
-        assert not wrong, "\n".join([*wrong, f"see {transcript}"])
+        mismatches = list(guide_pages.mismatches(text, transcript.read_text("utf-8")))
+        assert not mismatches, "\n".join([*mismatches, f"see {transcript}"])
 
     def _for_lab(self, step):
         """Replace the examples, and refuse a step that still names a machine outside the lab."""
-        text = _replaced(step.text, self.examples)
+        text = _replace_words(step.text, self.examples)
         named = re.findall(r"\d+\.\d+\.\d+\.\d+", text) + re.findall(r"(?:://|--node \w+=)([\w.-]+)", text)
         if isinstance(step, Snippet) and not step.places:
             for client in yaml.safe_load(text).get("clients", {}).values():
@@ -101,12 +101,12 @@ class Reader:
         return f"cp inventory.yaml ~/{place}/ && cd ~/{place} && HOME=$PWD && {command}"
 
     def _use_lab_key_and_release(self):
-        given = yaml.safe_load(self.lab.inventory.read_text("utf-8"))
-        sections = {key: json.dumps(given[key]) for key in ("ssh", "release")}
+        inventory = yaml.safe_load(self.lab.inventory.read_text("utf-8"))
+        sections = {key: json.dumps(inventory[key]) for key in ("ssh", "release")}
         drive.edit(replace(self.lab, state=self.folder), **sections)
 
     def _type(self, command):
-        """Return what the terminal shows in the end, with the exit code as its last line."""
+        """Type a command, and return the final screen, with the exit code as its last line."""
         (self.home / "command").write_text(command, "utf-8")
         self.screen.run("")
         self.screen.type('bash -o pipefail ~/command; echo "[exit $?]"', "Enter")
@@ -122,5 +122,5 @@ class Reader:
         return shown.partition('$?]"\n')[2].removesuffix("$")
 
 
-def _replaced(text, words):
-    return re.sub(rf"({'|'.join(map(re.escape, words))})(?!\d)", lambda found: words[found[0]], text)
+def _replace_words(text, words):
+    return re.sub(rf"({'|'.join(map(re.escape, words))})(?!\d)", lambda match: words[match[0]], text)

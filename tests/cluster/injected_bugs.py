@@ -32,38 +32,40 @@ def nothing() -> None:
 
 def one_batch() -> None:
     """Restart all members at once, in a stage that has a permit."""
-    _change(restart, lambda todo: _at_once(todo, permit.permit_for_steps(_restarts(todo))))
+    _replace_stages(
+        restart, lambda original: _at_once(original, permit.permit_for_steps(_restarts(original)))
+    )
 
 
 def by_the_way() -> None:
     """Restart all members at once, in a stage that has no permit."""
-    _change(restart, lambda todo: _at_once(todo, None))
+    _replace_stages(restart, lambda original: _at_once(original, None))
 
 
 def missed_removal() -> None:
     """Skip the removal of a member and the wait for the member list, but still clear its host."""
     RemoveMember.run = lambda self, host, progress: None  # type: ignore[method-assign]
-    _change(remove, lambda todo: [replace(stage, until=None) for stage in todo.stages])
+    _replace_stages(remove, lambda original: [replace(stage, until=None) for stage in original.stages])
 
 
-MISTAKES = {each.__name__: each for each in (nothing, one_batch, by_the_way, missed_removal)}
+MISTAKES = {mistake.__name__: mistake for mistake in (nothing, one_batch, by_the_way, missed_removal)}
 
 
-def _restarts(todo: Plan) -> list[RestartEtcd]:
-    return [step for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)]
+def _restarts(original: Plan) -> list[RestartEtcd]:
+    return [step for stage in original.stages for step in stage.steps if isinstance(step, RestartEtcd)]
 
 
-def _at_once(todo: Plan, gate: Gate | None) -> list[Stage]:
-    return [Stage("Restart all", tuple(_restarts(todo)), gate=gate)]
+def _at_once(original: Plan, gate: Gate | None) -> list[Stage]:
+    return [Stage("Restart all", tuple(_restarts(original)), gate=gate)]
 
 
-def _change(task: Any, stages: Callable[[Plan], list[Stage]]) -> None:
+def _replace_stages(task: Any, stages: Callable[[Plan], list[Stage]]) -> None:
     """Replace the stages that a task plans."""
-    planned = task.plan
+    real_plan = task.plan
 
-    def plan(*given: Any) -> Plan:
-        todo: Plan = planned(*given)
-        return replace(todo, stages=tuple(stages(todo)))
+    def plan(*arguments: Any) -> Plan:
+        original: Plan = real_plan(*arguments)
+        return replace(original, stages=tuple(stages(original)))
 
     task.plan = plan
 

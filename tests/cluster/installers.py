@@ -117,7 +117,7 @@ def installed(lab, installer, folder):
             until(lambda node=node: _serves(node, installer), f"etcd on {node.name}")
         yield
     finally:
-        each(lab.nodes, lambda node: end(node, installer))
+        each(lab.nodes, lambda node: uninstall(node, installer))
 
 
 def fail_to_install(lab, version, folder):
@@ -128,12 +128,12 @@ def fail_to_install(lab, version, folder):
     each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))
 
 
-def end(node, installer):
-    execute(node, _END, installer.unit)
+def uninstall(node, installer):
+    execute(node, _UNINSTALL, installer.unit)
 
 
 # Removes the installer's keys, so that the search for leaked keys finds only ours.
-_END = """systemctl kill -s KILL "$1" etcd 2>/dev/null; systemctl stop "$1" etcd backup-etcd.timer 2>/dev/null
+_UNINSTALL = """systemctl kill -s KILL "$1" etcd 2>/dev/null; systemctl stop "$1" etcd backup-etcd.timer 2>/dev/null
 ! dpkg -s etcd-server >/dev/null 2>&1 || dpkg --purge etcd-server etcd-client pipexec >/dev/null 2>&1
 rm -rf /etc/etcd /data /var/log/etcd.log; [ ! -e /etc/etcdctl-remote/pki/current ] || mv /etc/etcdctl-remote /etc/etcd"""
 
@@ -148,7 +148,7 @@ def etcdctl(node, installer, *words, program=""):
 def etcdctl_flags(node, installer):
     stem = _stem(installer, "server")
     tls = (f"--cacert={installer.ca}", f"--cert={stem}.pem", f"--key={stem}-key.pem") if installer.ca else ()
-    endpoint = f"--endpoints={installer.scheme}://{_spelled(installer.advertised, node)}:2379"
+    endpoint = f"--endpoints={installer.scheme}://{_fill_in(installer.advertised, node)}:2379"
     return endpoint, *tls
 
 
@@ -200,34 +200,34 @@ for name do [ ! -e /opt/etcd/v*/"$name" ] || cp /opt/etcd/v*/"$name" "$bin/"; do
 rm -rf /opt/etcd"""
 
 
-def _spelled(pattern, node):
+def _fill_in(pattern, node):
     return pattern.format(name=node.name, address=node.address)
 
 
 def _in_sections(settings):
-    found = {}
+    config = {}
     for name, value in settings.items():
         key = name.removeprefix("peer-")
         if key in ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "auto-tls"):
-            section = found.setdefault(f"{'client' if key == name else 'peer'}-transport-security", {})
+            section = config.setdefault(f"{'client' if key == name else 'peer'}-transport-security", {})
             section[key] = True if value == "true" else value
         else:
-            found[name] = value
-    return found
+            config[name] = value
+    return config
 
 
 def _settings(lab, node, installer):
     scheme = installer.scheme
-    advertised = _spelled(installer.advertised, node)
-    found = {
-        "name": _spelled(installer.name, node),
+    advertised = _fill_in(installer.advertised, node)
+    defaults = {
+        "name": _fill_in(installer.name, node),
         "data-dir": installer.data,
         "listen-peer-urls": installer.peers.format(scheme=scheme, address=node.address),
         "listen-client-urls": installer.clients.format(scheme=scheme, address=node.address),
         "initial-advertise-peer-urls": f"{scheme}://{advertised}:2380",
         "advertise-client-urls": f"{scheme}://{advertised}:2379",
         "initial-cluster": ",".join(
-            f"{_spelled(installer.name, other)}={scheme}://{_spelled(installer.advertised, other)}:2380"
+            f"{_fill_in(installer.name, other)}={scheme}://{_fill_in(installer.advertised, other)}:2380"
             for other in lab.nodes
         ),
         "initial-cluster-token": "etcd-cluster-0",
@@ -236,8 +236,8 @@ def _settings(lab, node, installer):
     for prefix, kind in (("", "server"), ("peer-", "peer")) if installer.ca else ():
         stem = _stem(installer, kind)
         tls = {"cert-file": f"{stem}.pem", "key-file": f"{stem}-key.pem", "trusted-ca-file": installer.ca}
-        found |= {prefix + name: value for name, value in (tls | {"client-cert-auth": "true"}).items()}
-    return {name: value for name, value in (found | installer.settings).items() if value is not None}
+        defaults |= {prefix + name: value for name, value in (tls | {"client-cert-auth": "true"}).items()}
+    return {name: value for name, value in (defaults | installer.settings).items() if value is not None}
 
 
 def _unit(installer, settings):
@@ -265,7 +265,7 @@ def _certificates(lab, installer, folder):
     (folder / "client.pem").write_bytes(b"".join(as_pem(issue("apiserver", [], ca))))
     local = ["127.0.0.1", "etcd.example.org", *(["localhost"] if "localhost" in installer.clients else [])]
     shared = issue("etcd", [*local, *(node.address for node in lab.nodes)], ca)
-    found = {}
+    files_by_node = {}
     for node in lab.nodes:
         files = {installer.ca: as_pem(ca)[0]} | (
             {installer.ca_key: as_pem(ca)[1]} if installer.ca_key else {}
@@ -274,8 +274,8 @@ def _certificates(lab, installer, folder):
             stem = _stem(installer, kind)
             pair = shared if installer.shared else issue(node.name, names, ca)
             files[f"{stem}.pem"], files[f"{stem}-key.pem"] = as_pem(pair)
-        found[node.name] = files
-    return found
+        files_by_node[node.name] = files
+    return files_by_node
 
 
 def issue(name, names, ca=None):
@@ -295,8 +295,8 @@ def issue(name, names, ca=None):
         builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
     if names:
         sans = [
-            x509.IPAddress(ipaddress.ip_address(each)) if each[0].isdigit() else x509.DNSName(each)
-            for each in names
+            x509.IPAddress(ipaddress.ip_address(san)) if san[0].isdigit() else x509.DNSName(san)
+            for san in names
         ]
         builder = builder.add_extension(x509.SubjectAlternativeName(sans), critical=False)
     return builder.sign(ca[1] if ca else key, hashes.SHA256()), key

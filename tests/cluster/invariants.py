@@ -13,7 +13,7 @@ from typing import Any
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.lab.writer import Seen
+from tests.lab.writer import WriteLog
 from tests.waiting import PATIENCE
 
 from . import clients
@@ -26,10 +26,10 @@ def ask_member(node: LabNode, *words: str) -> Any:
 
 def member_list(node: LabNode) -> dict[str, str]:
     """Return the member list by name, with the peer URL of each; a learner's name ends in a star."""
-    found = ask_member(node, "member", "list")["members"]
+    members = ask_member(node, "member", "list")["members"]
     return {
         m.get("name", f"{m['ID']:x}") + ("*" if m.get("isLearner", False) else ""): m["peerURLs"][0]
-        for m in found
+        for m in members
     }
 
 
@@ -38,13 +38,13 @@ def assert_consistent(nodes: Iterable[LabNode]) -> None:
     members = list(nodes)
     revision = ask_member(members[0], "endpoint", "status")[0]["Status"]["header"]["revision"]
     end = time.monotonic() + PATIENCE
-    found = set[tuple[int, int]]()
+    distinct = set[tuple[int, int]]()
     while time.monotonic() < end:
         hashes = each(members, lambda node: _hash(node, revision))
-        found = {hash for hash in hashes if hash}
-        if len(found) == 1 and None not in hashes:
+        distinct = {hash for hash in hashes if hash}
+        if len(distinct) == 1 and None not in hashes:
             break
-    assert len(found) == 1, f"at revision {revision} members differ: {found}"
+    assert len(distinct) == 1, f"at revision {revision} members differ: {distinct}"
     ids = {ask_member(node, "endpoint", "status")[0]["Status"]["header"]["cluster_id"] for node in members}
     assert len(ids) == 1
     assert not ask_member(members[0], "alarm", "list").get("alarms")
@@ -59,15 +59,15 @@ def _hash(node: LabNode, revision: int) -> tuple[int, int] | None:
     return reply["hash"], reply.get("compact_revision", 0)
 
 
-def assert_writes_kept(node: LabNode, seen: Mapping[str, Seen]) -> int:
+def assert_writes_kept(node: LabNode, logs: Mapping[str, WriteLog]) -> int:
     """Assert that a member has every acknowledged write, and return their number."""
     total = 0
-    for mode, client in seen.items():
+    for mode, log in logs.items():
         reply = ask_member(node, "get", "--prefix", f"{mode}/")
-        found = {_text(kv["key"]): _text(kv.get("value", "")) for kv in reply.get("kvs", ())}
-        lost = [n for n, _ in client.acked if found.get(f"{mode}/{n}") != client.value(n)]
+        stored = {_text(kv["key"]): _text(kv.get("value", "")) for kv in reply.get("kvs", ())}
+        lost = [n for n, _ in log.acked if stored.get(f"{mode}/{n}") != log.value(n)]
         assert not lost, f"{mode}: {len(lost)} acknowledged writes are lost: {lost[:5]}"
-        total += len(client.acked)
+        total += len(log.acked)
     return total
 
 
@@ -84,12 +84,12 @@ class Stop:
     seconds: float
 
 
-def nothing_lost(lab: Lab, found: Mapping[str, Seen]) -> None:
+def nothing_lost(lab: Lab, logs: Mapping[str, WriteLog]) -> None:
     """Assert that each client made over 30 writes, that none failed, and that every member has them all."""
-    for mode, seen in found.items():
-        assert len(seen.acked) > 30, mode
-        assert seen.failed == [], mode
-    assert clients.lost(lab, found) == []
+    for mode, log in logs.items():
+        assert len(log.acked) > 30, mode
+        assert log.failed == [], mode
+    assert clients.lost(lab, logs) == []
 
 
 def running_releases(lab: Lab) -> dict[str, str]:
@@ -109,28 +109,28 @@ def settled_on(lab: Lab, line: str) -> None:
 
 def stops(lab: Lab, since: float) -> list[Stop]:
     """Read from the journals how long each restart took, from the stop request until etcd was ready."""
-    found: list[Stop] = []
+    periods: list[Stop] = []
     for node in lab.nodes:
-        found += _stops(node, since)
-    return sorted(found, key=lambda stop: stop.began)
+        periods += _stops(node, since)
+    return sorted(periods, key=lambda stop: stop.began)
 
 
 def _stops(node: LabNode, since: float) -> list[Stop]:
     output = execute(node, "journalctl --sync; journalctl -q -u etcd.service _PID=1 -o json --no-pager")
     entries = [json.loads(line) for line in output.splitlines()]
-    found = []
-    gone = 0.0
+    periods = []
+    stopped_at = 0.0
     for entry in entries:
         at = int(entry["__REALTIME_TIMESTAMP"]) / 1e6
         text = str(entry["MESSAGE"])
         if at < since:
             continue
         if re.match("Stopping ", text):
-            gone = at
-        elif re.match("Started ", text) and gone:
-            found.append(Stop(node.name, gone, at - gone))
-            gone = 0.0
-    return found
+            stopped_at = at
+        elif re.match("Started ", text) and stopped_at:
+            periods.append(Stop(node.name, stopped_at, at - stopped_at))
+            stopped_at = 0.0
+    return periods
 
 
 def same_everywhere(lab: Lab) -> None:

@@ -1,11 +1,21 @@
 """Run the program, and end it by SIGKILL at one exact point of its plan.
 
-`python -m tests.cluster.kill_at_step HOST STEP WHEN TASK …`: STEP counts the steps of HOST from 0 in the
-order of the plan. WHEN is `before` (the step is announced and in the journal, nothing has
-reached the host), a number (that many seconds into it), `halfway` (half of its bytes are sent), or `after` (it is
-done). With HOST `any` the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step (`*`
-is any text) or `STAGE: STEP`, and WHEN is `after`: all hosts of its stage have done it. `held` is the same, but no host
-goes on meanwhile. With `all-but-n3` and `STAGE: STEP`, n3 does not begin that stage.
+Usage: `python -m tests.cluster.kill_at_step HOST STEP WHEN TASK …`
+
+If HOST is a node, STEP is an index into its steps, from 0 in the order of the plan. If HOST is `any`, the steps of all
+hosts are counted as they come. WHEN is one of:
+
+- `before`: the step is announced and in the journal, but nothing has reached the host
+- a number: that many seconds after the step began
+- `halfway`: half of the step's bytes are sent
+- `after`: the step is done
+
+If HOST is `all`, STEP is the title of a step (`*` matches any text) or `STAGE: STEP`. WHEN is one of:
+
+- `after`: all hosts of the stage have done the step
+- `held`: the same, but a host that has done the step does not continue
+
+`all-but-n3` with `STAGE: STEP` works like `all`, but n3 does not begin that stage.
 """
 
 from __future__ import annotations
@@ -29,24 +39,24 @@ def die() -> NoReturn:
     raise AssertionError("still alive")
 
 
-def cut(host: str, number: int, when: str) -> None:
+def kill_at(host: str, number: int, when: str) -> None:
     """Patch the journal, which gets each event first, to kill the process at the chosen step."""
     record = Journal.__call__
-    seen: Counter[type[Event]] = Counter()
+    counts: Counter[type[Event]] = Counter()
 
     def listen(journal: Journal, event: Event) -> None:
         record(journal, event)
         if isinstance(event, StepStarted | StepDone) and host in (event.host, "any"):
-            here = seen[type(event)] == number
-            seen[type(event)] += 1
-            if here:
-                reached(event)
+            is_chosen_step = counts[type(event)] == number
+            counts[type(event)] += 1
+            if is_chosen_step:
+                on_chosen_step(event)
         if when == "halfway" and isinstance(event, Transferred) and host in (event.host, "any"):
-            in_step = seen[StepStarted] == number + 1
+            in_step = counts[StepStarted] == number + 1
             if in_step and 2 * event.done >= event.total:
                 die()
 
-    def reached(event: StepStarted | StepDone) -> None:
+    def on_chosen_step(event: StepStarted | StepDone) -> None:
         if isinstance(event, StepDone) or when == "before":
             die()
         elif when not in ("after", "halfway"):
@@ -55,7 +65,7 @@ def cut(host: str, number: int, when: str) -> None:
     Journal.__call__ = listen  # type: ignore[method-assign, assignment]
 
 
-def cut_once_all_did(title: str, *, held: bool, but: str = "") -> None:
+def kill_when_all_did(title: str, *, held: bool, but: str = "") -> None:
     """Patch the journal to kill the process when a stage's last host has done the step. With `held`, no host continues."""
     record = Journal.__call__
     missing: set[str] = set()
@@ -83,8 +93,8 @@ def cut_once_all_did(title: str, *, held: bool, but: str = "") -> None:
 if __name__ == "__main__":
     _, target, step, moment, *words = sys.argv
     if target == "all" or target.startswith("all-but-"):
-        cut_once_all_did(step, held=moment == "held", but=target.partition("-but-")[2])
+        kill_when_all_did(step, held=moment == "held", but=target.partition("-but-")[2])
     else:
-        cut(target, int(step), moment)
+        kill_at(target, int(step), moment)
     sys.argv = ["etcdctl-remote", *words]
     main()

@@ -49,15 +49,15 @@ class Cut:
 def cuts(entries: tuple[dict[str, Any], ...], when: When) -> Iterator[Cut]:
     """Yield a run's kill points of one kind, from its journal entries."""
     number: dict[str, int] = {}
-    fresh: set[str] = set()
+    hosts_not_started: set[str] = set()
     for entry in entries:
         if entry["event"] == "stage":
-            fresh = set(entry["hosts"])
+            hosts_not_started = set(entry["hosts"])
         elif entry["event"] == "done":
             host = entry["host"]
-            if when != "before" or host in fresh:
+            if when != "before" or host in hosts_not_started:
                 yield Cut(host, number.get(host, 0), entry["step"], when, entry["seconds"])
-            fresh.discard(host)
+            hosts_not_started.discard(host)
             number[host] = number.get(host, 0) + 1
 
 
@@ -95,13 +95,13 @@ def points(lab: Lab) -> list[Cut]:
 
 def at_each(points: Sequence[Cut], check: Callable[[Cut], None]) -> None:
     """Check every point, and then fail with all errors together."""
-    wrong: dict[Cut, str] = {}
+    errors: dict[Cut, str] = {}
     for point in points:
         try:
             check(point)
         except Exception as error:  # reported below, with the others
-            wrong[point] = f"{type(error).__name__}: {error}"
-    assert not wrong, "\n\n".join(f"=== {point}\n{what}" for point, what in wrong.items())
+            errors[point] = f"{type(error).__name__}: {error}"
+    assert not errors, "\n\n".join(f"=== {point}\n{message}" for point, message in errors.items())
 
 
 def killed_at(lab: Lab, cut: Cut) -> None:

@@ -123,12 +123,12 @@ def lab(state, size=1):
     """Yield a lab whose nodes are ready for `start`. No other test can use it afterwards."""
     owner = owners.me()
     shape = labs.Shape(size, OS, owner=owner, own_cgroups=True)
-    made = labs.up(f"test-{owner.partition(':')[0]}-kubelet", shape, state)
+    new_lab = labs.up(f"test-{owner.partition(':')[0]}-kubelet", shape, state)
     try:
-        each(made.nodes, prepare)
-        yield made
+        each(new_lab.nodes, prepare)
+        yield new_lab
     finally:
-        labs.down(made.name, state=state)
+        labs.down(new_lab.name, state=state)
 
 
 def prepare(node):
@@ -145,15 +145,15 @@ def _assert_confined(node):
 
 
 def _configure(node):
-    shown = {name: f"/etc/kubelet/{name.replace('/', '.')}" for name in SYSCTLS}
+    stand_ins = {name: f"/etc/kubelet/{name.replace('/', '.')}" for name in SYSCTLS}
     unit = "[Service]\nExecStart=/opt/kubelet --config /etc/kubelet/config.yaml\n"
-    unit += "".join(f"BindReadOnlyPaths={path}:/proc/sys/{name}\n" for name, path in shown.items())
+    unit += "".join(f"BindReadOnlyPaths={path}:/proc/sys/{name}\n" for name, path in stand_ins.items())
     files = {
         "/etc/containerd/config.toml": _CONTAINERD,
         "/etc/systemd/system/containerd.service.d/no-modprobe.conf": "[Service]\nExecStartPre=\n",
         "/etc/kubelet/config.yaml": yaml.safe_dump(_KUBELET),
         "/etc/systemd/system/kubelet.service": unit,
-        **{shown[name]: f"{value}\n" for name, value in SYSCTLS.items()},
+        **{stand_ins[name]: f"{value}\n" for name, value in SYSCTLS.items()},
     }
     for path, text in files.items():
         execute(node, 'mkdir -p "${1%/*}" && printf %s "$2" >"$1"', path, text)
@@ -187,7 +187,7 @@ def start_stacked(lab, version):
 
     def start_member(node):
         so_far = lab.nodes[: lab.nodes.index(node) + 1]
-        members = ",".join(f"{each.name}=https://{each.address}:2380" for each in so_far)
+        members = ",".join(f"{member.name}=https://{member.address}:2380" for member in so_far)
         state = "new" if node is first else "existing"
         execute(node, _STACKED, KUBERNETES, version, members, node.name, node.address, SOCKET, state)
 

@@ -34,8 +34,8 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
             stack.callback(sh, ["ip", "link", "del", tap])
         sh(["ip", "link", "add", bridge, "type", "bridge"])
         stack.callback(sh, ["ip", "link", "del", bridge])
-        for one, master in ((near, bridge), (beyond, network), (link, bridge)):
-            sh(["ip", "link", "set", one, "master", master, "up"])
+        for interface, master in ((near, bridge), (beyond, network), (link, bridge)):
+            sh(["ip", "link", "set", interface, "master", master, "up"])
         stack.callback(sh, ["ip", "link", "set", link, "master", network])
         sh(["ip", "link", "set", bridge, "up"])
         # A container engine may drop or masquerade packets that are not from one of its own bridges.
@@ -47,14 +47,18 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
             stack.callback(sh, ["iptables", "-w", "-t", rule[0], "-D", *rule[1:]])
         sockets = Path(folder, "switch")
         delay = f"{milliseconds / 2:g}"
-        stack.enter_context(_running([switch, "--hub", "--tap", near, "--sock", str(sockets)], Path(folder)))
+        stack.enter_context(
+            _run_in_background([switch, "--hub", "--tap", near, "--sock", str(sockets)], Path(folder))
+        )
         until((sockets / "ctl").exists, "the switch listens")
-        stack.enter_context(_running([wire, "-v", f"{sockets}:tap://{beyond}", "-d", delay], Path(folder)))
+        stack.enter_context(
+            _run_in_background([wire, "-v", f"{sockets}:tap://{beyond}", "-d", delay], Path(folder))
+        )
         yield
 
 
 @contextmanager
-def _running(words: list[str], folder: Path) -> Iterator[None]:
+def _run_in_background(words: list[str], folder: Path) -> Iterator[None]:
     """Run a program during the block. Its standard input stays open, because it would exit at end of file."""
     with (folder / "log").open("ab") as log:
         program = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=log, stderr=log)
@@ -68,4 +72,8 @@ def _running(words: list[str], folder: Path) -> Iterator[None]:
 def _outer_end(node: LabNode) -> str:
     """Return the name of this machine's end of a node's veth pair."""
     number = execute(node, "cat /sys/class/net/eth0/iflink").strip()
-    return next(one.name for one in INTERFACES.iterdir() if (one / "ifindex").read_text().strip() == number)
+    return next(
+        interface.name
+        for interface in INTERFACES.iterdir()
+        if (interface / "ifindex").read_text().strip() == number
+    )

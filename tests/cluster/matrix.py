@@ -23,7 +23,7 @@ from tests.lab import faults
 
 from . import clients, drive, short_deadlines
 from .killing import CUT, KILLED, last_run
-from .matrix_tasks import HEALTHY, TASKS, Task, base, bring, healthy, moved_to, within
+from .matrix_tasks import HEALTHY, TASKS, Task, base, ensure_version, healthy, inventory_lab, second_address
 
 CELL = "cell"
 """The name of the report property that carries a verdict, as JSON: task, fault, text."""
@@ -33,12 +33,12 @@ STOPPED = (1, 3, 4)
 """The exit codes of a run that met a fault: a step failed, a host is unreachable, or the gate refused."""
 LONGEST = 400
 """Seconds a run may take: it waits five minutes for a member that was restarted."""
-FREED = 40.0
+LOCK_RELEASE = 40.0
 """Seconds until a host releases the lock of a silent run: thirty, plus a margin for a busy machine."""
-UNLOCKED = f"""n=0; until flock -n /run/etcdctl-remote.lock true
-do n=$((n+1)); [ $n -lt {FREED:.0f} ] || exit 1; sleep 1; done"""
+AWAIT_UNLOCKED = f"""n=0; until flock -n /run/etcdctl-remote.lock true
+do n=$((n+1)); [ $n -lt {LOCK_RELEASE:.0f} ] || exit 1; sleep 1; done"""
 """Waits until the lock is released, also on a host that has left the inventory. The next task would be refused otherwise."""
-ENDINGS = """journalctl -u etcd -o short-precise | grep -E 'systemd|panic|fatal|removed|IsLocal' | tail -n 50 | cut -c-300"""
+EXITS = """journalctl -u etcd -o short-precise | grep -E 'systemd|panic|fatal|removed|IsLocal' | tail -n 50 | cut -c-300"""
 PACE = 0.1
 """Seconds between a client's writes. Each makes a new connection, and shorter gaps do not matter here."""
 BRIEF = 5.0
@@ -47,7 +47,7 @@ SERVES = """n=0; until etcdctl.sh --command-timeout=2s put probe 1 >/dev/null 2>
 do n=$((n+1)); [ $n -lt 30 ] || exit 1; sleep 0.2; done"""
 
 
-def spare(lab: Lab, node: LabNode) -> None:
+def do_nothing(lab: Lab, node: LabNode) -> None:
     """Do nothing to the node."""
 
 
@@ -56,9 +56,9 @@ class Fault:
     """A fault on one node: how to cause it and how to repair it."""
 
     name: str
-    strike: Callable[[Lab, LabNode], None] = spare
-    heal: Callable[[Lab, LabNode], None] = spare
-    ready: Callable[[Lab, LabNode], None] = spare
+    strike: Callable[[Lab, LabNode], None] = do_nothing
+    heal: Callable[[Lab, LabNode], None] = do_nothing
+    ready: Callable[[Lab, LabNode], None] = do_nothing
     """Prepares the lab for the fault, before the clients start writing."""
     early: bool = False
     """Whether it strikes before the task begins."""
@@ -92,18 +92,18 @@ class Verdict:
 
 # -- faults --------------------------------------------------------------------------------
 
-SMALL = """run=$(systemctl is-active etcd); systemctl stop etcd 2>/dev/null; set -e
+SHRINK_DISK = """run=$(systemctl is-active etcd); systemctl stop etcd 2>/dev/null; set -e
 mkdir -p /var/lib/etcd; mv /var/lib/etcd /var/lib/etcd.big; mkdir /var/lib/etcd
 mount -t tmpfs -o size=400m tmpfs /var/lib/etcd; cp -a /var/lib/etcd.big/. /var/lib/etcd/
 chown --reference=/var/lib/etcd.big /var/lib/etcd; chmod --reference=/var/lib/etcd.big /var/lib/etcd
 [ "$run" != active ] || systemctl start etcd"""
-BIG = """run=$(systemctl is-active etcd); systemctl stop etcd 2>/dev/null; set -e
+RESTORE_DISK = """run=$(systemctl is-active etcd); systemctl stop etcd 2>/dev/null; set -e
 rm -rf /var/lib/etcd.big; cp -a /var/lib/etcd /var/lib/etcd.big; umount /var/lib/etcd
 rmdir /var/lib/etcd; mv /var/lib/etcd.big /var/lib/etcd
 [ "$run" = inactive ] || { systemctl reset-failed etcd; systemctl start --no-block etcd; }"""
-ANSWERS = f"systemctl is-enabled -q etcd 2>/dev/null || exit 0; ({HEALTHY}) || :"
+AWAIT_HEALTHY = f"systemctl is-enabled -q etcd 2>/dev/null || exit 0; ({HEALTHY}) || :"
 """Waits until a member is healthy, for a limited time. A node whose unit is not enabled is skipped."""
-FLOWING = """n=0; while ss -Hti state established '( sport = :2380 or dport = :2380 )' | grep -q backoff:
+AWAIT_PEER_LINKS = """n=0; while ss -Hti state established '( sport = :2380 or dport = :2380 )' | grep -q backoff:
 do n=$((n+1)); [ $n -lt 130 ] || exit 1; sleep 1; done"""
 """Waits for the connections between members.
 
@@ -117,16 +117,16 @@ def _cut_ssh(lab: Lab, node: LabNode) -> None:
     execute(node, "pkill -KILL '^sshd'; systemctl reset-failed ssh; systemctl restart ssh")
 
 
-def _pull(lab: Lab, node: LabNode) -> None:
+def _pull_cable(lab: Lab, node: LabNode) -> None:
     """Drop all SSH packets silently, as a pulled cable does."""
     faults.close(node, 22)
 
 
-def _down(lab: Lab, node: LabNode) -> None:
+def _power_off(lab: Lab, node: LabNode) -> None:
     faults.power_off(node)
 
 
-def _up(lab: Lab, node: LabNode) -> None:
+def _power_on(lab: Lab, node: LabNode) -> None:
     faults.power_on(node)
 
 
@@ -134,11 +134,11 @@ def _reboot(lab: Lab, node: LabNode) -> None:
     faults.reboot(node)
 
 
-def _part(lab: Lab, node: LabNode) -> None:
+def _partition(lab: Lab, node: LabNode) -> None:
     faults.close(node, 2380)
 
 
-def _part_briefly(lab: Lab, node: LabNode) -> None:
+def _partition_briefly(lab: Lab, node: LabNode) -> None:
     faults.close(node, 2380)
     time.sleep(BRIEF)
     faults.rejoin(lab)
@@ -150,25 +150,25 @@ def _rejoin(lab: Lab, node: LabNode) -> None:
 
 def _rejoin_peers(lab: Lab, node: LabNode) -> None:
     faults.rejoin(lab)
-    each(lab.nodes, lambda node: execute(node, FLOWING))
+    each(lab.nodes, lambda node: execute(node, AWAIT_PEER_LINKS))
 
 
-def _small(lab: Lab, node: LabNode) -> None:
+def _shrink_disks(lab: Lab, node: LabNode) -> None:
     """Give each node's data a small disk, one member at a time."""
     for other in lab.nodes:
-        execute(other, SMALL)
-        execute(other, ANSWERS)
+        execute(other, SHRINK_DISK)
+        execute(other, AWAIT_HEALTHY)
 
 
-def _fill(lab: Lab, node: LabNode) -> None:
+def _fill_disk(lab: Lab, node: LabNode) -> None:
     faults.fill(node, "/var/lib/etcd")
 
 
-def _free(lab: Lab, node: LabNode) -> None:
+def _restore_disks(lab: Lab, node: LabNode) -> None:
     faults.free(node, "/var/lib/etcd")
     for other in (node, *(other for other in lab.nodes if other != node)):
-        execute(other, BIG)
-        execute(other, ANSWERS)
+        execute(other, RESTORE_DISK)
+        execute(other, AWAIT_HEALTHY)
 
 
 def _freeze(lab: Lab, node: LabNode) -> None:
@@ -177,28 +177,28 @@ def _freeze(lab: Lab, node: LabNode) -> None:
 
 
 NONE = Fault("no fault")
-"""Not a column of its own: `everywhere` begins with such a run."""
-PARTITIONED = Fault("2380 partitioned", _part, _rejoin_peers, parts=True)
+"""Not a column of its own: `run_with_fault_after_each_step` begins with such a run."""
+PARTITIONED = Fault("2380 partitioned", _partition, _rejoin_peers, parts=True)
 REBOOTED = Fault("node rebooted", _reboot, starts=1)
 KILLED_TOOL = Fault("kill -9")
-IN_TURN = (KILLED_TOOL, Fault("cable pulled", _pull, _rejoin), REBOOTED)
+IN_TURN = (KILLED_TOOL, Fault("cable pulled", _pull_cable, _rejoin), REBOOTED)
 """The faults that strike after a step. They take turns by step, and each task starts with a different one."""
 FAULTS = (
     Fault("SSH cut", _cut_ssh),
-    Fault("one other node down", _down, _up, early=True, starts=1),
+    Fault("one other node down", _power_off, _power_on, early=True, starts=1),
     REBOOTED,
-    Fault("2380 partitioned for 5 s", _part_briefly, parts=True),
-    Fault("disk full", _fill, _free, _small, starts=None),
+    Fault("2380 partitioned for 5 s", _partition_briefly, parts=True),
+    Fault("disk full", _fill_disk, _restore_disks, _shrink_disks, starts=None),
     Fault("etcd stopped for 2 election timeouts", _freeze),
     PARTITIONED,
-    Fault("disk full from the start", _fill, _free, _small, early=True, starts=None),
+    Fault("disk full from the start", _fill_disk, _restore_disks, _shrink_disks, early=True, starts=None),
     Fault("struck after each step", each=True),
 )
 REAL_DEADLINES = {(task, PARTITIONED.name) for task in ("restart", "rotate-certs", "defrag")}
 """One cell for each deadline that a fault outlasts. Elsewhere, the run under the fault has short deadlines."""
 
 
-FORGET = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null; rm -rf /var/lib/etcd.big
+CLEAN_UP = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null; rm -rf /var/lib/etcd.big
 ip addr del "$1/24" dev eth0 2>/dev/null; true"""
 
 
@@ -206,58 +206,58 @@ def forget(lab: Lab) -> None:
     """Remove what a failed cell may have left and a reset of the lab does not remove."""
     for node in lab.nodes:
         if node.handle().status == "running":
-            execute(node, FORGET, moved_to(lab))
+            execute(node, CLEAN_UP, second_address(lab))
 
 
 # -- a cell --------------------------------------------------------------------------------
 
 
 def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = None) -> Verdict:
-    """Run a task under a fault, optionally after step number `point`. Then repair, run it again, and check the result."""
-    bring(lab, task.version)
+    """Run a task under a fault, optionally after step number `point`. Repair, run the task again, and check the result."""
+    ensure_version(lab, task.version)
     fault.ready(lab, lab.node(task.other))
     task.prepare(lab)
     clients.equip(lab, folder)
-    starts = _cleared(lab)
-    with clients.writing(base(lab), folder, retry=True, pause=PACE) as found:
+    starts = _clear_and_count_starts(lab)
+    with clients.writing(base(lab), folder, retry=True, pause=PACE) as logs:
         if fault is KILLED_TOOL:
-            done = drive.run(lab, "any", str(point), "after", *task.typed(lab), program=CUT)
+            done = drive.run(lab, "any", str(point), "after", *task.command_line(lab), program=CUT)
             struck = ""
         else:
-            done, struck = _under(lab, task, fault, point)
+            done, struck = _run_under_fault(lab, task, fault, point)
         allowed = [0, *(() if fault is NONE else STOPPED), *([KILLED] if fault is KILLED_TOOL else ())]
         assert done.code in allowed, done
         assert last_run(lab)[-1].get("code") != "bug", done
-        seen = _seen(lab, done)
+        failure = _describe_failure(lab, done)
         steps = sum(entry["event"] == "done" for entry in last_run(lab))
         if fault is NONE:  # check what the canary reported to the operator
             losses = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
             assert losses == ([0] if task.disturbs else [])
         if not task.thin or struck in ("", task.subject):
-            serves(lab, but=(struck, task.subject, task.leaves))
+            assert_serving(lab, but=(struck, task.subject, task.leaves))
         fault.heal(lab, lab.node(struck or task.other))
         healthy(lab, but=(task.subject, task.leaves))
         if done.code != 0:
             if not task.resumes:
-                _judge(lab, task, fault, starts, struck)
+                _assert_no_extra_starts(lab, task, fault, starts, struck)
                 starts = drive.started(lab)
-            once_more(lab, task)
+            run_again(lab, task)
     healthy(lab)
-    _judge(lab, task, fault, starts, struck)
-    assert clients.lost(within(lab), found) == []
-    same(within(lab))
+    _assert_no_extra_starts(lab, task, fault, starts, struck)
+    assert clients.lost(inventory_lab(lab), logs) == []
+    assert_same_hash(inventory_lab(lab))
     task.settle(lab)
     assert drive.leftovers(lab) == []
-    each(lab.nodes, lambda node: execute(node, UNLOCKED))
+    each(lab.nodes, lambda node: execute(node, AWAIT_UNLOCKED))
     task.undo(lab)
-    return Verdict(task.name, fault.name, done.code, seen, steps)
+    return Verdict(task.name, fault.name, done.code, failure, steps)
 
 
-def once_more(lab: Lab, task: Task) -> None:
+def run_again(lab: Lab, task: Task) -> None:
     """Run a task again, which must complete. Retry while the previous run's lock is still held."""
-    end = time.monotonic() + FREED
+    end = time.monotonic() + LOCK_RELEASE
     while True:
-        done = drive.run(lab, *task.typed(lab, again=True))
+        done = drive.run(lab, *task.command_line(lab, again=True))
         if "the cluster is locked" not in done.err or time.monotonic() > end:
             break
         time.sleep(1)
@@ -268,18 +268,22 @@ def everywhere(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
     """Run a task without a fault, and then once for each of its steps, with a fault after that step."""
     points = range(cell(lab, task, NONE, folder).steps)
     first = TASKS.index(task)
-    struck = [IN_TURN[(first + point) % len(IN_TURN)] for point in points]
-    ends = [cell(lab, task, what, folder, point).code for point, what in enumerate(struck)]
-    stopped = sum(code != 0 for code in ends)
-    killed = [code for code, what in zip(ends, struck, strict=True) if what is KILLED_TOOL]
+    step_faults = [IN_TURN[(first + point) % len(IN_TURN)] for point in points]
+    exit_codes = [
+        cell(lab, task, step_fault, folder, point).code for point, step_fault in enumerate(step_faults)
+    ]
+    stopped = sum(code != 0 for code in exit_codes)
+    killed = [
+        code for code, step_fault in zip(exit_codes, step_faults, strict=True) if step_fault is KILLED_TOOL
+    ]
     assert any(killed) or not killed, f"{task}: no run was killed at {list(points)}"
-    seen = f": cut off after {stopped} of {len(ends)} steps; run again, it completed each time"
-    return Verdict(task.name, fault.name, max(map(abs, ends)), seen if stopped else "")
+    summary = f": cut off after {stopped} of {len(exit_codes)} steps; run again, it completed each time"
+    return Verdict(task.name, fault.name, max(map(abs, exit_codes)), summary if stopped else "")
 
 
-def _under(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive.Done, str]:
+def _run_under_fault(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive.Done, str]:
     """Run a task while a fault strikes. Return the run, and the name of the struck node or an empty string."""
-    words = task.typed(lab)
+    words = task.command_line(lab)
     node = lab.node(task.other)
     if fault is NONE:
         return drive.finish(drive.start(lab, *words), LONGEST), ""
@@ -288,32 +292,32 @@ def _under(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive
         fault.strike(lab, node)
         return drive.finish(drive.start(lab, *words, program=program), LONGEST), node.name
     journal = beside(lab.inventory)
-    known = len(read(journal)) if journal.is_file() else 0
+    earlier_lines = len(read(journal)) if journal.is_file() else 0
     process = drive.start(lab, *words, program=program)
-    struck = _strikes(lab, task.step if point is None else point, process, known) or node.name
+    struck = _await_step(lab, task.step if point is None else point, process, earlier_lines) or node.name
     fault.strike(lab, lab.node(struck))
     return drive.finish(process, LONGEST), struck
 
 
-def _strikes(lab: Lab, step: str | int, process: drive.Started, known: int) -> str | None:
+def _await_step(lab: Lab, step: str | int, process: drive.Started, earlier_lines: int) -> str | None:
     """Wait until a step with this title begins, or the step with this index is done.
 
     Return its host, or None if the task ends first.
     """
     end = time.monotonic() + 120
     while process.poll() is None and time.monotonic() < end:
-        entries = list(_whole(read(beside(lab.inventory))[known:]))
+        entries = list(_complete_entries(read(beside(lab.inventory))[earlier_lines:]))
         if isinstance(step, int):
-            found = [entry for entry in entries if entry["event"] == "done"][step:]
+            matching = [entry for entry in entries if entry["event"] == "done"][step:]
         else:
-            found = [entry for entry in entries if entry["event"] == "step" and step in entry["step"]]
-        if found:
-            return str(found[0]["host"])
+            matching = [entry for entry in entries if entry["event"] == "step" and step in entry["step"]]
+        if matching:
+            return str(matching[0]["host"])
         time.sleep(0.01)
     return None
 
 
-def _whole(lines: Iterable[str]) -> Iterator[dict[str, Any]]:
+def _complete_entries(lines: Iterable[str]) -> Iterator[dict[str, Any]]:
     """Parse the lines of a journal that is being written, and stop at a half-written one."""
     for line in lines:
         try:
@@ -322,51 +326,55 @@ def _whole(lines: Iterable[str]) -> Iterator[dict[str, Any]]:
             return
 
 
-def _cleared(lab: Lab) -> dict[str, int]:
+def _clear_and_count_starts(lab: Lab) -> dict[str, int]:
     """Delete the keys of earlier clients, and return how often each member has started so far."""
     for prefix in ("fresh/", "kept/"):
         execute(lab.nodes[0], 'etcdctl.sh del --prefix "$1" >/dev/null', prefix)
     return drive.started(lab)
 
 
-def serves(lab: Lab, but: Collection[str]) -> None:
+def assert_serving(lab: Lab, but: Collection[str]) -> None:
     """Assert that every node except those in `but` accepts a write."""
-    whole = [node for node in base(lab).nodes if node.name not in but]
-    each(whole, lambda node: execute(node, SERVES))
+    members = [node for node in base(lab).nodes if node.name not in but]
+    each(members, lambda node: execute(node, SERVES))
 
 
-def same(lab: Lab) -> None:
+def assert_same_hash(lab: Lab) -> None:
     """Assert that all members have the same hash at one revision."""
-    read = execute(lab.nodes[0], "etcdctl.sh get probe -w json")
-    revision = json.loads(read)["header"]["revision"]
-    ask = 'etcdctl.sh get probe >/dev/null && etcdctl.sh endpoint hashkv --rev="$1" -w json'
-    hashes = each(lab.nodes, lambda node: json.loads(execute(node, ask, str(revision)))[0]["HashKV"]["hash"])
+    reply = execute(lab.nodes[0], "etcdctl.sh get probe -w json")
+    revision = json.loads(reply)["header"]["revision"]
+    script = 'etcdctl.sh get probe >/dev/null && etcdctl.sh endpoint hashkv --rev="$1" -w json'
+    hashes = each(
+        lab.nodes, lambda node: json.loads(execute(node, script, str(revision)))[0]["HashKV"]["hash"]
+    )
     assert len(set(hashes)) == 1, (revision, hashes)
 
 
-def _judge(lab: Lab, task: Task, fault: Fault, before: Mapping[str, int], struck: str) -> None:
+def _assert_no_extra_starts(
+    lab: Lab, task: Task, fault: Fault, before: Mapping[str, int], struck: str
+) -> None:
     """Assert that no member was started more often than the task and the fault account for.
 
     A joining member is exempt if it was partitioned or rebooted: its etcd exits, and systemd restarts it.
     """
     for name, count in drive.started(lab).items():
-        own = fault.starts if name == struck else 0
+        fault_starts = fault.starts if name == struck else 0
         if name == struck == task.subject and (fault.starts or (fault.parts and task.begins)):
             continue
-        if own is not None and fault.starts is not None:
-            most = task.restarts + own + (task.begins if name == task.subject else 0)
-            assert count - before[name] <= most, (
-                f"{name} was started {count - before[name]} times:\n{execute(lab.node(name), ENDINGS)}"
+        if fault_starts is not None and fault.starts is not None:
+            limit = task.restarts + fault_starts + (task.begins if name == task.subject else 0)
+            assert count - before[name] <= limit, (
+                f"{name} was started {count - before[name]} times:\n{execute(lab.node(name), EXITS)}"
             )
 
 
-def _seen(lab: Lab, done: drive.Done) -> str:
+def _describe_failure(lab: Lab, done: drive.Done) -> str:
     """Describe a failed run for the table: its exit code, and the journal's last message or its last line of output."""
     if done.code == 0:
         return ""
     end = last_run(lab)[-1]
-    said = str(end.get("message", "")) or (done.err or done.out).strip().rpartition("\n")[2]
-    return f", exit {done.code}: {said.strip().partition(chr(10))[0]}"
+    message = str(end.get("message", "")) or (done.err or done.out).strip().rpartition("\n")[2]
+    return f", exit {done.code}: {message.strip().partition(chr(10))[0]}"
 
 
 # -- the table -----------------------------------------------------------------------------
@@ -396,7 +404,7 @@ by `kill -9`, a cut link or a reboot. In that column, **stop** means that at lea
 
 def table(verdicts: Iterable[Sequence[str]], before: str, *, version: str) -> str:
     """Write the page: a row for each task, a column for each fault. Cells that did not run keep their result."""
-    results = _results(before) | {(task, fault): _word(text) for task, fault, text in verdicts}
+    results = _results(before) | {(task, fault): _table_word(text) for task, fault, text in verdicts}
     faults = [fault.name for fault in FAULTS]
     rows = [["task", *faults], ["---"] * (len(faults) + 1)]
     rows += [[task.name, *(results.get((task.name, fault), "") for fault in faults)] for task in TASKS]
@@ -404,7 +412,7 @@ def table(verdicts: Iterable[Sequence[str]], before: str, *, version: str) -> st
     return "\n".join([INTRODUCTION.format(version=version), *lines, ""])
 
 
-def _word(text: str) -> str:
+def _table_word(text: str) -> str:
     return "done" if text.startswith("completed") else "stop" if text.startswith("stopped") else "**FAILED**"
 
 

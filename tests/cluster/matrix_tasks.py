@@ -30,7 +30,7 @@ ip addr del "$old/24" dev eth0; for each; do ip addr add "$each/24" dev eth0 2>/
 """Removes the first given address from a node and adds the others. Outgoing connections use the first of those."""
 
 
-def nothing(lab: Lab) -> None:
+def do_nothing(lab: Lab) -> None:
     """Leave a lab as it is."""
 
 
@@ -51,7 +51,7 @@ class Task:
     """Whether a second run does only what is left; otherwise it restarts every member again."""
     again: tuple[str, ...] = ()
     """The command line of the second run; empty if it is the same."""
-    undo: Callable[[Lab], None] = nothing
+    undo: Callable[[Lab], None] = do_nothing
     """Returns the cluster to the converged state that `prepare` started from."""
     other: str = "n2"
     """The node that is down at the start of "one other node down"."""
@@ -70,10 +70,10 @@ class Task:
     settle: Callable[[Lab], None] = drive.assert_converged
     """Asserts that nothing is left to do after it."""
 
-    def typed(self, lab: Lab, *, again: bool = False) -> tuple[str, ...]:
+    def command_line(self, lab: Lab, *, again: bool = False) -> tuple[str, ...]:
         """Return the command line with its placeholders filled in. With `again`, return that of the second run."""
-        stands = {"@": lab.name, "@220": moved_to(lab)}
-        return tuple(stands.get(word, word) for word in ((again and self.again) or self.words))
+        placeholders = {"@": lab.name, "@220": second_address(lab)}
+        return tuple(placeholders.get(word, word) for word in ((again and self.again) or self.words))
 
     def __str__(self) -> str:
         return self.name
@@ -87,7 +87,7 @@ def base(lab: Lab) -> Lab:
     return replace(lab, nodes=tuple(node for node in lab.nodes if node.name in BASE))
 
 
-def within(lab: Lab) -> Lab:
+def inventory_lab(lab: Lab) -> Lab:
     """Return the lab with only the nodes that the inventory names now."""
     names = re.findall(r"^  (n\d+): ", lab.inventory.read_text(encoding="utf-8"), re.MULTILINE)
     return replace(lab, nodes=tuple(node for node in lab.nodes if node.name in names))
@@ -96,8 +96,8 @@ def within(lab: Lab) -> Lab:
 def only_base(lab: Lab) -> None:
     """Remove all but the first three nodes from the inventory."""
     lines = lab.inventory.read_text(encoding="utf-8").splitlines(keepends=True)
-    kept = "".join(line for line in lines if not re.match(r"  n[4-9]: ", line))
-    lab.inventory.write_text(kept, encoding="utf-8")
+    text = "".join(line for line in lines if not re.match(r"  n[4-9]: ", line))
+    lab.inventory.write_text(text, encoding="utf-8")
 
 
 def named(lab: Lab, name: str) -> None:
@@ -111,11 +111,11 @@ def named(lab: Lab, name: str) -> None:
 
 def healthy(lab: Lab, but: Collection[str] = ()) -> None:
     """Wait until every member answers a linearizable read."""
-    members = [node for node in within(lab).nodes if node.name not in but]
+    members = [node for node in inventory_lab(lab).nodes if node.name not in but]
     each(members, lambda node: execute(node, HEALTHY))
 
 
-def moved_to(lab: Lab) -> str:
+def second_address(lab: Lab) -> str:
     """Return the second address of the third node, to which it moves."""
     return lab.node("n3").address.rpartition(".")[0] + ".220"
 
@@ -141,15 +141,15 @@ def leave_free_pages(lab: Lab) -> None:
     execute(lab.nodes[0], WASTE)
 
 
-def _name_fourth(lab: Lab) -> None:
+def _list_fourth(lab: Lab) -> None:
     named(lab, "n4")
 
 
-def _without_fourth(lab: Lab) -> None:
+def _remove_fourth(lab: Lab) -> None:
     drive.must(lab, "remove-node", "--name", "n4", "-y", "--confirm", lab.name)
 
 
-def _third_back(lab: Lab) -> None:
+def _add_third_again(lab: Lab) -> None:
     named(lab, "n3")
     drive.must(lab, "add-node", "-y")
 
@@ -169,29 +169,29 @@ def learner(lab: Lab, name: str) -> None:
     healthy(lab, but=[name])
 
 
-def _learner(lab: Lab) -> None:
+def _leave_fourth_as_learner(lab: Lab) -> None:
     learner(lab, "n4")
 
 
-def _third_for_fourth(lab: Lab) -> None:
+def _replace_fourth_with_third(lab: Lab) -> None:
     named(lab, "n3")
     drive.must(lab, "replace-node", "--name", "n4", "--with", "n3", "-y")
 
 
-def _second_address(lab: Lab) -> None:
-    execute(lab.node("n3"), ADDRESS, moved_to(lab))
-    known = lab.known_hosts
+def _add_second_address(lab: Lab) -> None:
+    execute(lab.node("n3"), ADDRESS, second_address(lab))
+    known_hosts = lab.known_hosts
     old = lab.node("n3").address
-    new = moved_to(lab)
-    lines = known.read_text("utf-8").splitlines()
+    new = second_address(lab)
+    lines = known_hosts.read_text("utf-8").splitlines()
     lines += [line.replace(old, new) for line in lines if old in line.partition(" ")[0].split(",")]
-    known.write_text("\n".join(dict.fromkeys(lines)) + "\n", "utf-8")
+    known_hosts.write_text("\n".join(dict.fromkeys(lines)) + "\n", "utf-8")
 
 
 def _leave_first_address(lab: Lab) -> None:
     """Assert that nothing is left to do, before and after the old address is removed from the host and the inventory."""
     old = lab.node("n3").address
-    new = moved_to(lab)
+    new = second_address(lab)
     drive.assert_converged(lab)
     assert f"  n3: {{address: {new}, names: [{old}]}}\n" in lab.inventory.read_text(encoding="utf-8")
     execute(lab.node("n3"), ORDER, old, new)
@@ -202,16 +202,16 @@ def _leave_first_address(lab: Lab) -> None:
     drive.assert_converged(lab)
 
 
-def _first_address(lab: Lab) -> None:
+def _return_to_first_address(lab: Lab) -> None:
     old = lab.node("n3").address
-    new = moved_to(lab)
+    new = second_address(lab)
     execute(lab.node("n3"), ORDER, new, old, new)
     healthy(lab)
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", old)
     drive.assert_converged(lab)
 
 
-def bring(lab: Lab, version: str) -> None:
+def ensure_version(lab: Lab, version: str) -> None:
     """Upgrade or downgrade the cluster to a version, if needed. The order of `TASKS` makes that rare."""
     if f'version: "{version}"' not in lab.inventory.read_text(encoding="utf-8"):
         words = ("upgrade", "--to", NEXT) if version == NEXT else ("downgrade", "--to", LINE)
@@ -226,31 +226,38 @@ REMOVES = ("remove-node", *THIRD, "-y", "--confirm", "@")
 RESTARTS = "restart etcd"
 TASKS = (
     Task("deploy", ("deploy", "-y"), change_a_setting, RESTARTS, 1),
-    Task("rotate-certs", (*ROTATE, "--force"), nothing, "certificates", again=ROTATE, disturbs=False),
-    Task("restart", ("restart", "-y"), nothing, RESTARTS, 1, resumes=False),
+    Task("rotate-certs", (*ROTATE, "--force"), do_nothing, "certificates", again=ROTATE, disturbs=False),
+    Task("restart", ("restart", "-y"), do_nothing, RESTARTS, 1, resumes=False),
     Task(
         "reboot",
         ("reboot", "--run", "sleep 1", "--within", "1m", "-y"),
-        nothing,
+        do_nothing,
         "run your command",
         2,
         resumes=False,
     ),
-    Task("upgrade", ("upgrade", "--to", NEXT, "-y"), nothing, RESTARTS, 1),
-    Task("downgrade", ("downgrade", "--to", LINE, "-y"), nothing, RESTARTS, 1, version=NEXT),
+    Task("upgrade", ("upgrade", "--to", NEXT, "-y"), do_nothing, RESTARTS, 1),
+    Task("downgrade", ("downgrade", "--to", LINE, "-y"), do_nothing, RESTARTS, 1, version=NEXT),
     Task("defrag", ("defrag", "--free", "1", "--size", "1", "-y"), leave_free_pages, "defragment"),
-    Task("move-leader", ("move-leader", "-y"), nothing, "transfer leadership"),
+    Task("move-leader", ("move-leader", "-y"), do_nothing, "transfer leadership"),
     Task(
         "add-node",
         ("add-node", *FOURTH, "-y"),
-        _name_fourth,
+        _list_fourth,
         "start etcd",
-        undo=_without_fourth,
+        undo=_remove_fourth,
         subject="n4",
         begins=1,
     ),
-    Task("promote", ("promote", *FOURTH, "-y"), _learner, "to a voter", undo=_without_fourth, subject="n4"),
-    Task("remove-node", REMOVES, nothing, "from the member list", undo=_third_back, leaves="n3"),
+    Task(
+        "promote",
+        ("promote", *FOURTH, "-y"),
+        _leave_fourth_as_learner,
+        "to a voter",
+        undo=_remove_fourth,
+        subject="n4",
+    ),
+    Task("remove-node", REMOVES, do_nothing, "from the member list", undo=_add_third_again, leaves="n3"),
     Task(
         "replace-node",
         ("replace-node", *THIRD, "-y"),
@@ -263,9 +270,9 @@ TASKS = (
     Task(
         "replace-node --with",
         ("replace-node", *THIRD, "--with", "n4", "-y"),
-        _name_fourth,
+        _list_fourth,
         "start etcd",
-        undo=_third_for_fourth,
+        undo=_replace_fourth_with_third,
         subject="n4",
         leaves="n3",
         begins=1,
@@ -273,10 +280,10 @@ TASKS = (
     Task(
         "readdress",
         MOVES,
-        _second_address,
+        _add_second_address,
         RESTARTS,
         1,
-        undo=_first_address,
+        undo=_return_to_first_address,
         subject="n3",
         settle=_leave_first_address,
     ),

@@ -43,10 +43,10 @@ class Pair:
     def log(self):
         return "\n".join(f"{name}:\n{member.log[-1900:]}" for name, member in self.members.items())
 
-    def until(self, true, seconds=90):
+    def until(self, condition, seconds=90):
         def holds():
             with suppress(subprocess.CalledProcessError):
-                return true()
+                return condition()
 
         postgres.until(holds, seconds, lambda: self.log)
 
@@ -89,7 +89,7 @@ class Pair:
         member.ask("select count(pg_terminate_backend(pid, 5000)) from pg_stat_replication")
         text = "select string_agg(md5(random()::text), '') from generate_series(1, 5000)"
         self.commit(primary, f"insert into kept select ({text}) from generate_series(1, 40)")  # noqa: S608
-        rows = sorted(int(each.ask("select count(*) from kept")) for each in self.members.values())
+        rows = sorted(int(server.ask("select count(*) from kept")) for server in self.members.values())
         assert rows[1] - rows[0] >= 40
 
     def commit(self, name, statement):
@@ -105,7 +105,7 @@ class Pair:
         """
         member = self.members[primary]
         question = f"select (count(*), {'pg_postmaster_start_time()' if running else 0})::text from kept"  # noqa: S608
-        (other,) = (each for each in self.members.values() if each is not member)
+        (other,) = (server for server in self.members.values() if server is not member)
         before = member.ask(question)
         promotions = other.log.count("promoted self")
         logged = len(member.log)
@@ -136,7 +136,7 @@ class Pair:
 @contextmanager
 def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=postgres.PACE, section=""):
     """Deploy the lab, and start pg1 as the primary and pg2 as its replica. With Patroni's `section`, etcd runs already."""
-    base = postgres.place()
+    base = postgres.make_folder()
     pair = Pair(base, {name: Postgres(base / name, programs, free_port()) for name in ("pg1", "pg2")})
     try:
         (base / "given").mkdir()
@@ -163,7 +163,7 @@ def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=
 
 
 def _deploy(lab, base, declared, auth):
-    given = base / "given"
+    files = base / "given"
     reload = _RELOAD.format(base=base).replace("\n", " ")
     if declared:
         client = {"kind": "patroni", "to": str(base / "delivered"), "reload": reload}
@@ -172,23 +172,23 @@ def _deploy(lab, base, declared, auth):
         subprocess.run(["sh", "-c", reload], check=True)
         return
     drive.deploy(lab)
-    issued = drive.document(lab, "certs.issue", "--kind", "patroni", "--out", str(given))
-    (given / "patroni.yml").write_text(issued["patroni"])
-    subprocess.run(["chown", "-R", USER, given], check=True)
+    issued = drive.document(lab, "certs.issue", "--kind", "patroni", "--out", str(files))
+    (files / "patroni.yml").write_text(issued["patroni"])
+    subprocess.run(["chown", "-R", USER, files], check=True)
 
 
 def _configure(base, member, namespace, pace):
-    own = postgres.configuration(member, postgres.programs(), {})
-    del own["etcd3"]
-    own |= {"name": member.place.name, "namespace": namespace}
-    own["bootstrap"]["dcs"] = pace
-    own["postgresql"] |= {"use_unix_socket_repl": True, "basebackup": ["no-sync", {"checkpoint": "fast"}]}
-    own["postgresql"]["pg_hba"] += [
+    config = postgres.configuration(member, postgres.programs(), {})
+    del config["etcd3"]
+    config |= {"name": member.place.name, "namespace": namespace}
+    config["bootstrap"]["dcs"] = pace
+    config["postgresql"] |= {"use_unix_socket_repl": True, "basebackup": ["no-sync", {"checkpoint": "fast"}]}
+    config["postgresql"]["pg_hba"] += [
         "local replication all trust",
         f"host replication @{base}/replicating 127.0.0.1/32 trust",
     ]
     for folder in ("config", "sockets"):
         (member.place / folder).mkdir(parents=True)
-    (member.place / "config/own.yml").write_text(yaml.safe_dump(own))
+    (member.place / "config/own.yml").write_text(yaml.safe_dump(config))
     (member.place / "config/etcd.yml").symlink_to(base / "given/patroni.yml")
     subprocess.run(["chown", "-R", USER, member.place], check=True)

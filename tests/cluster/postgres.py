@@ -47,10 +47,10 @@ with open(place, "a", buffering=1) as seen:
 
 def programs() -> Path | str:
     """Return the folder of the newest PostgreSQL on this machine, or the reason why there is none."""
-    found = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[4]))
-    if not found:
+    candidates = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[4]))
+    if not candidates:
         return "there is no PostgreSQL here: `scripts/setup matrix` installs it"
-    return found[-1].parent
+    return candidates[-1].parent
 
 
 def environment(place: Path) -> Path | str:
@@ -100,8 +100,8 @@ class Postgres:
     @property
     def writes(self) -> list[float]:
         """The times of the acknowledged writes."""
-        seen = self.place / "written"
-        return [float(line) for line in seen.read_text("ascii").splitlines()] if seen.exists() else []
+        path = self.place / "written"
+        return [float(line) for line in path.read_text("ascii").splitlines()] if path.exists() else []
 
     @property
     def longest_gap(self) -> float:
@@ -115,26 +115,26 @@ class Postgres:
         return subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
 
 
-def place() -> Path:
-    """Make a folder that PostgreSQL's user can reach: pytest's are closed to others."""
-    made = Path(tempfile.mkdtemp(prefix="patroni-", dir="/var/tmp"))
-    made.chmod(0o755)
-    return made
+def make_folder() -> Path:
+    """Make a folder that PostgreSQL's user can enter. Other users cannot enter pytest's temporary folders."""
+    path = Path(tempfile.mkdtemp(prefix="patroni-", dir="/var/tmp"))
+    path.chmod(0o755)
+    return path
 
 
 @contextmanager
 def folder() -> Iterator[Path]:
     """Yield a folder with Patroni installed. Skip the test if Patroni or PostgreSQL is not available."""
-    made = place()
+    path = make_folder()
     try:
-        found = programs()
-        if isinstance(found, Path):
-            found = environment(made / "environment")
-        if isinstance(found, str):
-            pytest.skip(found)
-        yield made
+        bin_dir = programs()
+        if isinstance(bin_dir, Path):
+            bin_dir = environment(path / "environment")
+        if isinstance(bin_dir, str):
+            pytest.skip(bin_dir)
+        yield path
     finally:
-        shutil.rmtree(made)
+        shutil.rmtree(path)
 
 
 @contextmanager
@@ -143,24 +143,24 @@ def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
 
     `section` is Patroni's configuration for etcd, as `certs.issue --kind patroni` gives it. Its files are below `base`.
     """
-    found = programs()
-    assert isinstance(found, Path)
-    running = Postgres(base, base / "environment" / "bin", free_port())
-    (base / "patroni.yaml").write_text(yaml.safe_dump(configuration(running, found, section)), "utf-8")
+    bin_dir = programs()
+    assert isinstance(bin_dir, Path)
+    server = Postgres(base, base / "environment" / "bin", free_port())
+    (base / "patroni.yaml").write_text(yaml.safe_dump(configuration(server, bin_dir, section)), "utf-8")
     (base / "sockets").mkdir()
     for path in (base, base / "sockets"):
         shutil.chown(path, USER, USER)
     _give_files(section)
-    started = running.processes
-    started.append(start(base, running.programs / "patroni", [str(base / "patroni.yaml")], "patroni.log"))
+    processes = server.processes
+    processes.append(start(base, server.programs / "patroni", [str(base / "patroni.yaml")], "patroni.log"))
     try:
-        until(lambda: _LEADS in running.log, 60, lambda: running.log)
-        words = ["-c", _WRITER, str(base / "written"), running.address]
-        started.append(start(base, running.programs / "python", words, "writer.log"))
-        until(lambda: len(running.writes) > 20, 30, lambda: (base / "writer.log").read_text("utf-8"))
-        yield running
+        until(lambda: _LEADS in server.log, 60, lambda: server.log)
+        words = ["-c", _WRITER, str(base / "written"), server.address]
+        processes.append(start(base, server.programs / "python", words, "writer.log"))
+        until(lambda: len(server.writes) > 20, 30, lambda: (base / "writer.log").read_text("utf-8"))
+        yield server
     finally:
-        for process in reversed(started):
+        for process in reversed(processes):
             process.terminate()
             with suppress(subprocess.TimeoutExpired):
                 process.wait(60)
@@ -171,20 +171,20 @@ def _give_files(section: dict[str, Any]) -> None:
         shutil.chown(section[key], USER, USER)
 
 
-def until(true: Callable[[], object], seconds: float, log: Callable[[], str]) -> None:
+def until(condition: Callable[[], object], seconds: float, log: Callable[[], str]) -> None:
     """Wait for a condition, and fail with the end of the log at the deadline."""
     deadline = time.monotonic() + seconds
-    while not true():
+    while not condition():
         assert time.monotonic() < deadline, log()[-4000:]
         time.sleep(0.2)
 
 
 def start(base: Path, program: Path, words: Sequence[str], log: str) -> subprocess.Popen[bytes]:
-    with (base / log).open("ab") as said:
+    with (base / log).open("ab") as log_file:
         return subprocess.Popen(
             [str(program), *words],
-            stdout=said,
-            stderr=said,
+            stdout=log_file,
+            stderr=log_file,
             stdin=subprocess.DEVNULL,
             cwd=base,
             user=USER,
@@ -194,15 +194,15 @@ def start(base: Path, program: Path, words: Sequence[str], log: str) -> subproce
         )
 
 
-def configuration(running: Postgres, found: Path, section: dict[str, Any]) -> dict[str, Any]:
+def configuration(server: Postgres, bin_dir: Path, section: dict[str, Any]) -> dict[str, Any]:
     rest = f"127.0.0.1:{free_port()}"
-    served = {
-        "listen": f"127.0.0.1:{running.port}",
-        "connect_address": f"127.0.0.1:{running.port}",
-        "data_dir": str(running.place / "data"),
-        "bin_dir": str(found),
+    postgresql = {
+        "listen": f"127.0.0.1:{server.port}",
+        "connect_address": f"127.0.0.1:{server.port}",
+        "data_dir": str(server.place / "data"),
+        "bin_dir": str(bin_dir),
         "authentication": {"superuser": {"username": USER}, "replication": {"username": USER}},
-        "parameters": {"unix_socket_directories": str(running.place / "sockets")},
+        "parameters": {"unix_socket_directories": str(server.place / "sockets")},
         "pg_hba": ["local all all trust", "host all all 127.0.0.1/32 trust"],
     }
     return {
@@ -211,10 +211,10 @@ def configuration(running: Postgres, found: Path, section: dict[str, Any]) -> di
         "restapi": {"listen": rest, "connect_address": rest},
         "etcd3": section,
         "bootstrap": {"dcs": PACE, "initdb": [{"encoding": "UTF8"}, "no-sync"]},
-        "postgresql": served,
+        "postgresql": postgresql,
     }
 
 
-def summary(running: Postgres) -> str:
+def summary(server: Postgres) -> str:
     """Describe the writes in one line, for the summary of the test run."""
-    return json.dumps({"writes": len(running.writes), "longest gap": round(running.longest_gap, 2)})
+    return json.dumps({"writes": len(server.writes), "longest gap": round(server.longest_gap, 2)})

@@ -1,7 +1,7 @@
-"""Nodes that hold a release already, for tests that are not about how it comes there.
+"""Preinstall an etcd release on nodes, for tests that are not about its installation.
 
-To send, check and unpack it takes longer than all else of a deploy. What is there is what a deploy leaves:
-the tests of `deploy` itself bring it the real way.
+Uploading, checking and unpacking a release takes longer than the rest of a deploy. The preinstalled files are the same
+as after a deploy. The tests of `deploy` itself install the release in the normal way.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
 
 MARK = "preinstalled"
-"""The mark of such tests."""
+"""The pytest mark of such tests."""
 ARCHIVE = "/var/cache/lab-release.tar.gz"
 TAKE = """cd /var/cache/lab-releases 2>/dev/null && [ -e "v$1/.complete" ] || { echo missing; exit 0; }
 mkdir -p /opt/etcd && cp -al "v$1" /opt/etcd/"""
@@ -22,12 +22,12 @@ rm "$2"; chmod -R u=rwX,go=rX "$new"; : >"$new/.complete\""""
 
 
 def preinstall(lab: Lab, version: str, archive: Path) -> None:
-    """Put a release on each node; a second time that is a link for each file, kept past a reset."""
+    """Put a release on each node. An unpacked copy survives resets, so later calls only create hard links."""
 
-    def bring(node: LabNode) -> None:
+    def install_on(node: LabNode) -> None:
         if execute(node, TAKE, version).strip() == "missing":
             write(node, ARCHIVE, archive.read_bytes())
             execute(node, UNPACK, version, ARCHIVE)
             execute(node, TAKE, version)
 
-    each(lab.nodes, bring)
+    each(lab.nodes, install_on)

@@ -47,15 +47,15 @@ class Prometheus:
 
     def values(self, expression):
         with suppress(OSError):
-            return [each["value"][1] for each in self.get("query", query=expression)["result"]]
+            return [sample["value"][1] for sample in self.get("query", query=expression)["result"]]
         return []
 
     def alerts(self, state="firing"):
         """Return each alert's name and node, with its text."""
         return {
-            (each["labels"]["alertname"], each["labels"].get("node")): each["annotations"]["description"]
-            for each in self.get("alerts")["alerts"]
-            if each["state"] == state
+            (alert["labels"]["alertname"], alert["labels"].get("node")): alert["annotations"]["description"]
+            for alert in self.get("alerts")["alerts"]
+            if alert["state"] == state
         }
 
 
@@ -77,8 +77,8 @@ def scraping(folder):
         subprocess.Popen([program("prometheus"), *words], stderr=log) as process,
     ):
         try:
-            found = Prometheus(port)
-            until(lambda: found.values("up"), (folder / "log").read_text, pause=0.5)
-            yield found
+            server = Prometheus(port)
+            until(lambda: server.values("up"), (folder / "log").read_text, pause=0.5)
+            yield server
         finally:
             process.kill()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from tests.lab.writer import Seen
+from tests.lab.writer import WriteLog
 
 from . import clients, drive
 
@@ -21,33 +21,33 @@ def served_serials(lab: Lab) -> dict[str, int]:
     }
 
 
-def assert_no_request_repeated(lab: Lab, found: Mapping[str, Seen]) -> None:
+def assert_no_request_repeated(lab: Lab, logs: Mapping[str, WriteLog]) -> None:
     """Assert that every request succeeded at its first attempt, and that no kept connection was replaced."""
-    for mode, seen in found.items():
-        assert (seen.failed, seen.retried) == ([], []), mode
-        assert len(seen.acked) > 30, mode
-    assert found["fresh"].connections == len(found["fresh"].acked)
-    assert found["kept"].connections == len(lab.nodes)
-    assert clients.lost(lab, found) == []
+    for mode, log in logs.items():
+        assert (log.failed, log.retried) == ([], []), mode
+        assert len(log.acked) > 30, mode
+    assert logs["fresh"].connections == len(logs["fresh"].acked)
+    assert logs["kept"].connections == len(lab.nodes)
+    assert clients.lost(lab, logs) == []
 
 
-def assert_no_write_lost(lab: Lab, found: Mapping[str, Seen], starts: Mapping[str, int]) -> None:
+def assert_no_write_lost(lab: Lab, logs: Mapping[str, WriteLog], starts: Mapping[str, int]) -> None:
     """Assert that no request failed after its retries, no write is lost, and each member has restarted twice."""
-    for mode, seen in found.items():
-        assert seen.failed == [], mode
-        assert len(seen.acked) > 100, mode
-    done = {name: count - starts[name] for name, count in drive.started(lab).items()}
-    assert done == dict.fromkeys(starts, 2), "two restarts in all"
-    assert clients.lost(lab, found) == []
+    for mode, log in logs.items():
+        assert log.failed == [], mode
+        assert len(log.acked) > 100, mode
+    restarts = {name: count - starts[name] for name, count in drive.started(lab).items()}
+    assert restarts == dict.fromkeys(starts, 2), "two restarts in all"
+    assert clients.lost(lab, logs) == []
     drive.assert_converged(lab)
 
 
 def assert_only_new_ca_trusted(lab: Lab, folder: Path, old: Path) -> None:
     """Assert that all members accept the new CA's client and refuse the old CA's."""
-    for each in (folder, old):
-        clients.trust(lab, each)
-    assert all(clients.accepted(lab, folder).values())
-    assert not any(clients.accepted(lab, old).values())
+    for client in (folder, old):
+        clients.trust(lab, client)
+    assert all(clients.acceptance_by_member(lab, folder).values())
+    assert not any(clients.acceptance_by_member(lab, old).values())
 
 
 def new_ca(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
@@ -59,22 +59,24 @@ def new_ca(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
     clients.equip(lab, folder)
     clients.equip(lab, old)
     starts = drive.started(lab)
-    with clients.writing(lab, folder, retry=True, wait=wait) as found:
+    with clients.writing(lab, folder, retry=True, wait=wait) as logs:
         drive.must(lab, "rotate-certs", "--ca", "--pause-before-leaves", "-y")
-        for each in (folder, old):
-            clients.trust(lab, each)
+        for client in (folder, old):
+            clients.trust(lab, client)
         drive.must(lab, "rotate-certs", "--ca", "--pause-before-drop", "-y")
-        assert all(clients.accepted(lab, old).values()), "the old CA's client is welcome until the last state"
+        assert all(clients.acceptance_by_member(lab, old).values()), (
+            "the old CA's client is welcome until the last state"
+        )
         clients.equip(lab, folder)
         move_leader(lab)
         drive.must(lab, "rotate-certs", "--ca", "-y")
-    assert_no_write_lost(lab, found, starts)
+    assert_no_write_lost(lab, logs, starts)
     assert_only_new_ca_trusted(lab, folder, old)
-    return clients.summary(found)
+    return clients.summary(logs)
 
 
 def move_leader(lab: Lab) -> None:
     """Transfer the leadership to another member."""
-    seen = drive.document(lab, "status")
-    other = next(member["id"] for member in seen["members"] if member["node"] != seen["leader"])
-    execute(lab.node(seen["leader"]), 'etcdctl.sh move-leader "$1"', other)
+    status = drive.document(lab, "status")
+    other = next(member["id"] for member in status["members"] if member["node"] != status["leader"])
+    execute(lab.node(status["leader"]), 'etcdctl.sh move-leader "$1"', other)

@@ -23,7 +23,7 @@ from .version_pairs import Pair
 POINTS = ((0, "before"), (0, "0.01"), (0, "after"), (1, "after"), (2, "after"))
 """The kill points of a rotation of the leaves, which has one step for each node: the step's number, and when."""
 STEPS = 2 * 3 * 4 + 3
-"""The steps of a CA replacement: each node has three steps and a restart in two phases, and a switch in the third."""
+"""The steps of a CA replacement. Each node has three steps and a restart in each of two phases, and one in the third."""
 
 
 def killed(lab: Lab, number: int, when: str, *words: str) -> drive.Done:
@@ -36,7 +36,7 @@ def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
     clients.equip(lab, folder)
     pids = drive.pids(lab)
     points = pair.part(POINTS)
-    with clients.writing(lab, folder) as found:
+    with clients.writing(lab, folder) as logs:
         for number, when in points:
             before = served_serials(lab)
             done = killed(lab, number, when, "rotate-certs", "--force", "-y")
@@ -44,48 +44,48 @@ def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
             drive.must(lab, "rotate-certs", "-y")
             assert not set(served_serials(lab).values()) & set(before.values()), (number, when)
     assert drive.pids(lab) == pids
-    assert_no_request_repeated(lab, found)
+    assert_no_request_repeated(lab, logs)
     drive.assert_converged(lab)
     assert drive.leftovers(lab) == []
-    return f"{len(points)} × killed; {clients.summary(found)}"
+    return f"{len(points)} × killed; {clients.summary(logs)}"
 
 
 def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
     """Kill a CA replacement every few steps until it completes. The old CA's client is accepted until the last phase."""
-    for each in (folder, old):
-        clients.equip(lab, each)
+    for client in (folder, old):
+        clients.equip(lab, client)
     starts = drive.started(lab)
     before = served_serials(lab)
     kills: Counter[State] = Counter()
-    with clients.writing(lab, folder, retry=True) as found:
-        further = pair.first
-        while (done := killed(lab, further, "after", "rotate-certs", "--ca", "-y")).code == KILLED:
-            here = state(lab)
-            kills[here] += 1
+    with clients.writing(lab, folder, retry=True) as logs:
+        step_number = pair.first
+        while (done := killed(lab, step_number, "after", "rotate-certs", "--ca", "-y")).code == KILLED:
+            phase = rotation_phase(lab)
+            kills[phase] += 1
             assert kills.total() <= STEPS * 2, "it does not come to an end"
             clients.equip(lab, folder)
             clients.trust(lab, old)
-            assert here is State.TRUST_NEW or all(clients.accepted(lab, old).values()), here
-            further = repeated(lab) + pair.every - 1
+            assert phase is State.TRUST_NEW or all(clients.acceptance_by_member(lab, old).values()), phase
+            step_number = steps_to_repeat(lab) + pair.every - 1
         assert done.code == 0, done
     assert set(kills) == set(State)
     assert kills.total() >= STEPS // pair.every
     assert not set(served_serials(lab).values()) & set(before.values())
-    assert_no_write_lost(lab, found, starts)
+    assert_no_write_lost(lab, logs, starts)
     assert_only_new_ca_trusted(lab, folder, old)
     assert drive.leftovers(lab) == []
-    return f"{kills.total()} × killed; {clients.summary(found)}"
+    return f"{kills.total()} × killed; {clients.summary(logs)}"
 
 
-def state(lab: Lab) -> State:
+def rotation_phase(lab: Lab) -> State:
     """Return the phase of the CA replacement that the store records."""
-    held = Store.beside(reader.load(lab.inventory)).load()
-    assert held is not None
-    assert held.rotation is not None
-    return held.rotation.state
+    generation = Store.beside(reader.load(lab.inventory)).load()
+    assert generation is not None
+    assert generation.rotation is not None
+    return generation.rotation.state
 
 
-def repeated(lab: Lab) -> int:
+def steps_to_repeat(lab: Lab) -> int:
     """Return 1 if the last completed step was a leadership transfer, which the next run repeats; otherwise 0."""
-    done = [entry["step"] for entry in last_run(lab) if entry["event"] == "done"]
-    return int(bool(done) and done[-1].startswith("transfer leadership"))
+    steps = [entry["step"] for entry in last_run(lab) if entry["event"] == "done"]
+    return int(bool(steps) and steps[-1].startswith("transfer leadership"))

@@ -24,4 +24,4 @@ SANDBOX_CASES: tuple[tuple[str, dict[str, str], bool, bool], ...] = (
     ("/srv/kv", {"BindReadOnlyPaths": "/srv/kv"}, True, False),
     ("/srv/kv", {"BindPaths": "/opt:/srv"}, False, False),
 )
-"""Path, options, whether it is seen, and whether it can be written to if it has a `ReadWritePaths`."""
+"""Each case has a path, the options, whether the path is visible, and whether `ReadWritePaths` makes it writable."""

@@ -18,32 +18,32 @@ from tests.waiting import PATIENCE
 
 from . import drive, preinstalled
 
-KEEP = """systemctl stop etcd && cd / && tar --format=posix -cSpf /.lab/deployed.tar \
+SAVE = """systemctl stop etcd && cd / && tar --format=posix -cSpf /.lab/deployed.tar \
     --exclude=etc/hosts --exclude=etc/hostname --exclude=etc/resolv.conf etc usr/local var/lib/etcd var/lib/etcdctl-remote"""
 """Archives a node's files with their exact times, in a folder that a reset does not touch."""
-GIVE = "tar -C / -xpf /.lab/deployed.tar && systemctl daemon-reload"
+UNPACK = "tar -C / -xpf /.lab/deployed.tar && systemctl daemon-reload"
 
 
 def restore(lab: Lab) -> None:
     """Give a fresh lab a running cluster. The lab needs a preinstalled release and its original inventory."""
-    kept = lab.state.with_name(f"{lab.name}.deployed")
-    if not kept.exists():
-        _deploy_and_keep(lab)
-        shutil.copytree(lab.state, kept, symlinks=True)
+    saved_state = lab.state.with_name(f"{lab.name}.deployed")
+    if not saved_state.exists():
+        _deploy_and_save(lab)
+        shutil.copytree(lab.state, saved_state, symlinks=True)
         return
-    assert lab.inventory.read_bytes() == (kept / lab.inventory.name).read_bytes()
-    shutil.copytree(kept, lab.state, symlinks=True, dirs_exist_ok=True)
-    _give(lab)
+    assert lab.inventory.read_bytes() == (saved_state / lab.inventory.name).read_bytes()
+    shutil.copytree(saved_state, lab.state, symlinks=True, dirs_exist_ok=True)
+    _unpack_and_start(lab)
 
 
-def _deploy_and_keep(lab: Lab) -> None:
+def _deploy_and_save(lab: Lab) -> None:
     """Deploy and save the result. Then reset the nodes, unpack it, and assert that nothing is missing."""
     drive.deploy(lab)
     before = _files(lab)
-    each(lab.nodes, lambda node: execute(node, KEEP))
+    each(lab.nodes, lambda node: execute(node, SAVE))
     faults.reset(lab)
     each(lab.nodes, lambda node: execute(node, preinstalled.TAKE, NEWEST))
-    _give(lab)
+    _unpack_and_start(lab)
     changes = drive.differences(before, _files(lab))
     assert not changes, changes
     drive.assert_converged(lab)
@@ -54,13 +54,13 @@ def _files(lab: Lab) -> dict[str, str]:
     return {path: line for path, line in drive.all_files(lab).items() if ":/etc" in path or ":/usr" in path}
 
 
-def _give(lab: Lab) -> None:
+def _unpack_and_start(lab: Lab) -> None:
     """Unpack the saved files, and start the members one after the other.
 
     Started at the same instant, each would wait seven seconds for another's answer. The systemd journal is synced at the
     end, because tests read what it gets after this point.
     """
-    each(lab.nodes, lambda node: execute(node, GIVE))
+    each(lab.nodes, lambda node: execute(node, UNPACK))
     for node in lab.nodes:
         execute(node, "systemctl start --no-block etcd")
         _await_peer_port(node)

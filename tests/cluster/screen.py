@@ -41,18 +41,18 @@ class Screen:
 @contextmanager
 def screen(folder, columns=80, rows=24, shell="bash --norc --noprofile", **environment):
     """Open a shell in a folder, with the program in its PATH."""
-    given = {
+    variables = {
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
         "PS1": "$ ",
         "LANG": "C.UTF-8",
         **environment,
     }
     with tempfile.TemporaryDirectory() as place:
-        found = Screen(f"{place}/tmux")
-        words = ("env", *(f"{name}={value}" for name, value in given.items()), *shell.split())
-        found.tmux("new-session", "-d", "-x", str(columns), "-y", str(rows), "-c", str(folder), *words)
+        terminal = Screen(f"{place}/tmux")
+        words = ("env", *(f"{name}={value}" for name, value in variables.items()), *shell.split())
+        terminal.tmux("new-session", "-d", "-x", str(columns), "-y", str(rows), "-c", str(folder), *words)
         try:
-            until(found.text)
-            yield found
+            until(terminal.text)
+            yield terminal
         finally:
-            found.tmux("kill-server")
+            terminal.tmux("kill-server")

@@ -27,7 +27,7 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 FOLDERS = ("/tmp", "/var/tmp", "/run", "/dev/shm", "/root", "/home", "/var/log")
 """The folders that are searched on a node besides etcd's own, for files of up to 1 MiB. The last three take 15 ms."""
 CONFIG = "/etc/etcd"
-FORGOTTEN = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----")
+ANY_PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----")
 """Matches any private key in PEM, also one that is not ours."""
 WINDOW = 16
 """This many consecutive characters of a secret's base64 count as a leak."""
@@ -37,7 +37,7 @@ _PASSWORD = re.compile(rb"\bp[0-9a-f]{40}\b")
 _FILES = "pki/[0-9a-f]{16}"
 _WRITING = r"(\.etcdctl-remote\.[0-9a-f]{12}/)?"
 _OWN_KEY = re.compile(rf"{_FILES}/{_WRITING}(server|peer|etcdctl|token|login)\.key")
-_WANTED = {
+_EXPECTED_RIGHTS = {
     re.compile(rf"|pki|{_FILES}"): "d 750",
     re.compile(r"member|pki/current"): "l 777",
     re.compile(
@@ -93,9 +93,10 @@ def _secrets(pem: bytes) -> tuple[bytes, ...]:
         if isinstance(key, ec.EllipticCurvePrivateKey):
             return (key.private_numbers().private_value.to_bytes((key.key_size + 7) // 8),)
         if isinstance(key, rsa.RSAPrivateKey):
-            found = key.private_numbers()
+            numbers = key.private_numbers()
             return tuple(
-                one.to_bytes((one.bit_length() + 7) // 8)[:48] for one in (found.d, found.p, found.q)
+                number.to_bytes((number.bit_length() + 7) // 8)[:48]
+                for number in (numbers.d, numbers.p, numbers.q)
             )
         if isinstance(key, ed25519.Ed25519PrivateKey):
             return (key.private_bytes_raw(),)
@@ -122,16 +123,20 @@ class Keys:
     def below(cls, *folders: Path) -> Keys:
         """Load every `*.key` and every sealed `*.key.age` below these folders."""
         paths = {path for folder in folders for path in folder.rglob("*.key") if path.is_file()}
-        found = {path: _secrets(path.read_bytes()) for path in paths}
+        secrets_by_path = {path: _secrets(path.read_bytes()) for path in paths}
         sealed = {path for folder in folders for path in folder.rglob("*.key.age")}
-        found |= {path: _secrets(opened(path.read_bytes())) for path in sealed}
-        secrets = frozenset(chain.from_iterable(found.values()))
-        signing = frozenset(chain.from_iterable(found[path] for path in found if "ca" in path.parts[-3:-1]))
+        secrets_by_path |= {path: _secrets(opened(path.read_bytes())) for path in sealed}
+        secrets = frozenset(chain.from_iterable(secrets_by_path.values()))
+        signing = frozenset(
+            chain.from_iterable(
+                secrets_by_path[path] for path in secrets_by_path if "ca" in path.parts[-3:-1]
+            )
+        )
         return cls.of(secrets, signing)
 
     @classmethod
     def of(cls, secrets: frozenset[bytes], signing: frozenset[bytes]) -> Keys:
-        return cls(secrets, frozenset(window for one in secrets for window in _windows(one)), signing)
+        return cls(secrets, frozenset(window for secret in secrets for window in _windows(secret)), signing)
 
     def __or__(self, other: Keys) -> Keys:
         both = self.windows | other.windows
@@ -139,13 +144,13 @@ class Keys:
 
     def shown_in(self, text: bytes) -> bool:
         """Whether a text contains one of these keys, or any private key in PEM."""
-        return FORGOTTEN.search(text) is not None or self.theirs_in(text)
+        return ANY_PRIVATE_KEY.search(text) is not None or self.theirs_in(text)
 
     def theirs_in(self, text: bytes) -> bool:
         """Whether a text contains one of these keys."""
         if any(secret in text for secret in self.secrets):
             return True
-        runs = (found[0] for found in _BASE64.finditer(text))
+        runs = (match[0] for match in _BASE64.finditer(text))
         return any(run[at : at + WINDOW] in self.windows for run in runs for at in range(0, len(run), STRIDE))
 
 
@@ -163,7 +168,7 @@ class NodeScan:
 
     @classmethod
     def read(cls, listing: str) -> NodeScan:
-        """Parse the output of `LOOK`. Raises one of `BROKEN` if it is incomplete."""
+        """Parse the output of `SCAN`. Raises one of `SCAN_ERRORS` if it is incomplete."""
         *lines, end = listing.splitlines() or [""]
         modes, packed, journal = (base64.b64decode(line, validate=True) for line in lines)
         if end != "end" or not packed.endswith(bytes(1024)):
@@ -182,19 +187,19 @@ def look(node: LabNode, then: str = "") -> NodeScan:
     return NodeScan.read(execute(node, LOOK + then, CONFIG, *FOLDERS))
 
 
-def complaints(seen: NodeScan, keys: Keys) -> Iterator[str]:
+def complaints(scan: NodeScan, keys: Keys) -> Iterator[str]:
     """Yield each leaked key and each wrong permission on a node."""
-    root = next(iter(seen.modes), CONFIG)
+    root = next(iter(scan.modes), CONFIG)
     signing = Keys.of(keys.signing, keys.signing)
-    for path, content in seen.files.items():
+    for path, content in scan.files.items():
         if _OWN_KEY.fullmatch(path.removeprefix(f"{root}/")):
             if signing.theirs_in(content):
                 yield f"{path} has the key of a CA"
         elif _leaks_key(Path(path), content, keys):
             yield f"{path} has a private key"
-    if keys.shown_in(seen.journal):
+    if keys.shown_in(scan.journal):
         yield "the systemd journal has a private key"
-    yield from wrong_rights(seen.modes)
+    yield from wrong_rights(scan.modes)
 
 
 def _leaks_key(path: Path, content: bytes, keys: Keys) -> bool:
@@ -214,16 +219,16 @@ def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
     )
     for path, about in modes.items():
         group = "root" if path.startswith(former) else modes[root].rpartition(":")[2]
-        right = wanted(Path(path).relative_to(root), about, group)
+        expected = expected_rights(Path(path).relative_to(root), about, group)
         if Path(path).name == "token.key":
-            right = f"f 400 {group}:{group}"
-        if _only_roots(Path(path), about, modes):
-            right = "f 600 root:root"
-        if about != right:
-            yield f"{path} is {about!r}, wanted {right!r}"
+            expected = f"f 400 {group}:{group}"
+        if _is_root_only(Path(path), about, modes):
+            expected = "f 600 root:root"
+        if about != expected:
+            yield f"{path} is {about!r}, wanted {expected!r}"
 
 
-def _only_roots(path: Path, about: str, modes: dict[str, str]) -> bool:
+def _is_root_only(path: Path, about: str, modes: dict[str, str]) -> bool:
     """Whether a file is meant for root alone: `login.key` always, and `etcdctl.key` optionally beside a `token.key`.
 
     Tests with auth assert the mode of `etcdctl.key` themselves.
@@ -232,14 +237,14 @@ def _only_roots(path: Path, about: str, modes: dict[str, str]) -> bool:
     return path.name == "login.key" or (path.name == "etcdctl.key" and auth and about.startswith("f 600"))
 
 
-def wanted(path: Path, about: str, group: str) -> str:
+def expected_rights(path: Path, about: str, group: str) -> str:
     """Return the expected type, mode and owner of a path. Only root may enter a run's temporary folder."""
     if path.name.startswith(".etcdctl-remote."):
         return "d 700 root:root"
     if any(parent.name.startswith(".etcdctl-remote.") for parent in path.parents):
         return about
     name = "" if path == Path() else str(path)
-    expected = next((right for known, right in _WANTED.items() if known.fullmatch(name)), None)
+    expected = next((rights for pattern, rights in _EXPECTED_RIGHTS.items() if pattern.fullmatch(name)), None)
     if expected is None:
         return "nothing"
     return f"{expected} root:{group if expected in ('d 750', 'f 640') else 'root'}"
@@ -278,33 +283,33 @@ def laptop_complaints(lab: Lab, keys: Keys) -> Iterator[str]:
 
 def open_to_others(folder: Path) -> list[str]:
     """List the paths that are not private to the folder's owner. Certificates that an external CA returned are exempt."""
-    rights = {True: 0o700, False: 0o600}
-    found = [path for path in (folder, *folder.rglob("*")) if path.exists() and not path.is_symlink()]
-    ours = [path for path in found if (path.parent.name, path.suffix) != ("requests", ".crt")]
+    modes = {True: 0o700, False: 0o600}
+    paths = [path for path in (folder, *folder.rglob("*")) if path.exists() and not path.is_symlink()]
+    ours = [path for path in paths if (path.parent.name, path.suffix) != ("requests", ".crt")]
     return [
         f"{path} {stat.filemode(path.stat().st_mode)} {path.owner()}"
         for path in ours
-        if path.stat().st_mode & 0o7777 != rights[path.is_dir()] or path.owner() != folder.owner()
+        if path.stat().st_mode & 0o7777 != modes[path.is_dir()] or path.owner() != folder.owner()
     ]
 
 
 # -- after each test -----------------------------------------------------------------------
 
 
-def scan_and_stop(given: Sequence[Lab]) -> None:
+def scan_and_stop(labs: Sequence[Lab]) -> None:
     """Search labs for leaks after a test, and stop etcd on them, because the idle clusters would use up a core."""
-    places = [(lab, node) for lab in given for node in lab.hosts]
-    keys = {lab.name: Keys.below(stores(lab)) for lab in given}
-    seen = each(places, lambda place: last_look(place[1]))
-    wrong = [
-        f"{node.container}: {what}"
-        for (lab, node), sight in zip(places, seen, strict=True)
-        if sight
-        for what in complaints(sight, keys[lab.name])
+    places = [(lab, node) for lab in labs for node in lab.hosts]
+    keys = {lab.name: Keys.below(stores(lab)) for lab in labs}
+    scans = each(places, lambda place: last_look(place[1]))
+    problems = [
+        f"{node.container}: {problem}"
+        for (lab, node), scan in zip(places, scans, strict=True)
+        if scan
+        for problem in complaints(scan, keys[lab.name])
     ]
-    wrong += [what for lab in given for what in laptop_complaints(lab, keys[lab.name])]
-    assert not wrong, "\n".join(wrong)
-    for lab in given:
+    problems += [problem for lab in labs for problem in laptop_complaints(lab, keys[lab.name])]
+    assert not problems, "\n".join(problems)
+    for lab in labs:
         shutil.rmtree(scratch(lab.inventory), ignore_errors=True)
 
 

@@ -1,4 +1,4 @@
-"""Fill a namespace of a real control plane, delete it, and see what it has through the API server."""
+"""Fill a namespace of a real control plane, delete it, and list its objects through the API server."""
 
 from __future__ import annotations
 
@@ -51,8 +51,8 @@ def await_collector(plane, plural):
     until(lambda: watched in plane.log("kube-controller-manager"), f"the garbage collector watches {plural}")
 
 
-def _pods(name, **more):
-    spec = {"containers": [{"name": "main", "image": "localhost/none"}], **more}
+def _pods(name, **spec_fields):
+    spec = {"containers": [{"name": "main", "image": "localhost/none"}], **spec_fields}
     return {"metadata": {"labels": {"app": name}}, "spec": spec}
 
 
@@ -90,14 +90,14 @@ class Shop:
             ]
         return self.plane.ask("POST", self.path(resource), {"metadata": metadata, **fields})
 
-    def add_custom(self, kind, name, **more):
-        return self.add(f"{kind.lower()}s", name, apiVersion="example.com/v1", kind=kind, **more)
+    def add_custom(self, kind, name, **fields):
+        return self.add(f"{kind.lower()}s", name, apiVersion="example.com/v1", kind=kind, **fields)
 
     def add_deployment(self, name, replicas=0, owner=None):
         return self.add("deployments", name, owner, spec=_workload(name, replicas))
 
-    def add_service(self, name, owner=None, node_port=0, **more):
-        spec = {"selector": {"app": name}, "ports": [{"port": 80, "nodePort": node_port}], **more}
+    def add_service(self, name, owner=None, node_port=0, **spec_fields):
+        spec = {"selector": {"app": name}, "ports": [{"port": 80, "nodePort": node_port}], **spec_fields}
         return self.add(
             "services", name, owner, spec=spec | {"type": "NodePort" if node_port else "ClusterIP"}
         )
@@ -107,8 +107,8 @@ class Shop:
         volume = f"{self.name}-{name}"
         spec = {"capacity": {"storage": "1Gi"}, "hostPath": {"path": "/nonexistent"}, **_STORAGE}
         self.plane.ask("POST", VOLUMES, {"metadata": {"name": volume}, "spec": spec})
-        wish = {"resources": {"requests": {"storage": "1Gi"}}, "volumeName": volume, **_STORAGE}
-        self.add("persistentvolumeclaims", name, spec=wish)
+        claim = {"resources": {"requests": {"storage": "1Gi"}}, "volumeName": volume, **_STORAGE}
+        self.add("persistentvolumeclaims", name, spec=claim)
         until(lambda: self.get("persistentvolumeclaims", name)["status"]["phase"] == "Bound", "a bound claim")
 
     def add_job(self, name, *, finished=False):
@@ -142,16 +142,19 @@ class Shop:
             if number < 10:
                 self.add_deployment(name, owner=widget)
                 self.add_service(name, widget)
-        wanted = {"replicasets": 20, "endpoints": 21, "controllerrevisions": 1}
+        expected_counts = {"replicasets": 20, "endpoints": 21, "controllerrevisions": 1}
         until(
-            lambda: all(len(self.get(each)["items"]) == count for each, count in wanted.items()), str(wanted)
+            lambda: all(
+                len(self.get(resource)["items"]) == count for resource, count in expected_counts.items()
+            ),
+            str(expected_counts),
         )
         return self
 
     def _add_database(self):
         self.add_claim("data-db-0")
-        wish = {"resources": {"requests": {"storage": "1Gi"}}, **_STORAGE}
-        claims = {"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": wish}]}
+        claim = {"resources": {"requests": {"storage": "1Gi"}}, **_STORAGE}
+        claims = {"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}]}
         database = self.add("statefulsets", "db", spec=_workload("db", 1) | claims)
         self.add("secrets", "db", database, stringData={"password": self.name})
 
@@ -160,22 +163,22 @@ class Shop:
         self.add("endpoints", "mail", subsets=[{"addresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 25}]}])
         self.add("endpointslices", "by-hand", addressType="IPv4", endpoints=[{"addresses": ["192.0.2.2"]}])
 
-    def lasting(self):
-        """Return all objects by `resource/name`, but for those that controllers replace."""
-        found = {"namespace": self.get()}
+    def lasting_objects(self):
+        """Return all objects by `resource/name`, except those that controllers replace."""
+        objects = {"namespace": self.get()}
         for resource in _API:
             items = self.get(resource)["items"] if self.plane.exists(self.path(resource)) else ()
             for item in items:
                 if resource not in ("pods", "endpointslices") or "ownerReferences" not in item["metadata"]:
-                    found[f"{resource}/{item['metadata']['name']}"] = item
-        return found
+                    objects[f"{resource}/{item['metadata']['name']}"] = item
+        return objects
 
     def identities(self):
         """Return each object's UID, with the content that no controller changes."""
         fields = ("data", "spec", "imagePullSecrets")
         return {
             name: (item["metadata"]["uid"], item["metadata"].get("deletionTimestamp"), *map(item.get, fields))
-            for name, item in self.lasting().items()
+            for name, item in self.lasting_objects().items()
         }
 
     def delete(self):
@@ -196,24 +199,27 @@ class Restored:
     ended: float = field(default_factory=time.monotonic)
 
     def assert_stays(self):
-        """After 90 s, every object has its UID and its content. Return a line for the summary.
+        """Assert that after 90 s every object has its old UID and content. Return a line for the summary.
 
-        Only a ReplicaSet or a ControllerRevision may be its controller's instead, and the task must have named it.
+        A controller may have replaced a ReplicaSet or a ControllerRevision, but then the task must have named it.
         """
         time.sleep(max(0, self.ended + LATER - time.monotonic()))
-        now = self.shop.identities()
-        assert now.keys() == self.before.keys()
-        others = {name for name, identity in self.before.items() if now[name] != identity}
+        after = self.shop.identities()
+        assert after.keys() == self.before.keys()
+        replaced = {name for name, identity in self.before.items() if after[name] != identity}
         line = "".join(re.findall("their controllers have replaced these objects: .*", self.said))
         named = re.findall(r"(ReplicaSet|ControllerRevision)/([\w-]+)", line)
-        assert others == {f"{kind.lower()}s/{name}" for kind, name in named}
+        assert replaced == {f"{kind.lower()}s/{name}" for kind, name in named}
         with_owners = {
-            name for name, item in self.shop.lasting().items() if "ownerReferences" in item["metadata"]
+            name
+            for name, item in self.shop.lasting_objects().items()
+            if "ownerReferences" in item["metadata"]
         }
-        assert len(with_owners - others) >= 600
+        assert len(with_owners - replaced) >= 600
         assert self.shop.get("persistentvolumeclaims", "data-db-0")["status"]["phase"] == "Bound"
         again = "with" if "Write them once more" in self.said else "without"
         return (
-            f"{len(now) - len(others)} of {len(now)} objects have their UIDs, {len(with_owners - others)} of them with "
-            f"owners; {again} a second write; made by controllers: {' '.join(sorted(others)) or 'none'}"
+            f"{len(after) - len(replaced)} of {len(after)} objects have their UIDs, "
+            f"{len(with_owners - replaced)} of them with owners; {again} a second write; "
+            f"made by controllers: {' '.join(sorted(replaced)) or 'none'}"
         )

@@ -11,11 +11,11 @@ from tests.cluster import drive
 from tests.cluster.status_queries import DATA
 
 LOG_MADE = f"test ! -s {DATA}/member/wal/0.tmp || echo yes"
-"""The spare file of the log gets its size when all its space is allocated."""
+"""etcd's spare WAL file stays empty until all its space is allocated."""
 
 
 def deploy_with_short_log(lab: Lab) -> None:
-    """Deploy, and write more than etcd then keeps of its log."""
+    """Deploy with a short raft log, and write more entries than the log keeps."""
     drive.edit(lab, settings="{snapshot-count: 10, snapshot-catchup-entries: 10}")
     drive.deploy(lab)
     execute(

@@ -44,7 +44,7 @@ class Direction:
 
 @dataclass
 class Chain:
-    """The longest chain of requests that were each sent after the answer to the one before had arrived."""
+    """The longest chain of requests in which each was sent only after the previous answer had arrived."""
 
     round_trips: int = 0
 
@@ -75,11 +75,11 @@ class Line:
 
     def _carry(self, near: socket.socket, node: LabNode) -> None:
         chain = self.chain
-        asked = 0
+        last_request = 0
 
         def at_node(number: int) -> None:
-            nonlocal asked
-            asked = number
+            nonlocal last_request
+            last_request = number
 
         def here(number: int) -> None:
             chain.round_trips = max(chain.round_trips, number)
@@ -88,25 +88,28 @@ class Line:
             for end in (near, far):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             up = _background(self._one_way, near, far, self.up, node, lambda: chain.round_trips + 1, at_node)
-            self._one_way(far, near, self.down, node, lambda: asked, here)
+            self._one_way(far, near, self.down, node, lambda: last_request, here)
             up.join()
 
-    def _one_way(self, source, sink, direction: Direction, node: LabNode, numbered, arrived) -> None:
+    def _one_way(
+        self, source, sink, direction: Direction, node: LabNode, round_trip_number, on_arrival
+    ) -> None:
         """Relay one direction of a connection. Each piece carries the number of its round trip."""
         under_way: queue.Queue[tuple[float, bytes, int]] = queue.Queue()
-        delivering = _background(_deliver, under_way, sink, arrived)
+        delivering = _background(_deliver, under_way, sink, on_arrival)
         with suppress(OSError):
             while data := source.recv(direction.piece):
-                under_way.put((direction.sent(node.name, len(data)) + self.round_trip / 2, data, numbered()))
+                arrival = direction.sent(node.name, len(data)) + self.round_trip / 2
+                under_way.put((arrival, data, round_trip_number()))
         under_way.put((0.0, b"", 0))
         delivering.join()
 
 
-def _deliver(under_way: queue.Queue[tuple[float, bytes, int]], sink: socket.socket, arrived) -> None:
+def _deliver(under_way: queue.Queue[tuple[float, bytes, int]], sink: socket.socket, on_arrival) -> None:
     with suppress(OSError):
         while (piece := under_way.get())[1]:
             time.sleep(max(0.0, piece[0] - time.monotonic()))
-            arrived(piece[2])
+            on_arrival(piece[2])
             sink.sendall(piece[1])
         sink.shutdown(socket.SHUT_WR)
 
@@ -124,7 +127,7 @@ def slow_line(lab: Lab, round_trip: float = 0.15, down: float = 2e6, up: float =
     with ExitStack() as stack:
         for path in (lab.inventory, lab.known_hosts):
             stack.callback(path.write_bytes, path.read_bytes())
-        known = [each.split(" ", 1) for each in lab.known_hosts.read_text("ascii").splitlines()]
+        host_keys = [entry.split(" ", 1) for entry in lab.known_hosts.read_text("ascii").splitlines()]
         for node in lab.nodes:
             listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
             stack.callback(listener.shutdown, socket.SHUT_RDWR)
@@ -135,6 +138,8 @@ def slow_line(lab: Lab, round_trip: float = 0.15, down: float = 2e6, up: float =
             )
             with lab.known_hosts.open("a", encoding="ascii") as file:
                 file.writelines(
-                    f"[127.0.0.1]:{port} {key}\n" for names, key in known if node.address in names.split(",")
+                    f"[127.0.0.1]:{port} {key}\n"
+                    for names, key in host_keys
+                    if node.address in names.split(",")
                 )
         yield line

@@ -1,4 +1,4 @@
-"""The causes of a slow cluster, planted on one node each, and the ordinary load under which they show."""
+"""Causes of a slow cluster, each injected on one node, and the ordinary load that makes them visible."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ UNLIMITED = """systemctl set-property --runtime etcd "$1"
 rm -rf /run/systemd/system.control/etcd.service.d; systemctl daemon-reload"""
 
 
-def fill(ask):
+def fill(gateway):
     for first in range(0, KEYS, 100):
         puts = [
             {"key": _key(number), "value": text(os.urandom(1500))} for number in range(first, first + 100)
         ]
-        ask("/v3/kv/txn", {"success": [{"requestPut": put} for put in puts]})
+        gateway("/v3/kv/txn", {"success": [{"requestPut": put} for put in puts]})
 
 
 def _key(number):
@@ -44,19 +44,19 @@ def _key(number):
 @contextmanager
 def load(lab, context):
     """Through each member, write 20 keys a second and read 60."""
-    over = threading.Event()
-    chance = random.Random(1)  # noqa: S311 (test data)
+    ended = threading.Event()
+    rng = random.Random(1)  # noqa: S311 (test data)
 
     def use(node):
-        while not over.is_set():
+        while not ended.is_set():
             with (
-                closing(GatewayClient(node, context, 5)) as ask,
+                closing(GatewayClient(node, context, 5)) as gateway,
                 suppress(OSError, http.client.HTTPException, AssertionError),
             ):
-                while not over.wait(0.05):
+                while not ended.wait(0.05):
                     for _ in range(3):
-                        ask("/v3/kv/range", {"key": _key(chance.randrange(KEYS)), "serializable": True})
-                    ask("/v3/kv/put", {"key": text(node.name.encode()), "value": text(b"x")})
+                        gateway("/v3/kv/range", {"key": _key(rng.randrange(KEYS)), "serializable": True})
+                    gateway("/v3/kv/put", {"key": text(node.name.encode()), "value": text(b"x")})
 
     threads = [threading.Thread(target=use, args=(node,)) for node in lab.nodes]
     for thread in threads:
@@ -64,7 +64,7 @@ def load(lab, context):
     try:
         yield
     finally:
-        over.set()
+        ended.set()
         for thread in threads:
             thread.join()
 

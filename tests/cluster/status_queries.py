@@ -19,8 +19,8 @@ def status_advice(lab: Lab) -> str:
     return "\n".join(drive.document(lab, "status")["advice"])
 
 
-def wait_until(done: Callable[[], bool]) -> None:
+def wait_until(condition: Callable[[], bool]) -> None:
     deadline = time.monotonic() + 90
-    while not done():
+    while not condition():
         assert time.monotonic() < deadline
         time.sleep(1)

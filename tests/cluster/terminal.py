@@ -22,7 +22,7 @@ Answers = Sequence[tuple[str, str | Callable[[], str]]]
 """Pairs of a prompt's pattern and the text to type, or a function that returns it. Each is used once, in order."""
 PASSPHRASE = "correct horse"
 SIGN_OF_LIFE = re.compile(r"(\x1b7.*?\x1b8)+\x1b\[K")
-"""Drawn and erased again, whenever the machine is slow."""
+"""The progress indicator, which the program draws and erases whenever the machine is slow."""
 
 
 def encrypted(lab: Lab) -> Path:
@@ -30,8 +30,10 @@ def encrypted(lab: Lab) -> Path:
     key = lab.state / "id_encrypted"
     key.write_bytes(lab.key.read_bytes())
     key.chmod(0o600)
-    given = ["-P", "", "-N", PASSPHRASE]
-    subprocess.run(["ssh-keygen", "-q", "-p", "-f", str(key), *given], check=True, stdout=subprocess.DEVNULL)
+    passphrases = ["-P", "", "-N", PASSPHRASE]
+    subprocess.run(
+        ["ssh-keygen", "-q", "-p", "-f", str(key), *passphrases], check=True, stdout=subprocess.DEVNULL
+    )
     return key
 
 
@@ -48,7 +50,7 @@ def run(
     program: Sequence[str] = drive.PROGRAM,
     timeout: float = 4 * PATIENCE,
 ) -> drive.Done:
-    """Run one task on a lab; see `on`."""
+    """Run one task on a pseudo-terminal, with a lab's inventory."""
     return on(lab.inventory, *words, answers=answers, env=env, program=program, timeout=timeout)
 
 
@@ -101,7 +103,7 @@ def take_terminal() -> None:
 def _converse(master: int, answers: list[tuple[str, str | Callable[[], str]]], deadline: float) -> str:
     """Read until the program closes its terminal; type each answer once it is asked for."""
     shown = ""
-    seen = 0
+    position = 0
     while time.monotonic() < deadline:
         if not select.select([master], [], [], 0.5)[0]:
             continue
@@ -113,8 +115,8 @@ def _converse(master: int, answers: list[tuple[str, str | Callable[[], str]]], d
             assert not answers, f"never asked for {answers[0][0]!r}\n{shown}"
             return SIGN_OF_LIFE.sub("", shown)
         shown += piece.decode(errors="replace")
-        if answers and (asked := re.compile(answers[0][0]).search(shown, seen)):
-            seen = asked.end()
+        if answers and (prompt := re.compile(answers[0][0]).search(shown, position)):
+            position = prompt.end()
             typed = answers.pop(0)[1]
             os.write(master, (typed if isinstance(typed, str) else typed()).encode() + b"\n")
     raise AssertionError(f"still running; shown so far:\n{shown}")

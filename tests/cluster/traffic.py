@@ -10,8 +10,8 @@ from itertools import pairwise
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 
-# A key is written until it is acknowledged, then read back by a linearizable read through
-# another member until one answers. What was acknowledged goes to `acked` with its time.
+# Each write is retried until it is acknowledged, and its time is appended to `acked`. Then the key is read
+# back through another member, with a linearizable read that is retried too.
 _CLIENT = r"""
 cd /var/tmp && rm -rf traffic && mkdir traffic && cd traffic || exit 1
 . /etc/etcd/etcdctl.env; export ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY
@@ -49,27 +49,27 @@ def traffic(lab: Lab, node: LabNode) -> Iterator[Traffic]:
     args = [",".join(endpoints), ",".join(reversed(endpoints))]
     execute(node, "rm -rf /var/tmp/traffic")
     node.handle().exec_run(["sh", "-c", _CLIENT, "sh", *args], detach=True)
-    seen = Traffic()
+    results = Traffic()
     _until(node, "test -s acked")
     try:
-        yield seen
+        yield results
     finally:
         execute(node, ": >/var/tmp/traffic/stop")
         _until(node, "test -e ended")
     times = [float(line) for line in execute(node, "cat /var/tmp/traffic/acked").split()]
-    seen.acknowledged = len(times)
-    seen.wrong = tuple(execute(node, "cat /var/tmp/traffic/wrong 2>/dev/null; true").splitlines())
-    seen.longest_gap = max(b - a for a, b in pairwise(times))
-    _nothing_lost(lab, seen)
+    results.acknowledged = len(times)
+    results.wrong = tuple(execute(node, "cat /var/tmp/traffic/wrong 2>/dev/null; true").splitlines())
+    results.longest_gap = max(b - a for a, b in pairwise(times))
+    _assert_nothing_lost(lab, results)
 
 
-def _nothing_lost(lab: Lab, seen: Traffic) -> None:
+def _assert_nothing_lost(lab: Lab, results: Traffic) -> None:
     """Assert that no read was wrong, and that each member has every acknowledged write."""
-    assert seen.wrong == ()
+    assert results.wrong == ()
     for node in lab.nodes:
         text = execute(node, "etcdctl.sh get --prefix traffic/").split()
-        found = dict(zip(text[::2], text[1::2], strict=True))
-        lost = [n for n in range(1, seen.acknowledged + 1) if found.get(f"traffic/{n}") != str(n)]
+        stored = dict(zip(text[::2], text[1::2], strict=True))
+        lost = [n for n in range(1, results.acknowledged + 1) if stored.get(f"traffic/{n}") != str(n)]
         assert not lost, f"{node.name} has lost {lost}"
     execute(lab.nodes[0], "etcdctl.sh del --prefix traffic/")
 
