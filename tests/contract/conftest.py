@@ -56,11 +56,11 @@ def start(tmp_path: Path) -> Iterator[Start]:
     """Yield a function that starts servers: `start("name", "Option value")`."""
     with ExitStack() as stack:
 
-        def begin(name: str = "sshd", *options: str) -> Sshd:
+        def start_server(name: str = "sshd", *options: str) -> Sshd:
             server: AbstractContextManager[Sshd] = running(tmp_path / name, *options)
             return stack.enter_context(server)
 
-        yield begin
+        yield start_server
 
 
 @pytest.fixture
@@ -73,16 +73,18 @@ def connect() -> Iterator[Connect]:
     """Yield a function that connects to all nodes of a server's cluster. The connections are closed after the test."""
     fleets: list[Fleet] = []
 
-    def begin(server: Sshd, *names: str, **wish: object) -> Fleet:
+    def connect_to(server: Sshd, *names: str, **ssh_settings: object) -> Fleet:
         options = {
-            name: wish.pop(name) for name in ("read_only", "password", "patience", "tell") if name in wish
+            name: ssh_settings.pop(name)
+            for name in ("read_only", "password", "patience", "tell")
+            if name in ssh_settings
         }
         options.setdefault("patience", PATIENT)
-        fleet, _ = Fleet.connect(server.cluster(*names, **wish), **options)  # type: ignore[arg-type]
+        fleet, _ = Fleet.connect(server.cluster(*names, **ssh_settings), **options)  # type: ignore[arg-type]
         fleets.append(fleet)
         return fleet
 
-    yield begin
+    yield connect_to
     for fleet in fleets:
         fleet.close()
 
@@ -90,7 +92,7 @@ def connect() -> Iterator[Connect]:
 @pytest.fixture
 def host(server: Sshd, connect: Connect) -> SshHost:
     """Return a host that is connected to `server`, without sudo."""
-    found = connect(server).hosts["n1"]
-    assert isinstance(found, SshHost)
-    found.sudo = False
-    return found
+    ssh_host = connect(server).hosts["n1"]
+    assert isinstance(ssh_host, SshHost)
+    ssh_host.sudo = False
+    return ssh_host

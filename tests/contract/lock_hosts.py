@@ -35,18 +35,18 @@ class HostInFolder:
         return replace(command, args=tuple(arg.replace("@/", f"{self.folder}/") for arg in command.args))
 
 
-def connect_fleet(described: Mapping[str, str], patience: Timeouts = PATIENT) -> Fleet:
-    """Connect to the servers. `described` has each one's SSH settings as JSON."""
-    ways = {name: json.loads(way) for name, way in described.items()}
+def connect_fleet(settings_json: Mapping[str, str], patience: Timeouts = PATIENT) -> Fleet:
+    """Connect to the servers. `settings_json` has each one's SSH settings as JSON."""
+    settings = {name: json.loads(ssh) for name, ssh in settings_json.items()}
     nodes = tuple(
         NodeSpec(
             name,
             "127.0.0.1",
-            ssh=SshSpec(way["user"], way["port"], Path(way["key"]), known_hosts=Path(way["known"])),
+            ssh=SshSpec(ssh["user"], ssh["port"], Path(ssh["key"]), known_hosts=Path(ssh["known"])),
         )
-        for name, way in ways.items()
+        for name, ssh in settings.items()
     )
     spec = ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"))
     fleet, _ = Fleet.connect(spec, patience=patience)
-    hosts = {name: HostInFolder(host, ways[name]["folder"]) for name, host in fleet.hosts.items()}
+    hosts = {name: HostInFolder(host, settings[name]["folder"]) for name, host in fleet.hosts.items()}
     return replace(fleet, hosts=hosts)  # type: ignore[arg-type]

@@ -45,17 +45,17 @@ def moto() -> Iterator[int]:
     words = (sys.executable, "-m", "tests.contract.s3_server", str(port))
     bucket = Request(f"http://127.0.0.1:{port}/backups", method="PUT")
     with _serving(words, lambda: bucket):
-        _lock(f"http://127.0.0.1:{port}/{LOCKED}")
+        _create_locked_bucket(f"http://127.0.0.1:{port}/{LOCKED}")
         yield port
 
 
-def _lock(url: str) -> None:
+def _create_locked_bucket(url: str) -> None:
     """Create a bucket with object lock and a default retention."""
     lock = {"x-amz-bucket-object-lock-enabled": "true"}
     xml = {"Content-Type": "application/xml"}
-    made = Request(url, method="PUT", headers=lock)  # noqa: S310 (our own)
-    locking = Request(f"{url}?object-lock", RETENTION, xml, method="PUT")  # noqa: S310
-    for request in (made, locking):
+    create = Request(url, method="PUT", headers=lock)  # noqa: S310 (our own)
+    set_retention = Request(f"{url}?object-lock", RETENTION, xml, method="PUT")  # noqa: S310
+    for request in (create, set_retention):
         urllib.request.urlopen(request).close()  # noqa: S310
 
 
@@ -63,14 +63,14 @@ def _lock(url: str) -> None:
 def azurite() -> Iterator[int]:
     """Run Azure's emulator with the container `backups`, and yield its port. npm downloads it once."""
     port = free_port()
-    program = _fetched() / "node_modules/azurite/dist/src/blob/main.js"
+    program = _install_azurite() / "node_modules/azurite/dist/src/blob/main.js"
     flags = ("--inMemoryPersistence", "--skipApiVersionCheck", "--disableTelemetry")
     words = ("node", str(program), "--blobHost=127.0.0.1", f"--blobPort={port}", *flags)
-    with _serving(words, lambda: _container(port), {"AZURITE_ACCOUNTS": f"test:{SECRET}"}):
+    with _serving(words, lambda: _container_request(port), {"AZURITE_ACCOUNTS": f"test:{SECRET}"}):
         yield port
 
 
-def _fetched() -> Path:
+def _install_azurite() -> Path:
     """Install the emulator unless it is cached, and return its folder. The folder appears only when it is complete."""
     place = CACHE / f"azurite-{AZURITE}"
     if not place.exists():
@@ -83,34 +83,34 @@ def _fetched() -> Path:
     return place
 
 
-def _container(port: int) -> Request:
+def _container_request(port: int) -> Request:
     """Build the request that creates the container. Azure's signature has a line for each header, and most are empty."""
     headers = {"x-ms-date": f"{datetime.now(UTC):%a, %d %b %Y %H:%M:%S} GMT", "x-ms-version": "2021-08-06"}
-    named = "\n".join(f"{name}:{value}" for name, value in headers.items())
-    signed = "PUT" + "\n" * 12 + f"{named}\n/test/test/backups\nrestype:container"
-    sum = hmac.digest(base64.b64decode(SECRET), signed.encode(), "sha256")
-    headers["Authorization"] = f"SharedKey test:{base64.b64encode(sum).decode()}"
+    header_lines = "\n".join(f"{name}:{value}" for name, value in headers.items())
+    signed = "PUT" + "\n" * 12 + f"{header_lines}\n/test/test/backups\nrestype:container"
+    signature = hmac.digest(base64.b64decode(SECRET), signed.encode(), "sha256")
+    headers["Authorization"] = f"SharedKey test:{base64.b64encode(signature).decode()}"
     url = f"http://127.0.0.1:{port}/test/backups?restype=container"
     return Request(url, method="PUT", headers=headers)
 
 
 @contextmanager
 def _serving(
-    words: Sequence[str], made: Callable[[], Request], more: Mapping[str, str] = {}
+    words: Sequence[str], make_request: Callable[[], Request], variables: Mapping[str, str] = {}
 ) -> Iterator[None]:
     """Run a server, and wait until it has accepted a request."""
-    environment = os.environ | more
+    environment = os.environ | variables
     process = subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=environment)
 
-    def takes() -> bool:
+    def accepts_request() -> bool:
         assert process.poll() is None
         with suppress(OSError):
-            urllib.request.urlopen(made()).close()  # noqa: S310 (our own)
+            urllib.request.urlopen(make_request()).close()  # noqa: S310 (our own)
             return True
         return False
 
     try:
-        until(takes)
+        until(accepts_request)
         yield
     finally:
         process.terminate()

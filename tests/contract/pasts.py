@@ -1,4 +1,4 @@
-"""Real data directories with a recorded past, and the ways to damage them."""
+"""Real data directories with a recorded history, and ways to damage them."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
 FLAGS = ("--snapshot-count=50", "--bcrypt-cost=4")
 
 
-def text(value):
+def to_base64(value):
     return base64.b64encode(value).decode()
 
 
@@ -95,10 +95,10 @@ class Past:
         self.auth = True
         self.log_in()
 
-    def put(self, key: bytes = b"", **more: object) -> dict[str, object]:
+    def put(self, key: bytes = b"", **fields: object) -> dict[str, object]:
         key = key or b"/key/%02d" % self.random.randrange(60)
         value = self.random.randbytes(self.random.choice((20, 300, 500, 500, 3000))).hex().encode()
-        return {"key": text(key), "value": text(value), **more}
+        return {"key": to_base64(key), "value": to_base64(value), **fields}
 
     def write(self, count):
         for _ in range(count):
@@ -119,7 +119,9 @@ class Past:
         elif kind == "delete":
             first = self.random.randrange(60)
             self.ask(
-                "kv/deleterange", key=text(b"/key/%02d" % first), range_end=text(b"/key/%02d" % (first + 3))
+                "kv/deleterange",
+                key=to_base64(b"/key/%02d" % first),
+                range_end=to_base64(b"/key/%02d" % (first + 3)),
             )
         elif kind == "lease":
             self.leases.append(int(self.ask("lease/grant", TTL=3600)["ID"]))
@@ -130,7 +132,7 @@ class Past:
             self.ask("kv/put", **self.put())
 
     def record(self):
-        answer = self.ask("kv/range", key=text(b"\0"), range_end=text(b"\0"))
+        answer = self.ask("kv/range", key=to_base64(b"\0"), range_end=to_base64(b"\0"))
         self.states[int(answer["header"]["revision"])] = {
             base64.b64decode(kv["key"]): (
                 base64.b64decode(kv["value"]),
@@ -142,7 +144,7 @@ class Past:
 
     def fill_log_file(self):
         """Fill the log with transactions whose unused branch is large. That branch never reaches the database."""
-        unused = {"request_put": {"key": text(b"/unused"), "value": text(b"x" * 1_000_000)}}
+        unused = {"request_put": {"key": to_base64(b"/unused"), "value": to_base64(b"x" * 1_000_000)}}
         for _ in range(65):
             self.ask("kv/txn", failure=[unused])
 
@@ -161,7 +163,7 @@ class Past:
         )
 
 
-def live(programs, folder, kind):
+def record_history(programs, folder, kind):
     """Run a member through a history of this kind.
 
     Each has transactions, range deletions, leases and a compaction. The last writes are only in the log.
@@ -191,7 +193,7 @@ def live(programs, folder, kind):
     return past
 
 
-def salvaged(past, data, folder, *, partial=False, backups=()):
+def salvage_data(past, data, folder, *, partial=False, backups=()):
     """Salvage a data directory. Return the result, or None if nothing can be salvaged."""
     findings = examine(find_member_files(data), int)
     for backup in backups:

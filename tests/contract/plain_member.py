@@ -18,7 +18,9 @@ SEGMENT = "member/wal/0000000000000000-0000000000000000.wal"
 
 
 @contextmanager
-def running_etcd(programs: Path, data: Path, *more: str) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
+def running_etcd(
+    programs: Path, data: Path, *extra_flags: str
+) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
     """Start a new cluster of one, and kill its member after the block."""
     client, peer = (f"127.0.0.1:{free_port()}" for _ in range(2))
     flags = (
@@ -32,7 +34,7 @@ def running_etcd(programs: Path, data: Path, *more: str) -> Iterator[tuple[subpr
         "--initial-cluster-token=t",
         "--heartbeat-interval=10",
         "--election-timeout=100",
-        *more,
+        *extra_flags,
     )
     env = {"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"}
     with (data.parent / "log").open("wb") as log:

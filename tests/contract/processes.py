@@ -1,4 +1,4 @@
-"""Commands that run for long, and whether they still run on this machine."""
+"""Make long-running commands, and check whether they still run on this machine."""
 
 from __future__ import annotations
 

@@ -56,12 +56,12 @@ class Relay:
     def _pump(self, source: socket.socket, sink: socket.socket, counted: bool) -> None:
         with suppress(OSError):
             while data := source.recv(1 << 16):
-                sink.sendall(self._counted(data) if counted else data)
+                sink.sendall(self._count_and_disturb(data) if counted else data)
         for end in (source, sink):
             with suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
 
-    def _counted(self, data: bytes) -> bytes:
+    def _count_and_disturb(self, data: bytes) -> bytes:
         with self._lock:
             before = self.count
             self.count = self.count + len(data)

@@ -34,18 +34,19 @@ class RequireChecksums:
             content = request["wsgi.input"].read(int(request["CONTENT_LENGTH"]))
             checksum = request.get("HTTP_X_AMZ_CHECKSUM_SHA256")
             if checksum is None:
-                what = "Part" if "partNumber" in request["QUERY_STRING"] else "Object"
-                return refused(start, "InvalidRequest", MISSING.format(what))
+                upload_kind = "Part" if "partNumber" in request["QUERY_STRING"] else "Object"
+                return send_error(start, "InvalidRequest", MISSING.format(upload_kind))
             if base64.b64decode(checksum) != hashlib.sha256(content).digest():
-                return refused(start, "BadDigest", "The SHA256 you specified did not match what we received.")
+                return send_error(
+                    start, "BadDigest", "The SHA256 you specified did not match what we received."
+                )
             request["wsgi.input"] = io.BytesIO(content)
-            request["HTTP_X_AMZ_SDK_CHECKSUM_ALGORITHM"] = (
-                "SHA256"  # moto looks for this one, Amazon does not
-            )
+            # moto needs this header, although Amazon does not.
+            request["HTTP_X_AMZ_SDK_CHECKSUM_ALGORITHM"] = "SHA256"
         return self.server(request, start)
 
 
-def refused(start: Callable[..., Any], code: str, message: str) -> list[bytes]:
+def send_error(start: Callable[..., Any], code: str, message: str) -> list[bytes]:
     """Send an error response in S3's format."""
     body = f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
     start("400 Bad Request", [("Content-Type", "application/xml"), ("Content-Length", str(len(body)))])

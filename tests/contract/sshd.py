@@ -50,8 +50,8 @@ def public(path: Path) -> str:
 
 def fingerprint(path: Path) -> str:
     """The fingerprint as OpenSSH prints it."""
-    shown = subprocess.run(["ssh-keygen", "-lf", str(path)], check=True, capture_output=True, text=True)
-    return shown.stdout.split()[1]
+    listing = subprocess.run(["ssh-keygen", "-lf", str(path)], check=True, capture_output=True, text=True)
+    return listing.stdout.split()[1]
 
 
 @dataclass
@@ -83,8 +83,8 @@ class Sshd:
 
     def greets(self) -> bool:
         try:
-            with socket.create_connection(("127.0.0.1", self.port), 1) as dialled:
-                return dialled.recv(4) == b"SSH-"
+            with socket.create_connection(("127.0.0.1", self.port), 1) as connection:
+                return connection.recv(4) == b"SSH-"
         except OSError:
             return False
 
@@ -98,38 +98,38 @@ class Sshd:
         assert self.process is not None
         return children(self.process.pid)
 
-    def _serving(self) -> list[int]:
+    def _session_processes(self) -> list[int]:
         """The sessions, and the children to which they hand the connection of a user other than root."""
         sessions = self.sessions()
         return sessions + [pid for pid in children(*sessions) if command_line(pid).startswith(b"sshd")]
 
     def signal_sessions(self, number: int) -> None:
         """Send a signal to every process that serves a connection. One may exit meanwhile."""
-        for pid in self._serving():
+        for pid in self._session_processes():
             signal_all(pid, number)
 
     def stop(self) -> None:
         """Stop the listener and every session it still serves."""
         assert self.process is not None
-        sessions = self._serving()
+        sessions = self._session_processes()
         self.process.terminate()
         self.process.wait(PATIENCE)
         for pid in sessions:
             signal_all(pid, signal.SIGKILL)
 
-    def ssh(self, **wish: object) -> SshSpec:
-        """Return the SSH settings for this server. `wish` overrides fields."""
+    def ssh(self, **overrides: object) -> SshSpec:
+        """Return the SSH settings for this server. Keyword arguments override fields."""
         base: dict[str, object] = {
             "user": USER,
             "port": self.port,
             "key": self.key,
             "known_hosts": self.known_hosts,
         }
-        return SshSpec(**{**base, **wish})  # type: ignore[arg-type]
+        return SshSpec(**{**base, **overrides})  # type: ignore[arg-type]
 
-    def cluster(self, *names: str, **wish: object) -> ClusterSpec:
+    def cluster(self, *names: str, **overrides: object) -> ClusterSpec:
         """A cluster whose nodes are all this server."""
-        nodes = tuple(NodeSpec(name, "127.0.0.1", ssh=self.ssh(**wish)) for name in names or ("n1",))
+        nodes = tuple(NodeSpec(name, "127.0.0.1", ssh=self.ssh(**overrides)) for name in names or ("n1",))
         return ClusterSpec("demo", Version(3, 6, 14), nodes, self.folder / "inventory.yaml")
 
 

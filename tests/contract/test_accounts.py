@@ -59,21 +59,25 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
         with closing(admin.connect_http_as_node(session, "n1")) as gateway:
             assert not accounts.auth_is_on(gateway)
         assert etcd.etcdctl("user", "add", "theirs:x")
-        wanted = [*ADMINS, app(READWRITE, "/a/", "/ü/")]
-        apply([*plan_grants(wanted, read()), ENABLE])
-        assert (read().enabled, read().logins, list(plan_grants(wanted, read()))) == (True, {LOGIN}, [])
+        desired = [*ADMINS, app(READWRITE, "/a/", "/ü/")]
+        apply([*plan_grants(desired, read()), ENABLE])
+        assert (read().enabled, read().logins, list(plan_grants(desired, read()))) == (True, {LOGIN}, [])
         assert [may_put(key) for key in ("/a/x", "/ü/x", "/a0", "/a")] == [True, True, False, False]
 
-        wanted = [*ADMINS, app(READ, "/a/")]
-        apply(plan_grants(wanted, read()))
-        assert (may_put("/a/x"), may_put("/ü/x"), list(plan_grants(wanted, read()))) == (False, False, [])
+        desired = [*ADMINS, app(READ, "/a/")]
+        apply(plan_grants(desired, read()))
+        assert (may_put("/a/x"), may_put("/ü/x"), list(plan_grants(desired, read()))) == (False, False, [])
 
         apply([DISABLE, *plan_deletions(read().users, read(), ())])
-        left = read()
-        assert (left.enabled, list(left.users), set(left.roles) - {"root"}) == (False, ["theirs"], set())
+        remaining = read()
+        assert (remaining.enabled, list(remaining.users), set(remaining.roles) - {"root"}) == (
+            False,
+            ["theirs"],
+            set(),
+        )
 
 
-def test_a_token_from_before_a_restore_is_given_up(programs, tmp_path):
+def test_token_from_before_a_restore_is_replaced(programs, tmp_path):
     """etcd waits for the raft index in a simple token, which a restored cluster has not reached."""
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0], "--bcrypt-cost=4") as etcd:
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):

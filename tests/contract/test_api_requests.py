@@ -1,4 +1,4 @@
-"""Requests through etcd's API give what etcdctl gives, on every release."""
+"""Requests through etcd's API have the same results as etcdctl, on every release."""
 
 from __future__ import annotations
 

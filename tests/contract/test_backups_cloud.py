@@ -33,13 +33,13 @@ NAME = "demo-20261220T101500Z.db"
 SIZE = 5 * PART + 12_345
 QUICK = timedelta(seconds=2)
 PATIENT = timedelta(seconds=PATIENCE)
-EACH = pytest.mark.parametrize(
+each_kind = pytest.mark.parametrize(
     "kind", ["s3", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("gs", "az"))]
 )
 Open = Callable[..., Bucket]
 
 
-def nothing(count: int) -> None:
+def ignore_progress(count: int) -> None:
     pass
 
 
@@ -74,7 +74,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(autouse=True)
 def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Hide the tester's own cloud credentials."""
-    for name in [each for each in os.environ if each.startswith(("AWS_", "GOOGLE_", "AZURE_"))]:
+    for name in [variable for variable in os.environ if variable.startswith(("AWS_", "GOOGLE_", "AZURE_"))]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))
     for name, value in KEYS.items():
@@ -83,7 +83,7 @@ def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
 
 @pytest.fixture
 def kind() -> str:
-    """The default kind of store, for tests that are not parametrized with `EACH`."""
+    """The default kind of store, for tests that are not parametrized with `each_kind`."""
     return "s3"
 
 
@@ -91,17 +91,19 @@ def kind() -> str:
 def bucket(kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Open:
     """Return a function that opens the test's prefix in a bucket, or one below it, through a given port."""
 
-    def opened(port: int, below: str = "", within: str = "backups", patience: timedelta = PATIENT) -> Bucket:
+    def open_bucket(
+        port: int, below: str = "", within: str = "backups", patience: timedelta = PATIENT
+    ) -> Bucket:
         monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{port}")
         monkeypatch.setenv("GOOGLE_BASE_URL", f"http://127.0.0.1:{port}")
         monkeypatch.setenv("AZURE_STORAGE_ENDPOINT", f"http://127.0.0.1:{port}/test")
         url = f"{kind}://{within}/{kind}/{request.node.originalname}{below}"
         return Bucket(url, parse(url), patience=patience)
 
-    return opened
+    return open_bucket
 
 
-@EACH
+@each_kind
 def test_large_small_and_empty_objects_round_trip(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
@@ -122,16 +124,16 @@ def test_large_small_and_empty_objects_round_trip(
         assert (tmp_path / "back").read_bytes() == path.read_bytes()
         assert store.checksum(name) == hashlib.sha256(path.read_bytes()).hexdigest()
         (tmp_path / "back").unlink()
-    bucket(server, "/deeper").put("other", small, nothing)
+    bucket(server, "/deeper").put("other", small, ignore_progress)
     assert store.sizes() == {name: path.stat().st_size for name, path in sorted(files.items())}
     for _ in range(2):
         store.remove(NAME)
     assert NAME not in store.sizes()
     with pytest.raises(Failed, match=f"{NAME} was not found"):
-        store.get(NAME, tmp_path / "back", nothing)
+        store.get(NAME, tmp_path / "back", ignore_progress)
 
 
-@EACH
+@each_kind
 def test_upload_refuses_to_overwrite_a_different_object(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
@@ -140,11 +142,11 @@ def test_upload_refuses_to_overwrite_a_different_object(
     other.write_bytes(os.urandom(SIZE))
     for path, another in ((source, other), (other, source)):
         name = path.name
-        store.put(name, path, nothing)
-        store.put(name, path, nothing)
+        store.put(name, path, ignore_progress)
+        store.put(name, path, ignore_progress)
         with pytest.raises(Refused, match=f"a different file named {name} already exists"):
-            store.put(name, another, nothing)
-        store.get(name, tmp_path / f"{name}.back", nothing)
+            store.put(name, another, ignore_progress)
+        store.get(name, tmp_path / f"{name}.back", ignore_progress)
         assert (tmp_path / f"{name}.back").read_bytes() == path.read_bytes()
 
 
@@ -160,38 +162,38 @@ def test_upload_works_on_a_bucket_with_object_lock(
     store = bucket(server, f"/{path.name}", within=LOCKED)
     store.put("one", path, sent.append)
     assert sum(sent) == path.stat().st_size
-    store.put("two", small, nothing)
-    store.get("one", tmp_path / "back", nothing)
+    store.put("two", small, ignore_progress)
+    store.get("one", tmp_path / "back", ignore_progress)
     assert (tmp_path / "back").read_bytes() == path.read_bytes()
     with pytest.raises(Refused, match="a different file named two already exists"):
-        store.put("two", source, nothing)
+        store.put("two", source, ignore_progress)
 
 
-@EACH
+@each_kind
 def test_transfers_survive_dropped_connections(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    there = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART])
-    bucket(there.port).put(NAME, source, nothing)
-    back = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART], back=True)
-    bucket(back.port).get(NAME, tmp_path / "back", nothing)
-    assert (there.cuts, back.cuts) == ([], [])
+    upload = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART])
+    bucket(upload.port).put(NAME, source, ignore_progress)
+    download = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART], back=True)
+    bucket(download.port).get(NAME, tmp_path / "back", ignore_progress)
+    assert (upload.cuts, download.cuts) == ([], [])
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
 
 
 @pytest.mark.long
-@EACH
+@each_kind
 def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
     with pytest.raises(Unreachable, match=r"cannot be .*: Connection refused"):
-        bucket(Relay(server, dies=2 * PART).port, patience=QUICK).put(NAME, source, nothing)
+        bucket(Relay(server, dies=2 * PART).port, patience=QUICK).put(NAME, source, ignore_progress)
     store = bucket(server)
     assert store.sizes() == {}
-    store.put(NAME, source, nothing)
+    store.put(NAME, source, ignore_progress)
     with pytest.raises(Unreachable):
         bucket(Relay(server, dies=2 * PART, back=True).port, patience=QUICK).get(
-            NAME, tmp_path / "back", nothing
+            NAME, tmp_path / "back", ignore_progress
         )
     assert sorted(path.name for path in tmp_path.glob("*back*")) == []
 
@@ -202,11 +204,11 @@ def test_upload_corrupted_in_transit_fails_and_leaves_no_object(
     """This server does not verify the upload's signature, so our own comparison must find the damage."""
     store = bucket(Relay(server, spoils=3 * PART).port)
     with pytest.raises(Failed, match=f"the stored copy of {NAME} differs from the uploaded file"):
-        store.put(NAME, source, nothing)
+        store.put(NAME, source, ignore_progress)
     assert store.sizes() == {}
 
 
-MEASURED = """
+ROUND_TRIP = """
 import sys
 from pathlib import Path
 from etcdctl_remote.backups.cloud import Bucket
@@ -226,7 +228,7 @@ def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
     large = tmp_path / "large"
     with large.open("wb") as file:
         file.truncate(200 << 20)
-    words = [sys.executable, "-c", MEASURED, bucket(server).url, str(large)]
+    words = [sys.executable, "-c", ROUND_TRIP, bucket(server).url, str(large)]
     done = subprocess.run(words, check=True, capture_output=True, text=True)
     assert int(done.stdout) < 150 << 10
 
@@ -237,9 +239,9 @@ def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:
     patient += "cloud.QUICK_TIMEOUT = timedelta(hours=1)\n"
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"s3://backups/x?endpoint=http://127.0.0.1:{silent.getsockname()[1]}"
-        words = [sys.executable, "-c", patient + MEASURED, url, str(source)]
+        words = [sys.executable, "-c", patient + ROUND_TRIP, url, str(source)]
         process = subprocess.Popen(words, stderr=subprocess.PIPE, text=True)
         silent.accept()
         process.send_signal(signal.SIGINT)
-        _, said = process.communicate(timeout=PATIENCE)
-    assert said.strip().endswith("KeyboardInterrupt")
+        _, errors = process.communicate(timeout=PATIENCE)
+    assert errors.strip().endswith("KeyboardInterrupt")

@@ -30,7 +30,7 @@ SUBSYSTEM = "Subsystem sftp internal-sftp"
 NO_SHELL = "ForceCommand internal-sftp"
 
 
-def nothing(count: int) -> None:
+def ignore_progress(count: int) -> None:
     pass
 
 
@@ -41,10 +41,10 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def known(config: Path, server: Sshd, more: str = "") -> None:
+def configure_ssh(config: Path, server: Sshd, extra_lines: str = "") -> None:
     """Write into OpenSSH's configuration how the server is reached."""
     config.write_text(
-        f"Host 127.0.0.1 nas\n  IdentityFile {server.key}\n  UserKnownHostsFile {server.known_hosts}\n{more}"
+        f"Host 127.0.0.1 nas\n  IdentityFile {server.key}\n  UserKnownHostsFile {server.known_hosts}\n{extra_lines}"
     )
 
 
@@ -53,7 +53,7 @@ def folder_on(server: Sshd, where: str = "backups") -> SftpFolder:
     return SftpFolder(address, parse(address), pauses=(0.1, 0.1))
 
 
-def there(server: Sshd, where: str = "backups") -> list[str]:
+def files_on(server: Sshd, where: str = "backups") -> list[str]:
     return sorted(path.name for path in (server.folder / where).iterdir())
 
 
@@ -62,7 +62,7 @@ def test_file_round_trips_with_mode_600_and_full_progress(
     start: Start, ssh_config: Path, source: Path, tmp_path: Path, options: tuple[str, ...]
 ) -> None:
     server = start("nas", SUBSYSTEM, *options)
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     store = folder_on(server)
     sent = list[int]()
     assert store.sizes() == {}
@@ -79,29 +79,29 @@ def test_file_round_trips_with_mode_600_and_full_progress(
     assert store.checksum(NAME) == hashlib.sha256(source.read_bytes()).hexdigest()
     store.remove(NAME)
     store.remove(NAME)
-    assert there(server) == []
+    assert files_on(server) == []
 
 
 def test_upload_refuses_to_overwrite_a_different_file(start: Start, ssh_config: Path, tmp_path: Path) -> None:
     server = start("nas", SUBSYSTEM)
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     store = folder_on(server)
-    one = tmp_path / "one"
+    first = tmp_path / "one"
     other = tmp_path / "other"
-    one.write_bytes(b"one")
+    first.write_bytes(b"one")
     other.write_bytes(b"")
-    store.put(NAME, one, nothing)
-    store.put(NAME, one, nothing)
+    store.put(NAME, first, ignore_progress)
+    store.put(NAME, first, ignore_progress)
     with pytest.raises(Refused, match=f"a different file named {NAME} already exists"):
-        store.put(NAME, other, nothing)
-    store.put("empty", other, nothing)
+        store.put(NAME, other, ignore_progress)
+    store.put("empty", other, ignore_progress)
     assert store.sizes() == {NAME: 3, "empty": 0}
     with pytest.raises(Failed, match="none cannot be fetched: No such file"):
-        store.get("none", tmp_path / "none", nothing)
+        store.get("none", tmp_path / "none", ignore_progress)
     assert sorted(path.name for path in tmp_path.glob("*none*")) == []
 
 
-class Cutting:
+class SessionKiller:
     """Kills the server's sessions at the given byte counts."""
 
     def __init__(self, server: Sshd, *at: int) -> None:
@@ -120,13 +120,13 @@ def test_transfers_resume_after_dropped_connections(
     start: Start, ssh_config: Path, source: Path, tmp_path: Path
 ) -> None:
     server = start("nas", SUBSYSTEM)
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     store = folder_on(server)
-    for do, path in ((store.put, source), (store.get, tmp_path / "back")):
-        cutting = Cutting(server, 5_000_000, 20_000_000, 35_000_000)
-        do(NAME, path, cutting)
-        assert (cutting.at, cutting.count) == ([], SIZE)
-    assert there(server) == [NAME]
+    for transfer, path in ((store.put, source), (store.get, tmp_path / "back")):
+        killer = SessionKiller(server, 5_000_000, 20_000_000, 35_000_000)
+        transfer(NAME, path, killer)
+        assert (killer.at, killer.count) == ([], SIZE)
+    assert files_on(server) == [NAME]
     assert (server.folder / "backups" / NAME).read_bytes() == source.read_bytes()
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
 
@@ -135,7 +135,7 @@ def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
     start: Start, ssh_config: Path, source: Path, tmp_path: Path
 ) -> None:
     server = start("nas", SUBSYSTEM)
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     store = folder_on(server)
 
     def die(count: int) -> None:
@@ -144,10 +144,10 @@ def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
 
     with pytest.raises(Unreachable, match=r"127\.0\.0\.1"):
         store.put(NAME, source, die)
-    assert there(server) == [f".{NAME}.part"]
+    assert files_on(server) == [f".{NAME}.part"]
     server.start()
-    store.put(NAME, source, nothing)
-    assert there(server) == [NAME]
+    store.put(NAME, source, ignore_progress)
+    assert files_on(server) == [NAME]
     with pytest.raises(Unreachable):
         store.get(NAME, tmp_path / "back", die)
     assert not (tmp_path / "back").exists()
@@ -156,7 +156,7 @@ def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
 
 def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Path, tmp_path: Path) -> None:
     server = start("nas", SUBSYSTEM)
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     place = server.folder / "backups"
     place.mkdir()
     for name in (".demo-20261218T101500Z.db.part", ".demo-20261219T101500Z.db.part", "film.part"):
@@ -164,13 +164,13 @@ def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Pat
     for name in (".demo-20261218T101500Z.db.part", "film.part"):
         os.utime(place / name, (0, 0))
     (tmp_path / "one").write_bytes(b"one")
-    folder_on(server).put(NAME, tmp_path / "one", nothing)
-    assert there(server) == sorted([".demo-20261219T101500Z.db.part", "film.part", NAME])
+    folder_on(server).put(NAME, tmp_path / "one", ignore_progress)
+    assert files_on(server) == sorted([".demo-20261219T101500Z.db.part", "film.part", NAME])
 
 
 def test_an_unknown_host_key_is_refused(start: Start, ssh_config: Path, tmp_path: Path) -> None:
     server = start("nas", SUBSYSTEM)
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     server.known_hosts.write_text("")
     with pytest.raises(HostKeyRefused, match="is unknown"):
         folder_on(server).sizes()
@@ -180,7 +180,7 @@ def test_store_is_reached_through_proxy_jump(start: Start, ssh_config: Path, tmp
     server = start("nas", SUBSYSTEM)
     bastion = start("bastion")
     share_keys(server, bastion)
-    known(
+    configure_ssh(
         ssh_config,
         server,
         f"Host nas\n  HostName 127.0.0.1\n  Port {server.port}\n  ProxyJump {jump_address(bastion)}\n",
@@ -195,22 +195,22 @@ def test_missing_sftp_subsystem_or_parent_folder_is_reported(
 ) -> None:
     (tmp_path / "one").write_bytes(b"one")
     server = start("plain")
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     with pytest.raises(Failed, match="does not support SFTP") as caught:
         folder_on(server).sizes()
     assert "Subsystem sftp" in caught.value.hint
     server = start("nas", SUBSYSTEM)
-    known(ssh_config, server)
+    configure_ssh(ssh_config, server)
     with pytest.raises(Failed, match="cannot be stored: No such file"):
-        folder_on(server, "disk/backups").put(NAME, tmp_path / "one", nothing)
+        folder_on(server, "disk/backups").put(NAME, tmp_path / "one", ignore_progress)
 
 
 def test_all_manifests_are_read_despite_a_low_max_sessions(start: Start, ssh_config: Path) -> None:
     """More manifests are read at once than the server allows sessions. None may be reported as damaged."""
     server = start("nas", SUBSYSTEM, "MaxSessions 3")
-    known(ssh_config, server)
-    there = Folder(server.folder / "backups")
+    configure_ssh(ssh_config, server)
+    folder = Folder(server.folder / "backups")
     for hours in range(40):
-        store(there, manifest(NOW - timedelta(hours=hours)))
-    found = read_listing(folder_on(server), "demo")
-    assert (len(found.manifests), found.unknown) == (40, {})
+        store(folder, manifest(NOW - timedelta(hours=hours)))
+    listing = read_listing(folder_on(server), "demo")
+    assert (len(listing.manifests), listing.unknown) == (40, {})

@@ -31,13 +31,13 @@ SLEEP = Command(long_sleep(6), about="a long step", root=False, writes=False, ti
 NUMBERS = count(10)
 
 
-def under_way(do: Callable[[], object]) -> Command:
-    """Return a long command, and call `do` in the background as soon as it runs."""
+def command_that_triggers(action: Callable[[], object]) -> Command:
+    """Return a long command, and call `action` in the background as soon as it runs."""
     step = replace(SLEEP, script=long_sleep(next(NUMBERS)))
 
     def wait() -> None:
         until(lambda: is_sleeping(step.script))
-        do()
+        action()
 
     threading.Thread(target=wait, daemon=True).start()
     return step
@@ -50,12 +50,12 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
         freeze(server, host)
         step = SLEEP
     else:
-        step = under_way(lambda: freeze(server, host))
+        step = command_that_triggers(lambda: freeze(server, host))
     began = time.monotonic()
     sends = replace(step, script=f"{step.script} & cat >/dev/null; wait")
-    wanted, data = (sends, b"x" * 100_000_000) if when == "while it sends" else (step, b"")
+    command, data = (sends, b"x" * 100_000_000) if when == "while it sends" else (step, b"")
     with pytest.raises(ConnectionLost, match="no response for 2 s"):
-        host.run(wanted, data)
+        host.run(command, data)
     assert time.monotonic() - began < PATIENCE
 
 
@@ -91,7 +91,7 @@ def test_silent_command_on_a_responsive_peer_completes(host: SshHost, tmp_path) 
 
 
 def test_cut_link_during_a_command_raises_connection_lost(server: Sshd, host: SshHost) -> None:
-    step = under_way(lambda: server.signal_sessions(signal.SIGKILL))
+    step = command_that_triggers(lambda: server.signal_sessions(signal.SIGKILL))
     with pytest.raises(ConnectionLost, match="during: a long step") as caught:
         host.run(step)
     assert "no response for" not in caught.value.message
@@ -192,17 +192,17 @@ def test_silent_server_fails_at_the_connect_timeout(server: Sshd, connect: Conne
 
 
 @pytest.mark.parametrize(
-    ("said", "seen"),
+    ("banner", "message"),
     [
         (b"", "the connection was accepted, then closed before sshd sent its banner"),
         (b"SSH-2.0-OpenSSH_9.2\r\n", "sshd sent its banner, then did not respond for 2 s"),
     ],
 )
 def test_stalled_handshake_reports_the_stage_reached(
-    server: Sshd, connect: Connect, said: bytes, seen: str
+    server: Sshd, connect: Connect, banner: bytes, message: str
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        open_ones: list[socket.socket] = []
+        connections: list[socket.socket] = []
 
         def serve() -> None:
             while True:
@@ -210,18 +210,18 @@ def test_stalled_handshake_reports_the_stage_reached(
                     accepted, _ = listener.accept()
                 except OSError:
                     return
-                accepted.sendall(said)
-                if said:
-                    open_ones.append(accepted)
+                accepted.sendall(banner)
+                if banner:
+                    connections.append(accepted)
                 else:
                     accepted.close()
 
         threading.Thread(target=serve, daemon=True).start()
-        with pytest.raises(Unreachable, match=seen):
+        with pytest.raises(Unreachable, match=message):
             connect(server, port=listener.getsockname()[1], patience=Timeouts(connect=2.0))
         listener.shutdown(socket.SHUT_RDWR)
-    for each in open_ones:
-        each.close()
+    for connection in connections:
+        connection.close()
 
 
 def test_connections_dropped_at_random_are_tried_again(start: Start) -> None:
@@ -241,13 +241,13 @@ def test_late_message_for_a_finished_command_keeps_the_connection_open(
     channel = host.link.session(f"until [ -e {tmp_path}/end ]; do sleep 0.05; done")
     send = transport._send_user_message  # type: ignore[attr-defined]
 
-    def preempted(message: object) -> None:
+    def send_late(message: object) -> None:
         while threading.current_thread() is threading.main_thread() and not channel.closed:
             (tmp_path / "end").touch()
             time.sleep(0.01)
         send(message)
 
-    monkeypatch.setattr(transport, "_send_user_message", preempted)
+    monkeypatch.setattr(transport, "_send_user_message", send_late)
     channel.sendall(b"x") if late == "input" else channel.shutdown_write()
     monkeypatch.undo()
     assert host.run(Command("echo on", root=False, writes=False)).text == "on\n"

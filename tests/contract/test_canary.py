@@ -38,23 +38,23 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
 
 
-def sung(canary: Canary, more: int = 5) -> None:
+def await_writes(canary: Canary, count: int = 5) -> None:
     """Wait until this many more writes are acknowledged."""
-    wanted = canary.acknowledged + more
-    until(lambda: canary.acknowledged >= wanted)
+    target = canary.acknowledged + count
+    until(lambda: canary.acknowledged >= target)
 
 
 @pytest.fixture(params=FOR_TESTS)
 def etcd(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) -> Iterator[TlsMember]:
     """Yield a new member for each test, because a canary that cannot reach it at the end leaves its keys there."""
     version = str(request.param)
-    with running_member(programs(version), tmp_path, version) as found:
-        yield found
+    with running_member(programs(version), tmp_path, version) as member:
+        yield member
 
 
-def seen(heard: list[Event]) -> CanaryReport:
+def final_report(events: list[Event]) -> CanaryReport:
     """Return the canary's final report."""
-    (event,) = heard
+    (event,) = events
     assert isinstance(event, Watched)
     return event.report
 
@@ -65,7 +65,7 @@ def long_read_back(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(operation, "END", PATIENCE)
 
 
-def so_far(canary: Canary) -> CanaryReport:
+def current_report(canary: Canary) -> CanaryReport:
     """Return the report that the canary would give now."""
     return canary._tally.report(None, 1.0, "")
 
@@ -73,74 +73,74 @@ def so_far(canary: Canary) -> CanaryReport:
 @pytest.mark.usefixtures("long_timeouts")
 def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMember) -> None:
     etcd.etcdctl("put", "mine", "stays")
-    heard: list[Event] = []
-    with with_canary(etcd.session(heard), RESTARTS) as canary:
-        sung(canary, 20)
-    found = seen(heard)
-    assert found == canary.report
-    assert found.acknowledged >= 20
-    assert (found.lost, found.stale, found.leader_changes, found.why) == (0, 0, 0, "")
-    assert found.stops == {"n1": 0.0}
-    assert found.longest_gap > 0
-    assert found.election_timeout == 0.5
+    events: list[Event] = []
+    with with_canary(etcd.session(events), RESTARTS) as canary:
+        await_writes(canary, 20)
+    report = final_report(events)
+    assert report == canary.report
+    assert report.acknowledged >= 20
+    assert (report.lost, report.stale, report.leader_changes, report.why) == (0, 0, 0, "")
+    assert report.stops == {"n1": 0.0}
+    assert report.longest_gap > 0
+    assert report.election_timeout == 0.5
     assert etcd.left() == ["mine"]
 
 
 def test_writes_are_read_back_across_pages(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(operation, "PAGE", 3)
-    heard: list[Event] = []
-    with with_canary(etcd.session(heard), RESTARTS) as canary:
-        sung(canary, 10)
-    assert seen(heard).lost == 0
+    events: list[Event] = []
+    with with_canary(etcd.session(events), RESTARTS) as canary:
+        await_writes(canary, 10)
+    assert final_report(events).lost == 0
 
 
 def test_deleted_and_changed_keys_count_as_lost_writes(etcd: TlsMember) -> None:
-    heard: list[Event] = []
-    with with_canary(etcd.session(heard), RESTARTS) as canary:
-        sung(canary)
+    events: list[Event] = []
+    with with_canary(etcd.session(events), RESTARTS) as canary:
+        await_writes(canary)
         keys = etcd.etcdctl("get", PREFIX, "--prefix", "--keys-only").split()
         etcd.etcdctl("del", keys[0])
         etcd.etcdctl("put", keys[1], "something else")
-        sung(canary)
-    assert seen(heard).lost == 2
+        await_writes(canary)
+    assert final_report(events).lost == 2
 
 
 def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember) -> None:
-    heard: list[Event] = []
+    events: list[Event] = []
     began = time.monotonic()
-    with with_canary(etcd.session(heard), RESTARTS) as canary:
-        sung(canary)
+    with with_canary(etcd.session(events), RESTARTS) as canary:
+        await_writes(canary)
         etcd.process.send_signal(signal.SIGSTOP)
-        until(lambda: min(so_far(canary).longest_gap, so_far(canary).stops["n1"] or 0) > 1.2)
+        until(lambda: min(current_report(canary).longest_gap, current_report(canary).stops["n1"] or 0) > 1.2)
         etcd.process.send_signal(signal.SIGCONT)
-        sung(canary)
+        await_writes(canary)
         until(lambda: not canary._tally._nodes["n1"].missed)
         took = time.monotonic() - began
-    found = seen(heard)
-    assert found.lost == 0
-    assert 1.2 <= found.longest_gap < took
-    assert found.timeouts == -(-found.longest_gap // 0.5)
-    assert 1.2 <= (found.stops["n1"] or 0) < took
+    report = final_report(events)
+    assert report.lost == 0
+    assert 1.2 <= report.longest_gap < took
+    assert report.timeouts == -(-report.longest_gap // 0.5)
+    assert 1.2 <= (report.stops["n1"] or 0) < took
 
 
 def test_member_paused_until_the_end_leaves_lost_writes_unknown(
     etcd: TlsMember, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(operation, "END", 0.5)
-    heard: list[Event] = []
-    with with_canary(etcd.session(heard), RESTARTS) as canary:
-        sung(canary)
+    events: list[Event] = []
+    with with_canary(etcd.session(events), RESTARTS) as canary:
+        await_writes(canary)
         etcd.process.send_signal(signal.SIGSTOP)
-        until(lambda: so_far(canary).longest_gap > 0.6)
+        until(lambda: current_report(canary).longest_gap > 0.6)
         waited = []
         join = canary._writer.join
         monkeypatch.setattr(canary._writer, "join", lambda seconds: (waited.append(seconds), join(seconds)))
     etcd.process.send_signal(signal.SIGCONT)
-    found = seen(heard)
+    report = final_report(events)
     assert waited == [operation.END + 1]
-    assert found.lost is None
-    assert "n1: " in found.why
-    assert found.longest_gap >= 0.6
+    assert report.lost is None
+    assert "n1: " in report.why
+    assert report.longest_gap >= 0.6
     until(lambda: etcd.etcdctl("endpoint", "status"))
 
 
@@ -160,20 +160,20 @@ def auth_on(etcd: TlsMember, *users: str) -> Iterator[None]:
 
 
 def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) -> None:
-    heard: list[Event] = []
-    with auth_on(etcd), with_canary(etcd.session(heard), RESTARTS) as canary:
+    events: list[Event] = []
+    with auth_on(etcd), with_canary(etcd.session(events), RESTARTS) as canary:
         until(lambda: "auth" in canary.trouble)
-    assert seen(heard).acknowledged == 0
+    assert final_report(events).acknowledged == 0
 
 
 @pytest.mark.usefixtures("long_timeouts")
 def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
-    heard: list[Event] = []
+    events: list[Event] = []
     before = etcd.left()
-    with auth_on(etcd, "etcdctl-n1"), with_canary(etcd.session(heard), RESTARTS) as canary:
-        sung(canary, 20)
-    found = seen(heard)
-    assert (found.lost, found.stale, found.why) == (0, 0, "")
+    with auth_on(etcd, "etcdctl-n1"), with_canary(etcd.session(events), RESTARTS) as canary:
+        await_writes(canary, 20)
+    report = final_report(events)
+    assert (report.lost, report.stale, report.why) == (0, 0, "")
     assert [key for key in etcd.left() if key not in before] == []
 
 
@@ -186,11 +186,11 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
     used = set()
     ask = Gateway.ask
 
-    def noting(connection, path, body):
+    def record_use(connection, path, body):
         used.add(connection)
         return ask(connection, path, body)
 
-    monkeypatch.setattr(Gateway, "ask", noting)
+    monkeypatch.setattr(Gateway, "ask", record_use)
     monkeypatch.setattr(operation, "READ", 600.0)
     monkeypatch.setattr(operation, "END", 0.5)  # no member is left to read from
     with with_canary(etcd.session([]), RESTARTS) as canary:
@@ -204,27 +204,27 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
 @pytest.mark.usefixtures("long_timeouts")
 def test_canary_works_without_the_gateway(programs: Release, tmp_path: Path) -> None:
     version = FOR_TESTS[0]
-    with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as found:
-        heard: list[Event] = []
-        with with_canary(found.session(heard), RESTARTS) as canary:
-            sung(canary)
-        assert (seen(heard).lost, seen(heard).why, found.left()) == (0, "", [])
+    with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as member:
+        events: list[Event] = []
+        with with_canary(member.session(events), RESTARTS) as canary:
+            await_writes(canary)
+        assert (final_report(events).lost, final_report(events).why, member.left()) == (0, "", [])
 
 
 def test_canary_reports_a_refused_connection_without_waiting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
-    heard: list[Event] = []
+    events: list[Event] = []
     session = Session(
         replace(cluster, ports=PortsSpec(free_port(), 2)),
         Fleet({"n1": LoopbackHost()}),  # type: ignore[dict-item]
         None,
-        UserInterface(listen=heard.append, canary=True),
+        UserInterface(listen=events.append, canary=True),
     )
     monkeypatch.setattr(operation, "FIRST", 0.1)
     began = time.monotonic()
     with with_canary(session, RESTARTS) as canary:
         until(lambda: canary.trouble)
     assert time.monotonic() - began < operation.END / 2
-    assert "refused" in seen(heard).why
+    assert "refused" in final_report(events).why

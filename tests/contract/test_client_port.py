@@ -1,4 +1,4 @@
-"""Which APIs each version of etcd is found to serve."""
+"""Detect which APIs the client port serves, for each version of etcd."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 def client_of(member):
     pki = member.place / "pki"
-    own = Credential((pki / "etcdctl.crt").read_bytes(), Secret((pki / "etcdctl.key").read_bytes()))
+    credential = Credential((pki / "etcdctl.crt").read_bytes(), Secret((pki / "etcdctl.key").read_bytes()))
     return PortClient(
-        LoopbackHost(), Url("https", "127.0.0.1", member.cluster.ports.client), "127.0.0.1", own
+        LoopbackHost(), Url("https", "127.0.0.1", member.cluster.ports.client), "127.0.0.1", credential
     )
 
 
@@ -29,7 +29,7 @@ def states(client):
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
-def test_a_denial_by_auth_is_an_answer(tmp_path, programs, version):
+def test_api_that_denies_access_still_counts_as_answering(tmp_path, programs, version):
     usual = [ApiState.ANSWERS, ApiState.ANSWERS, ApiState.OFF]
     with running_member(programs(version), tmp_path, version) as member:
         client = client_of(member)
@@ -40,7 +40,7 @@ def test_a_denial_by_auth_is_an_answer(tmp_path, programs, version):
 
 
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.37"])
-def test_a_gateway_that_is_off_and_v2_that_is_on(tmp_path, programs, version):
+def test_disabled_gateway_and_enabled_v2_are_detected(tmp_path, programs, version):
     with running_member(
         programs(version), tmp_path, version, "--enable-grpc-gateway=false", "--enable-v2"
     ) as member:

@@ -38,10 +38,10 @@ ODD = 'it\'s "odd" $HOME `id` \\n %s !x * \t\n and ünïcode; end'
 @pytest.fixture
 def host(server: Sshd, connect: Connect) -> SshHost:
     """Return a connected host that does not use sudo."""
-    found = connect(server).hosts["n1"]
-    assert isinstance(found, SshHost)
-    found.sudo = False
-    return found
+    connected = connect(server).hosts["n1"]
+    assert isinstance(connected, SshHost)
+    connected.sudo = False
+    return connected
 
 
 def command(script: str, *args: str, timeout: float = PATIENCE) -> Command:
@@ -114,7 +114,7 @@ def test_command_does_not_inherit_the_login_environment(start: Start, connect: C
 
 
 @pytest.mark.parametrize(("signal", "code"), [("KILL", 137), ("TERM", 143), ("SEGV", 139)])
-def test_killed_process_has_128_plus_n(host: SshHost, signal: str, code: int) -> None:
+def test_killed_process_exits_with_128_plus_the_signal(host: SshHost, signal: str, code: int) -> None:
     """A process killed by a signal is distinguished from a broken connection, with or without `exec`."""
     assert host.run(command(f"sh -c 'kill -{signal} $$'"), check=False).exit == code
     assert host.run(command(f"exec sh -c 'kill -{signal} $$'"), check=False).exit == code
@@ -154,10 +154,10 @@ def test_background_child_with_open_output_does_not_block_the_command(host: SshH
 def test_read_only_refuses_to_write_and_names_the_command(server: Sshd, connect: Connect) -> None:
     host = connect(server, read_only=True).hosts["n1"]
     marker = server.folder / "written"
-    wants = Command('touch "$1"', (str(marker),), about="touch the marker", root=False)
-    for attempt in (host.run, host.hold, lambda wanted: list(host.lines(wanted))):
+    touch = Command('touch "$1"', (str(marker),), about="touch the marker", root=False)
+    for attempt in (host.run, host.hold, lambda request: list(host.lines(request))):
         with pytest.raises(Refused, match="touch the marker"):
-            attempt(wants)
+            attempt(touch)
     assert host.run(command("echo reads")).text == "reads\n"
     assert not marker.exists()
 
@@ -166,10 +166,10 @@ WAIT = 'until [ -e "$1" ]; do sleep 0.05; done'
 
 
 def test_lines_come_as_they_are_written(host: SshHost, tmp_path: Path) -> None:
-    heard = tmp_path / "heard"
-    stream = host.lines(command(f"echo a; {WAIT}; echo b; printf ü", str(heard)))
+    marker = tmp_path / "heard"
+    stream = host.lines(command(f"echo a; {WAIT}; echo b; printf ü", str(marker)))
     assert next(stream) == "a"
-    heard.touch()
+    marker.touch()
     assert list(stream) == ["b", "ü"]
 
 
@@ -191,24 +191,24 @@ def test_failed_stream_raises_with_the_exit_code(host: SshHost) -> None:
 def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_path: Path) -> None:
     out = bytearray()
     err = bytearray()
-    heard = tmp_path / "heard"
+    marker = tmp_path / "heard"
     script = f"echo a; echo alas >&2; {WAIT}; sleep 0.5; cat; exit 7"
 
     def take(data: bytes) -> None:
         out.extend(data)
-        heard.touch()
+        marker.touch()
 
-    wanted = command(script, str(heard), timeout=0.1)
-    assert host.stream(wanted, io.BytesIO(b"given"), take, err.extend) == 7
+    request = command(script, str(marker), timeout=0.1)
+    assert host.stream(request, io.BytesIO(b"given"), take, err.extend) == 7
     assert (out, err) == (b"a\ngiven", b"alas\n")
     assert host.stream(command("cat; exit 5"), None, take, err.extend) == 5
 
 
-@pytest.mark.parametrize("given", ["nothing", "an end", "no end"])
-def test_ctrl_c_during_a_stream_ends_the_remote_command(host: SshHost, given: str) -> None:
+@pytest.mark.parametrize("input_kind", ["nothing", "an end", "no end"])
+def test_ctrl_c_during_a_stream_ends_the_remote_command(host: SshHost, input_kind: str) -> None:
     reading, writing = os.pipe()
     with os.fdopen(reading, "rb", buffering=0) as pipe, os.fdopen(writing, "wb", buffering=0) as end:
-        stdin = {"nothing": None, "an end": io.BytesIO(b"given"), "no end": pipe}[given]
+        stdin = {"nothing": None, "an end": io.BytesIO(b"given"), "no end": pipe}[input_kind]
         end.write(b"given")
 
         def leave(data: bytes) -> None:
@@ -230,12 +230,12 @@ def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None
 
 def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:
     data = os.urandom(3_000_000)
-    got = bytearray()
-    assert host.stream(command("cat"), io.BytesIO(data), got.extend, got.extend) == 0
-    assert got == data
-    assert host.stream(command("exit 7"), io.BytesIO(data), got.extend, got.extend) == 7
-    assert host.stream(command("kill -9 $$"), io.BytesIO(data), got.extend, lambda said: None) == 137
-    assert got == data
+    output = bytearray()
+    assert host.stream(command("cat"), io.BytesIO(data), output.extend, output.extend) == 0
+    assert output == data
+    assert host.stream(command("exit 7"), io.BytesIO(data), output.extend, output.extend) == 7
+    assert host.stream(command("kill -9 $$"), io.BytesIO(data), output.extend, lambda _: None) == 137
+    assert output == data
 
 
 def test_account_without_a_shell_is_a_login_failure(start: Start, connect: Connect) -> None:
@@ -251,13 +251,13 @@ def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch:
         spare.result()
     host.link.spares.give_up()  # else a new spare would take the refusal
     for name in ("open_session", "open_channel"):
-        really = getattr(transport, name)
+        real_open = getattr(transport, name)
         refused = [paramiko.SSHException("Unable to open channel.")]
 
-        def once(*args: object, really=really, refused=refused, **more: object) -> object:  # type: ignore[no-untyped-def]
+        def once(*args: object, real_open=real_open, refused=refused, **options: object) -> object:  # type: ignore[no-untyped-def]
             if refused:
                 raise refused.pop()
-            return really(*args, **more)
+            return real_open(*args, **options)
 
         monkeypatch.setattr(transport, name, once)
         if name == "open_session":

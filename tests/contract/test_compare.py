@@ -63,7 +63,7 @@ class Member:
             while (at := path.read_bytes().find(old)) >= 0:
                 os.pwrite(file.fileno(), new, at)
 
-    def observed(self):
+    def host_state(self):
         if self.process.poll() is not None:
             return HostState(self.name, installed=self, data=Data.MEMBER)
         status = etcdctl.endpoint(self.ask("endpoint", "status", "-w", "json"))
@@ -77,7 +77,7 @@ def version():
 
 @pytest.fixture
 def members(programs, version, tmp_path, monkeypatch):
-    found = []
+    cluster = []
     folder = programs(version)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with ExitStack() as stack:
@@ -85,8 +85,8 @@ def members(programs, version, tmp_path, monkeypatch):
             process, address = stack.enter_context(running_etcd(folder, tmp_path / name))
             assert wait_for_leader(process, address)
             client = (str(folder / "etcdctl"), f"--endpoints={address}")
-            found.append(Member(name, process, client, str(tmp_path / name)))
-        yield found
+            cluster.append(Member(name, process, client, str(tmp_path / name)))
+        yield cluster
 
 
 def write(members, *commands):
@@ -95,35 +95,35 @@ def write(members, *commands):
             member.ask(*command.split())
 
 
-def observed(members):
+def observe(members):
     session = fake_session(*(LocalHost(member.name) for member in members))
-    return session, ClusterState({member.name: member.observed() for member in members})
+    return session, ClusterState({member.name: member.host_state() for member in members})
 
 
 def logs(**ids):
     return {name: Survivor(name, Tail(2, 9, None, 0, 0, id), "", None, 0) for name, id in ids.items()}
 
 
-def compared(members, meanwhile=lambda: None):
-    session, now = observed(members)
+def compare_members(members, meanwhile=lambda: None):
+    session, state = observe(members)
     meanwhile()
-    return compare(session, now)
+    return compare(session, state)
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_damage_after_a_compaction_is_found_although_etcd_saved_a_hash(members):
     write(members, "put a 1", "put a GOOD", "compact --physical 3")
-    assert compared(members).ok
+    assert compare_members(members).ok
     members[2].overwrite(b"GOOD", b"EVIL")
-    found = compared(members)
-    assert (found.differing, found.keys) == (("n3",), {"n3": (Difference(b"a", 3),)})
+    comparison = compare_members(members)
+    assert (comparison.differing, comparison.keys) == (("n3",), {"n3": (Difference(b"a", 3),)})
 
 
 def test_member_that_lost_its_last_write_differs(members):
     write(members, "put a 1")
     write(members[1:], "put b 2")
-    found = compared(members)
-    assert (found.differing, found.keys) == (("n1",), {"n1": (Difference(b"b", 3, "n1"),)})
+    comparison = compare_members(members)
+    assert (comparison.differing, comparison.keys) == (("n1",), {"n1": (Difference(b"b", 3, "n1"),)})
 
 
 def test_large_databases_are_compared_by_snapshots_of_different_moments(members, monkeypatch):
@@ -132,17 +132,17 @@ def test_large_databases_are_compared_by_snapshots_of_different_moments(members,
     write(members, "put kept GOOD", "put a 1", "put a 2", "put gone 1", "del gone")
     write(members[1:2], "compact --physical 6")
     later = ("put a 3", "compact --physical 7")
-    found = compared(members, lambda: write(members[2:], *later))
-    assert (found.ok, found.evidence["n3"]) == (True, "snapshot at revision 7")
+    comparison = compare_members(members, lambda: write(members[2:], *later))
+    assert (comparison.ok, comparison.evidence["n3"]) == (True, "snapshot at revision 7")
     write(members[:2], later[0])
     members[0].overwrite(b"GOOD", b"EVIL")
-    found = compared(members)
-    assert (found.differing, found.keys) == (("n1",), {"n1": (Difference(b"kept", 2),)})
+    comparison = compare_members(members)
+    assert (comparison.differing, comparison.keys) == (("n1",), {"n1": (Difference(b"kept", 2),)})
 
 
-def compared_for_backup(members, spared):
+def compare_as_backup_does(members, spared):
     """Compare with a snapshot of n3, and name the other databases that were downloaded. n1 counts as the leader."""
-    session, state = observed(members)
+    session, state = observe(members)
     for name in spared:
         too_large = replace(state.endpoints[name], db_in_use=1 << 40)
         state = ClusterState({**state.hosts, name: replace(state.hosts[name], endpoint=too_large)})
@@ -164,25 +164,25 @@ def test_backup_downloads_databases_only_until_a_majority_agrees(members, monkey
     monkeypatch.setattr(stall, "SMALL", 0)
     everyone = ("n1", "n2", "n3")
     write(members, "put a GOOD", f"put b {'x' * 2000}")
-    assert compared_for_backup(members, spared=()) == (everyone, (), [])
-    assert compared_for_backup(members, spared=["n1"]) == (("n2", "n3"), (), [])
-    assert compared_for_backup(members, spared=everyone) == (("n2", "n3"), (), ["n2"])
+    assert compare_as_backup_does(members, spared=()) == (everyone, (), [])
+    assert compare_as_backup_does(members, spared=["n1"]) == (("n2", "n3"), (), [])
+    assert compare_as_backup_does(members, spared=everyone) == (("n2", "n3"), (), ["n2"])
     members[2].overwrite(b"GOOD", b"EVIL")
-    assert compared_for_backup(members, spared=["n3"]) == (("n1", "n2"), ("n3",), ["n2"])
-    assert compared_for_backup(members, spared=["n1"]) == (("n1", "n2"), ("n3",), ["n2", "n1"])
-    assert compared_for_backup(members, spared=everyone) == (("n1", "n2"), ("n3",), ["n2", "n1"])
+    assert compare_as_backup_does(members, spared=["n3"]) == (("n1", "n2"), ("n3",), ["n2"])
+    assert compare_as_backup_does(members, spared=["n1"]) == (("n1", "n2"), ("n3",), ["n2", "n1"])
+    assert compare_as_backup_does(members, spared=everyone) == (("n1", "n2"), ("n3",), ["n2", "n1"])
 
 
 def test_backup_reads_a_member_whose_hash_fails_although_a_majority_agrees(members):
     write(members, "put a 1")
     write(members[1:], "put b 2")
-    assert compared_for_backup(members, spared=()) == (("n2", "n3"), ("n1",), ["n1"])
+    assert compare_as_backup_does(members, spared=()) == (("n2", "n3"), ("n1",), ["n1"])
 
 
 def test_key_that_is_missing_below_the_compaction_is_found(members):
     write(members[:2], "put a 1", "put b 1", "put b 2")
     write(members[2:], "put b 0", "put b 1", "put b 2", "compact --physical 4")
-    assert Difference(b"a", 2, "n3") in compared(members).keys["n3"]
+    assert Difference(b"a", 2, "n3") in compare_members(members).keys["n3"]
 
 
 @pytest.mark.parametrize(("key", "odd"), [(b"EARLY", ("n2",)), (b"LATER", ())])
@@ -192,32 +192,32 @@ def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, key, 
     for member in members:
         member.stop()
     members[1].overwrite(key, b"WRONG")
-    found = compared(members)
-    assert (found.differs, found.differing) == (True, odd)
+    comparison = compare_members(members)
+    assert (comparison.differs, comparison.differing) == (True, odd)
 
 
 def test_database_with_a_damaged_structure_differs(members):
     write(members, "put a 1", "put b 2")
     members[0].stop()
     members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
-    found = compared(members)
-    assert (found.differing, found.evidence["n1"]) == (
+    comparison = compare_members(members)
+    assert (comparison.differing, comparison.evidence["n1"]) == (
         ("n1",),
         "its database is damaged: a revision is out of order",
     )
-    assert list(keep_agreeing_logs(*observed(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
+    assert list(keep_agreeing_logs(*observe(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
     with pytest.raises(Refused):  # n2 has a copy of n3's directory
-        keep_agreeing_logs(*observed(members), logs(n1=1, n2=3, n3=3))
+        keep_agreeing_logs(*observe(members), logs(n1=1, n2=3, n3=3))
 
 
 def test_member_that_cannot_be_compared_may_only_leave(members):
-    session, now = observed(members)
+    session, state = observe(members)
     members[0].client = ("false",)
     members[0].data = "/nonexistent"
     with pytest.raises(Refused, match="could not be compared") as refused:
-        refuse_different(session, now, "n2")
+        refuse_different(session, state, "n2")
     assert list(refused.value.hosts) == ["n1"]
-    assert refuse_different(session, now, "n1").majority == ("n2", "n3")
+    assert refuse_different(session, state, "n1").majority == ("n2", "n3")
 
 
 def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
@@ -241,7 +241,7 @@ def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
 def sides_of(members, **ids):
     for member in members:
         member.stop()
-    session, state = observed(members)
+    session, state = observe(members)
     sides = find_sides(session, state, logs(**ids), "n1")
     return {side.node: side.describe(session.cluster, "n1") for side in sides}
 

@@ -1,4 +1,4 @@
-"""The debug log says how each login was made and how each piece of work ended, and quotes nothing of it."""
+"""The debug log records how each login was made and how each request ended, but never a request's content."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from .sshd import USER, make_key
 from .tls_member import running_member
 
 SECRET = "hunter2"
-TELLING = Command('cat; echo "$1"; echo "$1" >&2; exit "$2"', (SECRET, "3"), about=SECRET, root=False)
+LEAKY = Command('cat; echo "$1"; echo "$1" >&2; exit "$2"', (SECRET, "3"), about=SECRET, root=False)
 """Has the secret in its arguments, its description and both outputs."""
 
 
@@ -42,9 +42,9 @@ def test_a_login_names_each_offered_key_and_the_jump_host(log, start, connect, s
     wrong = make_key(tmp_path / "wrong")
     ssh_config.write_text(f"IdentityFile {wrong}\nIdentityFile {server.key}\n")
     connect(server, key=None, jump=(jump_address(bastion),))
-    seen = [re.sub(r"SHA256:\S+", "SHA256", line) for line in ends(log) if line.startswith("n1 ")]
+    lines = [re.sub(r"SHA256:\S+", "SHA256", line) for line in ends(log) if line.startswith("n1 ")]
     through = f"through {USER}@127.0.0.1:{bastion.port}"
-    assert seen[:3] == [
+    assert lines[:3] == [
         f"n1 | offer ssh-ed25519 SHA256 from {wrong}: refused",
         f"n1 | offer ssh-ed25519 SHA256 from {server.key}: ok",
         f"n1 | login as {USER}@127.0.0.1:{server.port} by paramiko, {through}: ok",
@@ -64,12 +64,12 @@ def test_the_fallback_to_ssh_shows_both_tries_but_not_the_proxy_command(log, sta
 
 
 def test_every_way_to_run_a_script_logs_only_its_result(host, log):
-    host.run(TELLING, SECRET.encode(), check=False)
+    host.run(LEAKY, SECRET.encode(), check=False)
     with pytest.raises(CommandFailed, match=SECRET):
-        host.run(TELLING, SECRET.encode())
+        host.run(LEAKY, SECRET.encode())
     with pytest.raises(CommandFailed, match=SECRET):
-        list(host.lines(TELLING))
-    host.stream(TELLING, io.BytesIO(SECRET.encode()), lambda data: None, lambda data: None)
+        list(host.lines(LEAKY))
+    host.stream(LEAKY, io.BytesIO(SECRET.encode()), lambda data: None, lambda data: None)
     host.hold(Command(f"echo {SECRET}; cat", root=False)).close()
     with pytest.raises(TimedOut, match=SECRET):
         host.run(Command(f"echo {SECRET} >&2; sleep 9", about=SECRET, root=False, timeout=0.5))
@@ -78,10 +78,10 @@ def test_every_way_to_run_a_script_logs_only_its_result(host, log):
 
 
 def test_a_script_is_logged_by_its_name_before_it_ends(host, log):
-    seen_meanwhile = []
+    early_messages = []
     command = Command(scripts.load("transfer/probe_up"), root=False)
-    host.run(command, b"x", check=False, sent=lambda count: seen_meanwhile.extend(log.messages))
-    assert re.fullmatch(r"n1 \| #\d+ start script transfer/probe_up", seen_meanwhile[0])
+    host.run(command, b"x", check=False, sent=lambda count: early_messages.extend(log.messages))
+    assert re.fullmatch(r"n1 \| #\d+ start script transfer/probe_up", early_messages[0])
     assert command.after(scripts.load("lock/under")).log_name == "script lock/under+transfer/probe_up"
 
 

@@ -1,4 +1,4 @@
-"""Test restores with a real etcd on this machine report a snapshot's content, and leave nothing behind."""
+"""A drill (a test restore) with a real etcd on this machine reports a snapshot's content, and leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 
 @dataclass
-class Saved:
+class Backup:
     """A snapshot of three keys at revision 6, compacted at 3, with the programs and the folder for a test restore."""
 
     programs: Path
@@ -37,27 +37,27 @@ class Saved:
     def drill(self, compact: int = 0) -> DrillResult:
         return drill_locally(self.programs, self.snapshot, self.place, compact)
 
-    def left(self) -> list[str]:
+    def leftovers(self) -> list[str]:
         """List the files and processes that are left besides the snapshot."""
-        mine = [*self.place.iterdir(), *self.snapshot.parent.iterdir()]
-        return [path.name for path in mine if path != self.snapshot] + [str(pid) for pid in self.running()]
+        paths = [*self.place.iterdir(), *self.snapshot.parent.iterdir()]
+        return [path.name for path in paths if path != self.snapshot] + [str(pid) for pid in self.processes()]
 
-    def running(self) -> list[int]:
+    def processes(self) -> list[int]:
         """List the processes whose working directory is below `place`, even if that has been removed."""
-        found = []
+        pids = []
         for process in Path("/proc").glob("[0-9]*"):
             try:
                 if str((process / "cwd").readlink()).startswith(str(self.place)):
-                    found.append(int(process.name))
+                    pids.append(int(process.name))
             except OSError:
                 continue
-        return found
+        return pids
 
 
 @pytest.fixture(scope="module", params=FOR_TESTS)
-def made(
+def original_backup(
     request: pytest.FixtureRequest, programs: Release, tmp_path_factory: pytest.TempPathFactory
-) -> Saved:
+) -> Backup:
     """Save one snapshot for each release."""
     release = programs(str(request.param))
     place = tmp_path_factory.mktemp("saved")
@@ -76,43 +76,43 @@ def made(
             tool = (release / "etcdctl", f"--endpoints=http://{client}")
             subprocess.run([*tool, *words.split()], cwd=place, check=True, capture_output=True)
     (place / "drills").mkdir()
-    return Saved(release, place / "saved.db", place / "drills")
+    return Backup(release, place / "saved.db", place / "drills")
 
 
 @pytest.fixture
-def saved(made: Saved, tmp_path: Path) -> Saved:
+def backup(original_backup: Backup, tmp_path: Path) -> Backup:
     """Return a copy of the snapshot in the test's own folder."""
     folder = tmp_path / "run"
     place = tmp_path / "drills"
     folder.mkdir()
     place.mkdir()
-    (folder / "saved.db").write_bytes(made.snapshot.read_bytes())
-    return replace(made, snapshot=folder / "saved.db", place=place)
+    (folder / "saved.db").write_bytes(original_backup.snapshot.read_bytes())
+    return replace(original_backup, snapshot=folder / "saved.db", place=place)
 
 
-newest = pytest.mark.parametrize("made", [NEWEST], indirect=True)
+newest = pytest.mark.parametrize("original_backup", [NEWEST], indirect=True)
 
 
-def test_drill_reports_revision_key_count_and_hash(saved: Saved) -> None:
-    found = saved.drill()
-    assert (found.content.revision, found.content.compacted, found.content.keys) == (6, 3, 3)
-    assert (found.alarms, found.auth, found.where) == ((), False, "laptop")
-    later = saved.drill(compact=5)
+def test_drill_reports_revision_key_count_and_hash(backup: Backup) -> None:
+    report = backup.drill()
+    assert (report.content.revision, report.content.compacted, report.content.keys) == (6, 3, 3)
+    assert (report.alarms, report.auth, report.where) == ((), False, "laptop")
+    later = backup.drill(compact=5)
     assert (later.content.revision, later.content.compacted, later.content.keys) == (6, 5, 3)
-    assert later.content.hash != found.content.hash
-    assert members(saved.snapshot) == {"n1": "http://127.0.0.1:1"}
-    assert saved.left() == []
+    assert later.content.hash != report.content.hash
+    assert members(backup.snapshot) == {"n1": "http://127.0.0.1:1"}
+    assert backup.leftovers() == []
 
 
-def test_snapshot_with_invalid_pages_is_unrestorable(saved: Saved) -> None:
+def test_snapshot_with_invalid_pages_is_unrestorable(backup: Backup) -> None:
     body = b"\1" * 8192
-    saved.snapshot.write_bytes(body + hashlib.sha256(body).digest())
+    backup.snapshot.write_bytes(body + hashlib.sha256(body).digest())
     with pytest.raises(Unrestorable, match=r"saved\.db cannot be restored \(this computer\): \S+"):
-        saved.drill()
-    assert saved.left() == []
+        backup.drill()
+    assert backup.leftovers() == []
 
 
-def program(folder: Path, name: str, text: str) -> None:
+def write_stub(folder: Path, name: str, text: str) -> None:
     folder.mkdir(exist_ok=True)
     (folder / name).write_text(f"#!/bin/sh\n{text}\n")
     (folder / name).chmod(0o755)
@@ -120,37 +120,37 @@ def program(folder: Path, name: str, text: str) -> None:
 
 @newest
 def test_full_disk_is_reported_as_no_room(
-    saved: Saved, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    backup: Backup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    own = tmp_path / "bin"
-    monkeypatch.setenv("PATH", str(own), prepend=":")
-    program(own, "df", "printf '%s\\n' head '/dev/vdb 1 1 1024 1% /'")
+    stubs = tmp_path / "bin"
+    monkeypatch.setenv("PATH", str(stubs), prepend=":")
+    write_stub(stubs, "df", "printf '%s\\n' head '/dev/vdb 1 1 1024 1% /'")
     with pytest.raises(NoRoom, match=r"has 1024 KiB free, \d+ KiB are needed to restore saved\.db"):
-        saved.drill()
-    (own / "df").unlink()
-    program(
-        own,
+        backup.drill()
+    (stubs / "df").unlink()
+    write_stub(
+        stubs,
         "etcdutl",
         'mkdir data; echo "Error: write data/member/snap/db: no space left on device" >&2; exit 1',
     )
     with pytest.raises(NoRoom, match="no space left on device"):
-        replace(saved, programs=own).drill()
-    assert saved.left() == []
+        replace(backup, programs=stubs).drill()
+    assert backup.leftovers() == []
 
 
 @newest
 @pytest.mark.parametrize("killed", ["etcdutl", "etcd"])
 def test_killed_process_does_not_mark_the_snapshot_unrestorable(
-    saved: Saved, tmp_path: Path, killed: str
+    backup: Backup, tmp_path: Path, killed: str
 ) -> None:
-    own = tmp_path / "bin"
-    program(own, killed, "kill -9 $$")
+    stubs = tmp_path / "bin"
+    write_stub(stubs, killed, "kill -9 $$")
     for name in {"etcd", "etcdctl", "etcdutl"} - {killed}:
-        (own / name).symlink_to(saved.programs / name)
+        (stubs / name).symlink_to(backup.programs / name)
     with pytest.raises(Failed, match="killed by signal 9") as caught:
-        replace(saved, programs=own).drill()
+        replace(backup, programs=stubs).drill()
     assert type(caught.value) is Failed
-    assert saved.left() == []
+    assert backup.leftovers() == []
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
@@ -159,8 +159,8 @@ def test_drill_reads_a_snapshot_with_auth_on_as_root(programs: Release, tmp_path
         for words in ("put a 1", "user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
         assert etcd.etcdctl("--user=root:x", "snapshot", "save", str(tmp_path / "saved.db"))
-    found = drill_locally(programs(version), tmp_path / "saved.db", tmp_path / "drills")
-    assert (found.auth, found.content.keys) == (True, 1)
+    report = drill_locally(programs(version), tmp_path / "saved.db", tmp_path / "drills")
+    assert (report.auth, report.content.keys) == (True, 1)
 
 
 DRILL = """
@@ -172,62 +172,62 @@ drill_locally(*map(Path, sys.argv[1:]))
 
 
 @pytest.fixture
-def under_way(saved: Saved, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
+def running_drill(backup: Backup, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
     """Yield another process that is in the middle of a test restore: its etcd runs, and its etcdctl hangs."""
-    own = tmp_path / "bin"
-    asked = tmp_path / "asked"
-    program(own, "etcdctl", f": >'{asked}'; exec sleep 120")
+    stubs = tmp_path / "bin"
+    marker = tmp_path / "asked"
+    write_stub(stubs, "etcdctl", f": >'{marker}'; exec sleep 120")
     for name in ("etcd", "etcdutl"):
-        (own / name).symlink_to(saved.programs / name)
-    words = [sys.executable, "-c", DRILL, str(own), str(saved.snapshot), str(saved.place)]
+        (stubs / name).symlink_to(backup.programs / name)
+    words = [sys.executable, "-c", DRILL, str(stubs), str(backup.snapshot), str(backup.place)]
     with subprocess.Popen(words, stderr=subprocess.DEVNULL) as process:
-        until(asked.exists)
+        until(marker.exists)
         yield process
         process.kill()
 
 
 @newest
 def test_interrupted_drill_leaves_no_files_or_processes(
-    saved: Saved, under_way: subprocess.Popen[bytes]
+    backup: Backup, running_drill: subprocess.Popen[bytes]
 ) -> None:
-    under_way.send_signal(signal.SIGINT)
-    under_way.wait(PATIENCE)
-    assert saved.left() == []
+    running_drill.send_signal(signal.SIGINT)
+    running_drill.wait(PATIENCE)
+    assert backup.leftovers() == []
 
 
 @newest
 def test_etcd_ends_with_a_killed_run_and_the_next_drill_removes_its_files(
-    saved: Saved, under_way: subprocess.Popen[bytes]
+    backup: Backup, running_drill: subprocess.Popen[bytes]
 ) -> None:
-    (folder,) = saved.place.iterdir()
-    assert saved.running()
-    under_way.kill()
-    under_way.wait()
-    until(lambda: not saved.running(), "the end of the temporary etcd")
+    (folder,) = backup.place.iterdir()
+    assert backup.processes()
+    running_drill.kill()
+    running_drill.wait()
+    until(lambda: not backup.processes(), "the end of the temporary etcd")
     assert folder.exists()
-    assert saved.drill().content.keys == 3
-    assert saved.left() == []
+    assert backup.drill().content.keys == 3
+    assert backup.leftovers() == []
 
 
 @newest
-def test_no_process_is_killed_by_the_id_in_a_folder_that_0_6_0_has_left(saved: Saved) -> None:
-    left = saved.place / "drill.abcdef"
-    left.mkdir()
-    (left / "held").touch()
-    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=left) as bystander:
-        (left / "pid").write_text(f"{bystander.pid}\n")
-        saved.drill()
-        assert (bystander.poll(), left.exists()) == (None, False)
+def test_pid_file_left_by_0_6_0_does_not_get_a_process_killed(backup: Backup) -> None:
+    old_folder = backup.place / "drill.abcdef"
+    old_folder.mkdir()
+    (old_folder / "held").touch()
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=old_folder) as bystander:
+        (old_folder / "pid").write_text(f"{bystander.pid}\n")
+        backup.drill()
+        assert (bystander.poll(), old_folder.exists()) == (None, False)
 
 
-def test_a_drill_needs_only_the_tools_of_posix(saved: Saved, tmp_path: Path, monkeypatch) -> None:
+def test_a_drill_needs_only_the_tools_of_posix(backup: Backup, tmp_path: Path, monkeypatch) -> None:
     tools = posix_tools(tmp_path / "posix")
     monkeypatch.setenv("PATH", str(tools))
-    assert saved.drill(compact=5).content.keys == 3
+    assert backup.drill(compact=5).content.keys == 3
     assert refused_calls(tools) == []
 
 
 @newest
-def test_the_test_for_other_computers_passes_on_this_one(saved: Saved) -> None:
-    laptop_drill.restore_snapshot(saved.programs)
+def test_the_laptop_drill_script_passes_on_this_computer(backup: Backup) -> None:
+    laptop_drill.restore_snapshot(backup.programs)
     laptop_drill.kill_guarded_run()

@@ -35,7 +35,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root takes the l
 NAMES = ("n1", "n2", "n3")
 RUNS = 20
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
-TAKEN = (
+LOCKED_MESSAGE = (
     r"(n\d): the cluster is locked: run-(\d+)@laptop has been running deploy since 2026-11-05T12:30:00\+00:00"
 )
 
@@ -46,7 +46,7 @@ def hosts(start: Start, tmp_path: Path) -> list[Sshd]:
     return [start(name, "MaxStartups 100") for name in NAMES]
 
 
-def ways(hosts: list[Sshd]) -> dict[str, str]:
+def ssh_settings(hosts: list[Sshd]) -> dict[str, str]:
     """Return each host's SSH settings as JSON."""
     return {
         name: json.dumps(
@@ -67,12 +67,12 @@ def connect(hosts: list[Sshd]) -> Iterator[Callable[[], Fleet]]:
     """Yield a function that connects to all three hosts. The connections are closed after the test."""
     with ExitStack() as stack:
 
-        def begin() -> Fleet:
-            fleet = connect_fleet(ways(hosts))
+        def connect_all() -> Fleet:
+            fleet = connect_fleet(ssh_settings(hosts))
             stack.callback(fleet.close)
             return fleet
 
-        yield begin
+        yield connect_all
 
 
 def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
@@ -84,30 +84,30 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
     proceeded = list[int]()
     refused = list[Locked]()
 
-    def run(which: int) -> None:
+    def run(number: int) -> None:
         together.wait(PATIENCE)
         try:
-            with hold(fleets[which], f"run-{which}@laptop", "deploy", SINCE, "@/run.lock"):
-                proceeded.append(which)
+            with hold(fleets[number], f"run-{number}@laptop", "deploy", SINCE, "@/run.lock"):
+                proceeded.append(number)
                 assert all(ended.acquire(timeout=PATIENCE) for _ in range(RUNS - 1))
         except Locked as error:
             refused.append(error)
             ended.release()
 
     with ThreadPoolExecutor(RUNS) as pool:
-        for done in [pool.submit(run, which) for which in range(RUNS)]:
-            done.result(2 * PATIENCE)
+        for future in [pool.submit(run, number) for number in range(RUNS)]:
+            future.result(2 * PATIENCE)
     assert (len(proceeded), len(refused)) == (1, RUNS - 1)
     for error in refused:
-        found = re.fullmatch(TAKEN, error.message)
-        assert found, error.message
-        assert (found[1], int(found[2])) == ("n1", proceeded[0])
+        match = re.fullmatch(LOCKED_MESSAGE, error.message)
+        assert match, error.message
+        assert (match[1], int(match[2])) == ("n1", proceeded[0])
         assert error.exit_code == 4
     with hold(connect(), "bob", "deploy", path="@/run.lock") as lock:
         assert lock.alive()
 
 
-# -- a laptop that is gone, or slept -----------------------------------------------------------
+# -- a run that was killed or suspended --------------------------------------------------------
 
 LAPTOP = """
 import json, sys
@@ -136,7 +136,7 @@ class Laptop:
 
     def __init__(self, hosts: list[Sshd]) -> None:
         pipe = subprocess.PIPE
-        words = [sys.executable, "-c", LAPTOP, json.dumps(ways(hosts))]
+        words = [sys.executable, "-c", LAPTOP, json.dumps(ssh_settings(hosts))]
         self.process = subprocess.Popen(words, stdin=pipe, stdout=pipe, text=True)
         assert self.hear() == "held"
 
@@ -159,13 +159,13 @@ class Laptop:
 @pytest.fixture
 def laptop(hosts: list[Sshd]) -> Iterator[Laptop]:
     """Yield a run that holds the lock and has done one step."""
-    found = Laptop(hosts)
+    run = Laptop(hosts)
     try:
-        assert found.act("n1") == "did it"
+        assert run.act("n1") == "did it"
         (hosts[0].folder / "made").unlink()
-        yield found
+        yield run
     finally:
-        found.kill()
+        run.kill()
 
 
 def test_a_killed_run_frees_all_hosts_at_once(laptop: Laptop, connect: Callable[[], Fleet]) -> None:
@@ -175,15 +175,15 @@ def test_a_killed_run_frees_all_hosts_at_once(laptop: Laptop, connect: Callable[
         hold(fleet, "bob", "deploy", path="@/run.lock").__enter__()
     laptop.kill()
 
-    def ours() -> bool:
+    def takes_lock() -> bool:
         with suppress(Locked), hold(fleet, "bob", "deploy", path="@/run.lock"):
             return True
         return False
 
-    until(ours)
+    until(takes_lock)
 
 
-def free(host: Sshd) -> None:
+def kill_lock_holder(host: Sshd) -> None:
     """End the process that holds a host's lock, as the error message advises."""
     process = int((host.folder / "run.lock").read_text(encoding="utf-8").splitlines()[1])
     os.kill(process, signal.SIGTERM)
@@ -202,12 +202,12 @@ def test_suspended_run_is_refused_after_another_run_takes_the_lock(
 ) -> None:
     laptop.process.send_signal(signal.SIGSTOP)
     for host in hosts:
-        free(host)
+        kill_lock_holder(host)
     with hold(connect(), "bob@desk", "upgrade", SINCE, "@/run.lock") as lock:
         laptop.process.send_signal(signal.SIGCONT)
         for name, host in zip(NAMES, hosts, strict=True):
-            said = f"4 {name}: the cluster is locked: bob@desk has been running upgrade since 2026-11-05T12:30:00+00:00"
-            assert laptop.act(name) == said
+            refusal = f"4 {name}: the cluster is locked: bob@desk has been running upgrade since 2026-11-05T12:30:00+00:00"
+            assert laptop.act(name) == refusal
             assert not (host.folder / "made").exists()
         lock.require()
     assert laptop.act("n2").startswith("3 n2: this run has lost the cluster's lock"), "nor afterwards"
@@ -216,7 +216,7 @@ def test_suspended_run_is_refused_after_another_run_takes_the_lock(
 
 def test_suspended_run_is_refused_on_a_host_that_freed_its_lock(laptop: Laptop, hosts: list[Sshd]) -> None:
     laptop.process.send_signal(signal.SIGSTOP)
-    free(hosts[1])
+    kill_lock_holder(hosts[1])
     laptop.process.send_signal(signal.SIGCONT)
     assert (
         laptop.act("n2")
@@ -245,15 +245,15 @@ def test_stale_run_is_refused_despite_same_user_task_and_start_time(
 ) -> None:
     """The same operator starts the same task in the same second, so only the random name tells the two runs apart."""
     fleet = connect()
-    make = Command('touch "$1"', ("@/made",))
+    touch = Command('touch "$1"', ("@/made",))
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as former:
         stale = former.fenced(fleet).hosts
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as lock:
         for name, host in zip(NAMES, hosts, strict=True):
             with pytest.raises(Locked, match=f"{name}: the cluster is locked: ann has been running restart"):
-                stale[name].run(make)
+                stale[name].run(touch)
             assert not (host.folder / "made").exists()
-            lock.fenced(fleet).hosts[name].run(make)
+            lock.fenced(fleet).hosts[name].run(touch)
             assert (host.folder / "made").exists()
 
 
@@ -261,17 +261,17 @@ def test_command_is_not_run_after_its_safety_check_expired(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     fleet = connect()
-    made = hosts[0].folder / "made"
-    up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
-    make = Command(':>"$1"', ("@/made",), about="restart etcd")
+    marker = hosts[0].folder / "made"
+    uptime = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
+    touch = Command(':>"$1"', ("@/made",), about="restart etcd")
     with hold(fleet, "ann", "restart", path="@/run.lock") as lock:
         host = lock.fenced(fleet).hosts["n1"]
         with pytest.raises(Overdue, match="n1: restart etcd: not run: its safety check had expired"):
-            FencedHost("n1", host, StartBy(up - 2)).run(make)
-        assert not made.exists()
-        due = StartBy(up + 600)
-        FencedHost("n1", host, due).run(make)
-        made.unlink()
-        due.by = up - 2
-        FencedHost("n1", host, due).run(make)
-        assert made.exists()
+            FencedHost("n1", host, StartBy(uptime - 2)).run(touch)
+        assert not marker.exists()
+        due = StartBy(uptime + 600)
+        FencedHost("n1", host, due).run(touch)
+        marker.unlink()
+        due.by = uptime - 2
+        FencedHost("n1", host, due).run(touch)
+        assert marker.exists()

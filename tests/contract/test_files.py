@@ -132,13 +132,13 @@ def test_unknown_owner_fails_before_the_old_file_is_touched(host: SshHost, tmp_p
 
 
 def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
-    seen: set[int] = set()
+    rights_of_others: set[int] = set()
     stop = threading.Event()
 
     def watch() -> None:
         while not stop.is_set():
             with suppress(OSError):  # a temporary directory may vanish during the listing
-                seen.update(mode(path) & 0o007 for path in tmp_path.rglob("key*"))
+                rights_of_others.update(mode(path) & 0o007 for path in tmp_path.rglob("key*"))
 
     watcher = threading.Thread(target=watch)
     watcher.start()
@@ -146,7 +146,7 @@ def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
         files.write(host, [FileSpec(f"{tmp_path}/key", Secret(os.urandom(200_000)), 0o640, "root", "daemon")])
     stop.set()
     watcher.join()
-    assert seen == {0}
+    assert rights_of_others == {0}
 
 
 def test_secret_is_in_no_argument(host: SshHost, tmp_path: Path) -> None:
@@ -239,19 +239,19 @@ def test_full_disk_is_named(host: SshHost, tmp_path: Path) -> None:
         local = tmp_path / "local"
         local.write_bytes(os.urandom(3_000_000))
         too_big = [FileSpec(f"{small}/file", local.read_bytes())]
-        seen = rf"{small} has \d+ KiB free, \d+ KiB are needed"
-        with pytest.raises(CommandFailed, match=seen) as caught:
+        message = rf"{small} has \d+ KiB free, \d+ KiB are needed"
+        with pytest.raises(CommandFailed, match=message) as caught:
             files.upload(host, local, f"{small}/release", digest(local))
         assert caught.value.exit_status == files.NO_SPACE
         assert "free some space" in caught.value.hint
-        with pytest.raises(CommandFailed, match=seen):
+        with pytest.raises(CommandFailed, match=message):
             files.write(host, too_big)
         assert list(small.iterdir()) == []
     finally:
         subprocess.run(["umount", str(small)], check=True)
 
 
-FLAT = """
+MEASURE_UPLOAD = """
 import resource, sys
 from pathlib import Path
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
@@ -283,7 +283,7 @@ def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
         digest(local),
     )
     words = [str(arg) for arg in args]
-    done = subprocess.run([sys.executable, "-c", FLAT, *words], capture_output=True, text=True)
+    done = subprocess.run([sys.executable, "-c", MEASURE_UPLOAD, *words], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert int(done.stdout) < 16 * 1024
     assert (tmp_path / "remote").stat().st_size == 200_000_000
@@ -302,11 +302,11 @@ def test_new_directory_owner_also_gets_the_files_of_the_old_owner(host: SshHost,
         os.chown(path, 4711, 4711, follow_symlinks=False)
     files.write(host, dirs=[DirSpec(str(data), 0o700, "daemon", "daemon")])
     daemon = pwd.getpwnam("daemon").pw_uid
-    seen = [
+    owners = [
         path.lstat().st_uid
         for path in (data, data / "member", data / "member" / "link", data / "root's", outside)
     ]
-    assert seen == [daemon, daemon, daemon, 0, 4711]
+    assert owners == [daemon, daemon, daemon, 0, 4711]
 
 
 def test_the_parent_of_a_link_is_made_and_an_existing_one_left_alone(host: SshHost, tmp_path: Path) -> None:

@@ -66,7 +66,7 @@ def wait_for(path: Path) -> None:
         assert time.monotonic() < end
 
 
-def judged(data: Path) -> Data:
+def classify(data: Path) -> Data:
     """Return how `data/holds` and `read_contents` classify a data directory."""
     done = subprocess.run(
         sh(scripts.load("data/holds"), data, ""), capture_output=True, text=True, check=True
@@ -81,8 +81,8 @@ def set_aside(data: Path, active: str = "inactive") -> None:
     programs.mkdir(exist_ok=True)
     (programs / "systemctl").write_text(f"#!/bin/sh\necho {active}\n")
     (programs / "systemctl").chmod(0o755)
-    here: Any = LocalHost("n1", path=f"{programs}:{LocalHost.path}")
-    SetAside("n1", str(data)).run(here, lambda done, total: None)
+    host: Any = LocalHost("n1", path=f"{programs}:{LocalHost.path}")
+    SetAside("n1", str(data)).run(host, lambda done, total: None)
 
 
 @pytest.fixture(params=FOR_TESTS)
@@ -93,16 +93,16 @@ def member(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) ->
     return programs(str(request.param)), data
 
 
-@pytest.mark.parametrize("seen", ["member/snap/db", "member/wal"])
+@pytest.mark.parametrize("awaited_path", ["member/snap/db", "member/wal"])
 def test_killed_first_start_is_recognised_and_etcd_starts_after_cleanup(
-    member: tuple[Path, Path], seen: str
+    member: tuple[Path, Path], awaited_path: str
 ) -> None:
     programs, data = member
     with running_etcd(programs, data):
-        wait_for(data / seen)
-    assert judged(data) in (Data.EMPTY, Data.NO_LOG, Data.MEMBER)
+        wait_for(data / awaited_path)
+    assert classify(data) in (Data.EMPTY, Data.NO_LOG, Data.MEMBER)
     set_aside(data)
-    assert judged(data) in (Data.EMPTY, Data.MEMBER)
+    assert classify(data) in (Data.EMPTY, Data.MEMBER)
     assert comes_up(programs, data)
 
 
@@ -126,10 +126,10 @@ def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Pa
             Refused, match=f"n1: systemd reports that etcd.service is {active or 'in an unknown state'}"
         ):
             set_aside(data, active)
-    assert sorted(each.name for each in data.iterdir()) == ["member"]
-    assert judged(data) is Data.NO_LOG
+    assert sorted(entry.name for entry in data.iterdir()) == ["member"]
+    assert classify(data) is Data.NO_LOG
     set_aside(data, "failed")
-    assert judged(data) is Data.EMPTY
+    assert classify(data) is Data.EMPTY
     assert comes_up(programs, data)
 
 
@@ -137,17 +137,17 @@ def test_only_a_log_without_a_record_is_set_aside(member: tuple[Path, Path]) -> 
     programs, data = member
     assert comes_up(programs, data)
     segment = (data / SEGMENT).read_bytes()
-    kept = (data / "member/snap/db").read_bytes()
+    database_before = (data / "member/snap/db").read_bytes()
     head = head_of(segment)
     assert HEAD - SHORTEST < head <= HEAD, "the script looks for records from this byte on"
     (data / SEGMENT).write_bytes(segment[: head + SHORTEST].ljust(len(segment), b"\0"))
     set_aside(data)
-    assert judged(data) is Data.MEMBER
+    assert classify(data) is Data.MEMBER
     (data / SEGMENT).write_bytes(segment[:head].ljust(len(segment), b"\0"))
-    assert judged(data) is Data.NO_LOG
+    assert classify(data) is Data.NO_LOG
     set_aside(data)
-    assert judged(data) is Data.EMPTY
+    assert classify(data) is Data.EMPTY
     (aside,) = data.glob("moved-aside.*")
     assert (aside / SEGMENT).read_bytes()[:head] == segment[:head]
-    assert (aside / "member/snap/db").read_bytes() == kept
+    assert (aside / "member/snap/db").read_bytes() == database_before
     assert comes_up(programs, data)

@@ -54,34 +54,34 @@ def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pyte
     monkeypatch.setattr(fleets, "QUIET_SECONDS", 0.0)
     silent = [socket.create_server((f"127.0.1.{number}", 0)) for number in range(1, 31)]
     nodes = tuple(
-        NodeSpec(f"d{number}", one.getsockname()[0], ssh=server.ssh(port=one.getsockname()[1]))
-        for number, one in enumerate(silent)
+        NodeSpec(f"d{number}", listener.getsockname()[0], ssh=server.ssh(port=listener.getsockname()[1]))
+        for number, listener in enumerate(silent)
     )
     cluster = server.cluster("n1")
-    said = []
+    messages = []
     with ThreadPoolExecutor() as pool:
         connecting = pool.submit(
             Fleet.connect,
             replace(cluster, nodes=(*cluster.nodes, *nodes)),
             patience=replace(PATIENT, connect=2 * PATIENCE),
             require_all=False,
-            tell=said.append,
+            tell=messages.append,
         )
         try:
-            until(lambda: said and len(select.select(silent, [], [], 0)[0]) == 30, "not all were dialled")
+            until(lambda: messages and len(select.select(silent, [], [], 0)[0]) == 30, "not all were dialled")
         finally:
-            for one in silent:
-                one.close()
+            for listener in silent:
+                listener.close()
     fleet, lost = connecting.result()
     fleet.close()
     assert (list(fleet.hosts), lost.keys()) == (["n1"], {node.name for node in nodes})
-    assert sorted(said[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
+    assert sorted(messages[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
 
 
 def test_each_returns_results_in_order(server: Sshd, connect: Connect) -> None:
     fleet = connect(server, "c", "a", "b")
-    found = fleet.each(lambda host: host.run(command('echo "$1"', host.name)).text)
-    assert list(found.items()) == [("c", "c\n"), ("a", "a\n"), ("b", "b\n")]
+    outputs = fleet.each(lambda host: host.run(command('echo "$1"', host.name)).text)
+    assert list(outputs.items()) == [("c", "c\n"), ("a", "a\n"), ("b", "b\n")]
     assert fleet.each(lambda host: host.name, hosts=["b"]) == {"b": "b"}
     with pytest.raises(Failed, match="not connected to x"):
         fleet.each(lambda host: host.name, hosts=["x"])
@@ -89,19 +89,19 @@ def test_each_returns_results_in_order(server: Sshd, connect: Connect) -> None:
 
 def test_each_keeps_every_failure_and_finishes_the_others(server: Sshd, connect: Connect) -> None:
     fleet = connect(server, "n1", "n2", "n3")
-    done: list[str] = []
+    finished: list[str] = []
 
     def work(host: Host) -> None:
         if host.name == "n3":
             host.run(command("sleep 0.3"))
-            done.append(host.name)
+            finished.append(host.name)
         else:
             host.run(command("exit 1"))
 
     with pytest.raises(Failed, match="the rollout failed on 2 hosts") as caught:
         fleet.each(work, doing="the rollout")
     assert set(caught.value.hosts) == {"n1", "n2"}
-    assert done == ["n3"]
+    assert finished == ["n3"]
 
     with pytest.raises(CommandFailed, match="n1: the step: exit 1"):
         fleet.each(lambda host: host.run(command("exit 1")), hosts=["n1"])
@@ -171,7 +171,7 @@ print([each.name for each in threading.enumerate() if not each.daemon], flush=Tr
 WORKS = ("remote", "local", "sending", "streaming", "done")
 
 
-def long(work: str) -> str:
+def long_command(work: str) -> str:
     """Return a long command that is unique to this kind of work, so that tests do not see each other's processes."""
     return long_sleep(70 + WORKS.index(work))
 
@@ -182,12 +182,12 @@ def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: s
 
     `tests/unit/remote/test_fleet.py` tests how long it waits for threads.
     """
-    with program(server, work) as running:
+    with start_program(server, work) as running:
         assert running.stdout
         if work == "local":
             assert running.stdout.readline() == "working\n"
         else:
-            until(lambda: is_sleeping(long(work)))
+            until(lambda: is_sleeping(long_command(work)))
         running.send_signal(signal.SIGINT)
         _, errors = running.communicate(timeout=PATIENCE)
     assert running.returncode == 130
@@ -196,7 +196,7 @@ def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: s
 
 def test_second_interrupt_ends_at_once(server: Sshd) -> None:
     waits_for_threads = "from etcdctl_remote.remote import fleet; fleet.THREAD_EXIT_SECONDS = 600"
-    with program(server, "local", waits_for_threads + PROGRAM) as running:
+    with start_program(server, "local", waits_for_threads + PROGRAM) as running:
         assert running.stdout is not None
         assert running.stdout.readline() == "working\n"
         running.send_signal(signal.SIGINT)
@@ -208,15 +208,15 @@ def test_second_interrupt_ends_at_once(server: Sshd) -> None:
 
 
 def test_program_ends_promptly(server: Sshd) -> None:
-    with program(server, "done") as running:
+    with start_program(server, "done") as running:
         output, _ = running.communicate(timeout=PATIENCE)
     assert (running.returncode, output) == (0, "['MainThread']\n")
 
 
-def program(server: Sshd, work: str, code: str = PROGRAM) -> subprocess.Popen[str]:
+def start_program(server: Sshd, work: str, code: str = PROGRAM) -> subprocess.Popen[str]:
     """Start a program with a fleet of three, and wait until it has connected."""
     ssh = server.ssh()
-    words = [str(word) for word in (ssh.user, ssh.port, ssh.key, ssh.known_hosts, work, long(work))]
+    words = [str(word) for word in (ssh.user, ssh.port, ssh.key, ssh.known_hosts, work, long_command(work))]
     running = subprocess.Popen(
         [sys.executable, "-c", code, *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     )

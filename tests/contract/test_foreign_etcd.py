@@ -22,31 +22,31 @@ from .plain_member import running_etcd
 pytestmark = pytest.mark.contract
 
 
-def found(data: Path, wanted: Path) -> Foreign | None:
-    """Observe this machine for a cluster whose data belongs in `wanted`, and return the foreign etcd that uses `data`."""
-    wish = replace(cluster_spec(), paths=Layout(data=str(wanted)))
-    said = LocalHost("n1").run(command(wish, Question(wish.nodes[0], (), etcdctl=False))).text
-    return next((each for each in parse("n1", said).foreign if each.data == str(data)), None)
+def find_foreign(data: Path, our_data: Path) -> Foreign | None:
+    """Observe this machine for a cluster whose data belongs in `our_data`, and return the foreign etcd that uses `data`."""
+    desired = replace(cluster_spec(), paths=Layout(data=str(our_data)))
+    output = LocalHost("n1").run(command(desired, Question(desired.nodes[0], (), etcdctl=False))).text
+    return next((foreign for foreign in parse("n1", output).foreign if foreign.data == str(data)), None)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can ask for the version as `nobody`")
 def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Path) -> None:
     data = tmp_path / "theirs" / "kv"
-    wanted = tmp_path / "theirs"
-    wanted.mkdir()
+    our_data = tmp_path / "theirs"
+    our_data.mkdir()
     with running_etcd(programs(FOR_TESTS[0]), data) as (process, client):
-        while not (seen := found(data, tmp_path / "elsewhere")):
+        while not (foreign := find_foreign(data, tmp_path / "elsewhere")):
             assert process.poll() is None
-    assert (seen.runs, seen.version, bool(seen.size)) == (True, FOR_TESTS[0], True)
+    assert (foreign.runs, foreign.version, bool(foreign.size)) == (True, FOR_TESTS[0], True)
     port = int(client.rpartition(":")[2])
-    assert port in seen.ports
-    assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(seen)
+    assert port in foreign.ports
+    assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(foreign)
     beside = cluster_spec()
     same = replace(cluster_spec(), ports=PortsSpec(client=port))
-    assert (seen.in_the_way(beside), seen.in_the_way(same)) == (False, True)
-    above = replace(beside, paths=Layout(data=str(wanted)))
-    stopped = replace(seen, runs=False, unit="kv.service")
+    assert (foreign.in_the_way(beside), foreign.in_the_way(same)) == (False, True)
+    above = replace(beside, paths=Layout(data=str(our_data)))
+    stopped = replace(foreign, runs=False, unit="kv.service")
     assert "is stopped here" in str(stopped)
-    assert [each.in_the_way(above) for each in (seen, stopped)] == [True, True]
+    assert [foreign.in_the_way(above) for foreign in (foreign, stopped)] == [True, True]
     assert not stopped.in_the_way(beside)
-    assert found(data, wanted) is None, "data that nothing starts is only a file of others"
+    assert find_foreign(data, our_data) is None, "data that nothing starts is only a file of others"

@@ -37,8 +37,8 @@ def data(programs, tmp_path_factory):
     return past.data
 
 
-def mutated(content, random, starts=(0,)):
-    """Most changes fall just behind one of the `starts`, where the sizes and offsets are."""
+def mutate_bytes(content, random, starts=(0,)):
+    """Return a mutated copy. Most changes fall just behind one of the `starts`, where the sizes and offsets are."""
     content = bytearray(content)
     for _ in range(random.choice((1, 1, 2, 5, 30))):
         anywhere = random.randrange(len(content) + 1)
@@ -63,7 +63,7 @@ def database_mutator(data):
     content = (data / pasts.DATABASE).read_bytes()[: state.pages * 4096]
 
     def mutate(random):
-        changed = mutated(content, random, range(0, len(content), 4096))
+        changed = mutate_bytes(content, random, range(0, len(content), 4096))
         if random.random() < 0.1:  # a wrong meta page with a right checksum
             wrong = {random.choice(("root", "pages")): random.getrandbits(random.choice((3, 5, 64)))}
             changed = state._replace(**wrong).meta_pages() + changed[8192:]
@@ -82,11 +82,11 @@ def log_mutator(data):
         checksum = 0
         for record in records:
             source = random.choice(records) if inside and random.random() < 0.03 else record
-            body = mutated(source.data, random) if inside and random.random() < 0.1 else source.data
+            body = mutate_bytes(source.data, random) if inside and random.random() < 0.1 else source.data
             frame, checksum = wal.encode_record(source.kind, body, checksum)
             content += frame
         content += bytes(1000)
-        return content if inside else mutated(content, random, [record.offset for record in records])
+        return content if inside else mutate_bytes(content, random, [record.offset for record in records])
 
     return mutate
 

@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 ADDRESS = "127.0.0.1"
 
 
-class Counting(LoopbackHost):
+class CountingHost(LoopbackHost):
     """A loopback host that counts its connections."""
 
     dialled = 0
@@ -38,7 +38,7 @@ class Counting(LoopbackHost):
         return super().dial(address, port, timeout)
 
 
-def lines(etcd: TlsMember) -> MemberConnections:
+def new_connections(etcd: TlsMember) -> MemberConnections:
     return MemberConnections(etcd.session([]).observer.tls_context)
 
 
@@ -57,30 +57,29 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
 ) -> None:
     with running_member(programs(version), tmp_path, version) as etcd:
         etcd.etcdctl("put", "a", "b")
-        here = Counting()
-        asked = lines(etcd)
+        host = CountingHost()
+        connections = new_connections(etcd)
         port = etcd.cluster.ports.client
         assert answers_of(etcd).endpoint.revision == 2
 
-        def alike() -> bool:
+        def answers_match() -> bool:
             before = answers_of(etcd)
-            return [asked.ask(here, ADDRESS, port) for _ in range(3)] == [before] * 3  # type: ignore[arg-type]
+            return [connections.ask(host, ADDRESS, port) for _ in range(3)] == [before] * 3  # type: ignore[arg-type]
 
-        until(alike)  # the size changes once the write is on the disk
-        assert here.dialled == 1
+        until(answers_match)  # the size changes once the write is on the disk
+        assert host.dialled == 1
 
         etcd.process.send_signal(signal.SIGSTOP)
-        os.waitpid(
-            etcd.process.pid, os.WUNTRACED
-        )  # wait until all its threads have stopped, or one might still answer
+        # Wait until all its threads have stopped, or one might still answer.
+        os.waitpid(etcd.process.pid, os.WUNTRACED)
         for _ in range(2):  # on the connection that was kept, and on a new one
             began = time.monotonic()
-            assert result_within(SECONDS, start_in_background(asked.ask, here, ADDRESS, port)) is None
+            assert result_within(SECONDS, start_in_background(connections.ask, host, ADDRESS, port)) is None
             assert SECONDS <= time.monotonic() - began < PATIENCE / 2, (
                 "it waits a moment, and not for the member"
             )
         etcd.process.send_signal(signal.SIGCONT)
-        until(lambda: asked.ask(here, ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+        until(lambda: connections.ask(host, ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
 
 
 @pytest.mark.usefixtures("long_timeouts")
@@ -89,10 +88,10 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
-        asked = lines(etcd)
+        connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        until(lambda: asked.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
-        assert not asked.auth_seen
+        until(lambda: connections.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+        assert not connections.auth_seen
 
 
 @pytest.mark.usefixtures("long_timeouts")
@@ -100,19 +99,19 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
 def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Release, tmp_path: Path) -> None:
     """If no user has that name, there is no answer."""
     with running_member(programs(version), tmp_path, version) as etcd:
-        asked = lines(etcd)
+        connections = new_connections(etcd)
         port = etcd.cluster.ports.client
         for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
-        ahead = lines(etcd)
-        here = LoopbackHost()
-        ahead.open_ahead(etcd.cluster, {here.name: here})
-        ahead.reaches(here, ADDRESS, port)
+        ahead = new_connections(etcd)
+        host = LoopbackHost()
+        ahead.open_ahead(etcd.cluster, {host.name: host})
+        ahead.reaches(host, ADDRESS, port)
         assert ahead.auth_seen
-        assert (asked.ask(LoopbackHost(), ADDRESS, port), asked.auth_seen) == (None, True)  # type: ignore[arg-type]
+        assert (connections.ask(LoopbackHost(), ADDRESS, port), connections.auth_seen) == (None, True)  # type: ignore[arg-type]
         for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
             assert etcd.etcdctl("--user=root:x", "user", *words.split())
-        until(lambda: asked.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+        until(lambda: connections.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
 
 
 @pytest.mark.usefixtures("long_timeouts")
@@ -120,16 +119,16 @@ def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
     programs: Release, tmp_path: Path
 ) -> None:
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
-        here = Counting()
-        asked = lines(etcd)
+        host = CountingHost()
+        connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        asked.open_ahead(etcd.cluster, {here.name: here})
-        assert (asked.reaches(here, ADDRESS, port), asked.auth_seen) == (True, False)
+        connections.open_ahead(etcd.cluster, {host.name: host})
+        assert (connections.reaches(host, ADDRESS, port), connections.auth_seen) == (True, False)
         # etcd commits its database just after its start, which changes the size between two readings.
         until(lambda: answers_of(etcd) == answers_of(etcd), "steady answers")
         before = answers_of(etcd)
-        assert asked.ask(here, ADDRESS, port) in (before, answers_of(etcd))
-        assert here.dialled == 1
+        assert connections.ask(host, ADDRESS, port) in (before, answers_of(etcd))
+        assert host.dialled == 1
 
 
 @pytest.mark.usefixtures("long_timeouts")
@@ -137,19 +136,19 @@ def test_metrics_come_over_one_connection_also_with_auth_on(programs, tmp_path):
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
         for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
-        here = Counting()
-        asked = lines(etcd)
+        host = CountingHost()
+        connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        assert all("etcd_server_id" in asked.metrics(here, ADDRESS, port) for _ in range(3))
-        assert here.dialled == 1
-    assert asked.metrics(here, ADDRESS, port) is None
+        assert all("etcd_server_id" in connections.metrics(host, ADDRESS, port) for _ in range(3))
+        assert host.dialled == 1
+    assert connections.metrics(host, ADDRESS, port) is None
 
 
 def test_missing_certificates_give_no_status() -> None:
-    def nothing(node: str, speaks: str) -> None:
+    def no_certificates(node: str, speaks: str) -> None:
         raise Failed(f"there are no certificates for {node} here")
 
-    assert MemberConnections(nothing).ask(LoopbackHost(), ADDRESS, free_port()) is None  # type: ignore[arg-type]
+    assert MemberConnections(no_certificates).ask(LoopbackHost(), ADDRESS, free_port()) is None  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("version", ["3.5.37"])
@@ -163,7 +162,7 @@ def test_an_unused_grpc_connection_does_not_hold_up_a_stop_for_ever(version, pro
             process.wait(PATIENCE)
 
 
-class Unforwarding(LoopbackHost):
+class NonForwardingHost(LoopbackHost):
     """A loopback host whose sshd does not forward."""
 
     def __init__(self):
@@ -180,11 +179,11 @@ class Unforwarding(LoopbackHost):
 @pytest.mark.usefixtures("long_timeouts")
 def test_without_forwarding_a_member_is_asked_through_relays_that_do_not_stay(programs, tmp_path):
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
-        here = Unforwarding()
-        asked = lines(etcd)
+        host = NonForwardingHost()
+        connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        until(lambda: asked.ask(here, ADDRESS, port) == answers_of(etcd))
-        assert "etcd_server_has_leader 1" in asked.metrics(here, ADDRESS, port)
-        assert {relay.channel.fileno() for relay in here.relays} == {-1}
+        until(lambda: connections.ask(host, ADDRESS, port) == answers_of(etcd))
+        assert "etcd_server_has_leader 1" in connections.metrics(host, ADDRESS, port)
+        assert {relay.channel.fileno() for relay in host.relays} == {-1}
         with pytest.raises(PermissionError):
-            asked.connect(here, ADDRESS, port, may_relay=False)
+            connections.connect(host, ADDRESS, port, may_relay=False)

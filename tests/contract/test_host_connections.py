@@ -17,31 +17,33 @@ from .connections import Connect
 from .sshd import Sshd
 
 
-def way(port: int, host: str = "127.0.0.1") -> Connection:
+def connection_to(port: int, host: str = "127.0.0.1") -> Connection:
     return Connection("n1", "n2", "peer", host, port)
 
 
 def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, connect: Connect) -> None:
     fleet = connect(server, "n1")
     with (
-        socket.create_server(("127.0.0.1", 0)) as there,
+        socket.create_server(("127.0.0.1", 0)) as listener,
         socket.create_server(("127.0.0.1", 0), backlog=0) as full,
         socket.create_connection(full.getsockname()),
     ):
-        opened = way(there.getsockname()[1])
-        lost = way(full.getsockname()[1])
-        refused = way(free_port())
-        unknown = way(2380, "no-such-host.invalid")
+        opened = connection_to(listener.getsockname()[1])
+        lost = connection_to(full.getsockname()[1])
+        refused = connection_to(free_port())
+        unknown = connection_to(2380, "no-such-host.invalid")
         with ExitStack() as stack:
-            said = dial(fleet, fleet.hosts, [opened, lost, refused, unknown], stack)
-            held, _ = there.accept()
+            outcomes = dial(fleet, fleet.hosts, [opened, lost, refused, unknown], stack)
+            held, _ = listener.accept()
             assert not select.select([held], [], [], 0.2)[0], "it is open as long as the tables are read"
         with held:
             assert held.recv(1) == b"", "and no longer"
-    name_of_nobody = said.pop(unknown)
-    assert "not known" in name_of_nobody or "resolution" in name_of_nobody
-    assert said == {opened: "open", lost: "", refused: "Connection refused"}
-    assert [trial_from_bash(each, said.get(each)) for each in (opened, lost, refused)] == [
+    lookup_error = outcomes.pop(unknown)
+    assert "not known" in lookup_error or "resolution" in lookup_error
+    assert outcomes == {opened: "open", lost: "", refused: "Connection refused"}
+    assert [
+        trial_from_bash(connection, outcomes.get(connection)) for connection in (opened, lost, refused)
+    ] == [
         Trial(opened, "connected"),
         Trial(lost, "lost", "no response in 2 s"),
         Trial(refused, "refused", "Connection refused"),
@@ -53,6 +55,8 @@ def test_open_connection_counts_as_open_after_the_deadline(
 ) -> None:
     monkeypatch.setattr(bash_dial, "DIAL_SECONDS", -1.0)
     fleet = connect(server, "n1")
-    with socket.create_server(("127.0.0.1", 0)) as there, ExitStack() as stack:
-        wanted = [Connection("n1", f"n{number}", "peer", *there.getsockname()) for number in range(2, 12)]
-        assert dial(fleet, fleet.hosts, wanted, stack) == dict.fromkeys(wanted, "open")
+    with socket.create_server(("127.0.0.1", 0)) as listener, ExitStack() as stack:
+        connections = [
+            Connection("n1", f"n{number}", "peer", *listener.getsockname()) for number in range(2, 12)
+        ]
+        assert dial(fleet, fleet.hosts, connections, stack) == dict.fromkeys(connections, "open")

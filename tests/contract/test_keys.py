@@ -30,22 +30,22 @@ ALL = Selection((b"/", b"\xff"))
 PAGE = 4096
 
 
-def write(connect, some):
-    step = WriteKeys("n1", "create", (tuple(some),), connect)
+def write(connect, pairs):
+    step = WriteKeys("n1", "create", (tuple(pairs),), connect)
     step.run(LoopbackHost(), lambda done, total: None)
     return step.results
 
 
 def read(connect, revision=0):
     with closing(connect()) as etcd:
-        return {each.key: each for each in keys.read(etcd, ALL, revision)}
+        return {pair.key: pair for pair in keys.read(etcd, ALL, revision)}
 
 
-def values(some):
-    return {each.key: each.value for each in some}
+def values(pairs):
+    return {pair.key: pair.value for pair in pairs}
 
 
-def saved(etcd, path):
+def save_snapshot(etcd, path):
     etcd.etcdctl("snapshot", "save", str(path))
     return path
 
@@ -62,45 +62,47 @@ def has_released_pages(etcd):
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(programs, tmp_path, version):
-    chance = random.Random(1)  # noqa: S311 (test data)
-    wanted = [KeyValue(b"/app/%d/%03d" % (n % 3, n), chance.randbytes(n * 9)) for n in range(300)]
-    wanted += [
+    rng = random.Random(1)  # noqa: S311 (test data)
+    originals = [KeyValue(b"/app/%d/%03d" % (n % 3, n), rng.randbytes(n * 9)) for n in range(300)]
+    originals += [
         KeyValue(b"\xff\xff\0\n", bytes(range(256))),
-        KeyValue(b"/large", chance.randbytes(MAX_WRITE_BYTES - 100)),
+        KeyValue(b"/large", rng.randbytes(MAX_WRITE_BYTES - 100)),
     ]
     with running_member(programs(version), tmp_path, version) as etcd:
         connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
-        results = write(connect, [*wanted, KeyValue(b"/too-large", bytes(MAX_WRITE_BYTES))])
+        results = write(connect, [*originals, KeyValue(b"/too-large", bytes(MAX_WRITE_BYTES))])
         before = read(connect)
-        assert values(before.values()) == values(wanted)
-        assert results.revisions == {key: each.created for key, each in before.items()}
+        assert values(before.values()) == values(originals)
+        assert results.revisions == {key: pair.created for key, pair in before.items()}
         assert results.skipped == {b"/too-large": SkipReason.TOO_LARGE}
 
         etcd.etcdctl("put", "/app/1/001", "newer")
         etcd.etcdctl("del", "/app/1/004")
-        write(connect, [replace(each, value=b"again") for each in list(before.values())[:150]])
+        write(connect, [replace(pair, value=b"again") for pair in list(before.values())[:150]])
         write(connect, [KeyValue(b"/app/2/299", b"was missing at the plan")])
-        now = read(connect)
-        assert (now[b"/app/1/001"].value, b"/app/1/004" in now) == (b"newer", False)
-        assert sum(each.value == b"again" for each in now.values()) == 148
-        assert now[b"/app/1/001"].created == before[b"/app/1/001"].modified < now[b"/app/1/001"].modified
-        assert now[b"/app/2/299"] == before[b"/app/2/299"]
-        assert read(connect, max(each.modified for each in before.values())) == before
+        after = read(connect)
+        assert (after[b"/app/1/001"].value, b"/app/1/004" in after) == (b"newer", False)
+        assert sum(pair.value == b"again" for pair in after.values()) == 148
+        assert after[b"/app/1/001"].created == before[b"/app/1/001"].modified < after[b"/app/1/001"].modified
+        assert after[b"/app/2/299"] == before[b"/app/2/299"]
+        assert read(connect, max(pair.modified for pair in before.values())) == before
 
         with closing(connect()) as member:
             member.ask("/v3/lease/grant", {"ID": 7, "TTL": 600})
             member.ask("/v3/kv/put", {"key": text(b"/lock"), "lease": 7})
-        path = saved(etcd, tmp_path / "first.db")
-        found = list(keys_in_backup(path, lambda key: key in ALL))
-        assert values(found) == values(read(connect).values())
-        assert [each.key for each in found if each.leased] == [b"/lock"]
+        path = save_snapshot(etcd, tmp_path / "first.db")
+        backup_keys = list(keys_in_backup(path, lambda key: key in ALL))
+        assert values(backup_keys) == values(read(connect).values())
+        assert [pair.key for pair in backup_keys if pair.leased] == [b"/lock"]
         assert usage(path).history > 150_000
 
         etcd.etcdctl("del", "/large")
         etcd.etcdctl("put", "/last", "x")
-        etcd.etcdctl("compact", "--physical", str(usage(saved(etcd, tmp_path / "second.db")).revision))
+        etcd.etcdctl(
+            "compact", "--physical", str(usage(save_snapshot(etcd, tmp_path / "second.db")).revision)
+        )
         until(lambda: has_released_pages(etcd), "etcd still counts the deleted value", pause=0.2)
-        measured = usage(saved(etcd, tmp_path / "third.db"))
+        measured = usage(save_snapshot(etcd, tmp_path / "third.db"))
         status = status_of(etcd)
         assert (measured.history, measured.tree.keys) == (0, len(read(connect)))
         assert measured.size == status["dbSize"] + 32
@@ -116,22 +118,20 @@ def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
         connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
         write(connect, [KeyValue(b"/%d" % n, bytes(n * n % 5000)) for n in range(60)])
-        sound = saved(etcd, tmp_path / "sound.db").read_bytes()
-    chance = random.Random(1)  # noqa: S311
+        sound = save_snapshot(etcd, tmp_path / "sound.db").read_bytes()
+    rng = random.Random(1)  # noqa: S311
     path = tmp_path / "damaged.db"
     refused = 0
     for _ in range(1500):
-        data = bytearray(sound[: chance.randrange(len(sound))] if chance.random() < 0.05 else sound)
-        for _ in range(chance.choice((1, 3, 20))):
-            at = chance.randrange(len(sound) // PAGE) * PAGE + chance.randrange(0, 96, 2)
-            number = chance.choice(
-                (0, 1, 2, 0xFFFF, 0xFFFFFFFF, chance.randrange(64), chance.getrandbits(32))
-            )
+        data = bytearray(sound[: rng.randrange(len(sound))] if rng.random() < 0.05 else sound)
+        for _ in range(rng.choice((1, 3, 20))):
+            at = rng.randrange(len(sound) // PAGE) * PAGE + rng.randrange(0, 96, 2)
+            number = rng.choice((0, 1, 2, 0xFFFF, 0xFFFFFFFF, rng.randrange(64), rng.getrandbits(32)))
             with suppress(struct.error):
                 struct.pack_into("<I", data, at, number)
         path.write_bytes(data)
         try:
-            assert sum(len(each.content()[0]) for each in Revisions(path)) <= len(data)
+            assert sum(len(pair.content()[0]) for pair in Revisions(path)) <= len(data)
         except Damaged:
             refused += 1
     assert 500 < refused < 1500

@@ -38,38 +38,38 @@ def silence(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(locks, "SILENCE", 3600.0)
 
 
-def each_own(server: Sshd) -> str:
+def lock_path(server: Sshd) -> str:
     """Return this test's lock file. All its nodes are one machine, so a test locks only one node."""
     return str(server.folder / "lock")
 
 
-def waited_for(path: Path) -> bool:
+def has_waiter(path: Path) -> bool:
     """Whether a process waits for the lock on a file."""
     lines = Path("/proc/locks").read_text().splitlines()
     return any("->" in line and f":{path.stat().st_ino} " in line for line in lines)
 
 
 def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, connect: Connect) -> None:
-    ours = connect(server)
+    first_run = connect(server)
     theirs = connect(server)
-    with hold(ours, "ann@laptop", "deploy", SINCE, each_own(server)) as lock:
+    with hold(first_run, "ann@laptop", "deploy", SINCE, lock_path(server)) as lock:
         assert lock.alive()
         with pytest.raises(
             Refused, match=r"ann@laptop has been running deploy since 2026-11-05T12:30:00\+00:00"
         ) as caught:
-            hold(theirs, "bob@desk", "deploy", SINCE, each_own(server)).__enter__()
+            hold(theirs, "bob@desk", "deploy", SINCE, lock_path(server)).__enter__()
         assert caught.value.exit_code == 4
         lock.require()
-        found = re.search(r"`sudo kill (\d+)` on n1 to free the lock", caught.value.hint)
-        assert found is not None
+        match = re.search(r"`sudo kill (\d+)` on n1 to free the lock", caught.value.hint)
+        assert match is not None
     assert not lock.alive()
-    with hold(theirs, "bob@desk", "deploy", SINCE, each_own(server)) as lock:
+    with hold(theirs, "bob@desk", "deploy", SINCE, lock_path(server)) as lock:
         assert lock.alive()
 
 
 def test_refusal_names_a_new_holder_not_the_previous_holder(server: Sshd, connect: Connect) -> None:
     """The file still names the previous run when the attempt fails, so we wait briefly for the new holder's name."""
-    path = Path(each_own(server))
+    path = Path(lock_path(server))
     path.write_text('{"who": "old", "task": "stop", "since": "x"}\n1\n7\n', encoding="utf-8")
     late = """exec 9<>"$1"; flock 9; read -r self _ </proc/self/stat; echo taken; read -r _
 printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>"$1"; read -r _"""
@@ -82,45 +82,45 @@ printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>
         assert holder.stdin
         assert holder.stdout
         assert holder.stdout.readline() == b"taken\n"
-        ours = pool.submit(hold(connect(server), "bob", "deploy", SINCE, str(path)).__enter__)
-        until(lambda: waited_for(path))
-        until(lambda: not waited_for(path))
+        first_run = pool.submit(hold(connect(server), "bob", "deploy", SINCE, str(path)).__enter__)
+        until(lambda: has_waiter(path))
+        until(lambda: not has_waiter(path))
         holder.stdin.write(b"\n")
         holder.stdin.flush()
         with pytest.raises(Refused, match=r"ann has been running deploy since now"):
-            ours.result()
+            first_run.result()
         holder.communicate(b"\n")
 
 
 def test_two_nodes_on_the_same_host_are_a_usage_error(server: Sshd, connect: Connect) -> None:
     """The run meets its own lock. That is a mistake in the inventory, so no other run is blamed."""
     with pytest.raises(UsageError, match="two nodes in the inventory are one host") as caught:
-        hold(connect(server, "n1", "n2"), "ann", "deploy", SINCE, each_own(server)).__enter__()
+        hold(connect(server, "n1", "n2"), "ann", "deploy", SINCE, lock_path(server)).__enter__()
     assert caught.value.host == "n2"
-    taken(server, connect)
+    await_lock(server, connect)
 
 
 def test_killing_the_process_in_the_hint_frees_the_lock(server: Sshd, connect: Connect) -> None:
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)):
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)):
         with pytest.raises(Refused) as caught:
-            hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
+            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
         process = int(re.findall(r"kill (\d+)", caught.value.hint)[0])
         os.kill(process, signal.SIGTERM)
-        taken(server, connect)
+        await_lock(server, connect)
 
 
-def notices(lock: Lock) -> None:
+def await_loss(lock: Lock) -> None:
     """Wait until the holder has noticed that its lock is lost."""
     until(lambda: not lock.alive())
 
 
 def test_lock_is_released_when_the_connection_is_cut(server: Sshd, connect: Connect) -> None:
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
         server.signal_sessions(signal.SIGKILL)
-        notices(lock)
+        await_loss(lock)
         with pytest.raises(ConnectionLost, match="lock was lost"):
             lock.require()
-        taken(server, connect)
+        await_lock(server, connect)
 
 
 def test_ctrl_c_waits_for_no_frozen_host(
@@ -128,7 +128,7 @@ def test_ctrl_c_waits_for_no_frozen_host(
 ) -> None:
     monkeypatch.setattr(locks, "RELEASE", PATIENCE)
     fleet = connect(server)
-    holding = hold(fleet, "ann", "deploy", SINCE, each_own(server))
+    holding = hold(fleet, "ann", "deploy", SINCE, lock_path(server))
     holding.__enter__()
     server.signal_sessions(signal.SIGSTOP)
     began = time.monotonic()
@@ -137,7 +137,7 @@ def test_ctrl_c_waits_for_no_frozen_host(
     assert locks.QUICK_RELEASE < 0.9
     fleet.close()
     server.signal_sessions(signal.SIGCONT)
-    taken(server, connect)
+    await_lock(server, connect)
 
 
 def test_lock_expires_without_heartbeats(
@@ -145,9 +145,9 @@ def test_lock_expires_without_heartbeats(
 ) -> None:
     """After a cut that sshd does not notice, or a suspend, the next run gets the lock and the former one gets an error."""
     monkeypatch.setattr(locks, "SILENCE", 0.5)
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
-        taken(server, connect)
-        notices(lock)
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
+        await_lock(server, connect)
+        await_loss(lock)
         with pytest.raises(ConnectionLost) as caught:
             lock.require()
         assert "the host received nothing from this computer for 0.5 s" in caught.value.hosts["n1"]
@@ -156,8 +156,8 @@ def test_lock_expires_without_heartbeats(
 def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
     """The lock ends when its holder's `timeout` runs out. Each heartbeat must replace that process."""
     monkeypatch.setattr(locks, "BEAT", 0.1)
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
-        holder = int(Path(each_own(server)).read_text().splitlines()[1])
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
+        holder = int(Path(lock_path(server)).read_text().splitlines()[1])
         timers = set()
 
         def restarted_twice():
@@ -166,7 +166,7 @@ def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: p
 
         until(restarted_twice)
         with pytest.raises(Refused, match="ann has been running deploy"):
-            hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
+            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
         assert lock.alive()
 
 
@@ -191,7 +191,7 @@ with hold(fleet, "ann", "deploy", path=path):
 def test_lock_is_released_when_the_program_is_killed(server: Sshd, connect: Connect) -> None:
     words = [
         str(word)
-        for word in (server.ssh().user, server.port, server.key, server.known_hosts, each_own(server))
+        for word in (server.ssh().user, server.port, server.key, server.known_hosts, lock_path(server))
     ]
     with subprocess.Popen(
         [sys.executable, "-c", HOLDER, *words], stdout=subprocess.PIPE, text=True
@@ -199,15 +199,15 @@ def test_lock_is_released_when_the_program_is_killed(server: Sshd, connect: Conn
         assert holder.stdout is not None
         assert holder.stdout.readline() == "held\n"
         with pytest.raises(Refused):
-            hold(connect(server), "bob", "deploy", path=each_own(server)).__enter__()
+            hold(connect(server), "bob", "deploy", path=lock_path(server)).__enter__()
         holder.kill()
-        taken(server, connect)
+        await_lock(server, connect)
 
 
 def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     """Anybody who can read a file can lock it, so old lock files also get mode 600. Commands keep their own umask."""
-    path = Path(each_own(server))
-    made = server.folder / "made"
+    path = Path(lock_path(server))
+    marker = server.folder / "made"
     busy = path.with_suffix(".busy")
     busy.touch(0o644)
     check = beside(connect(server), "a check", str(path)).hosts["n1"]
@@ -218,8 +218,8 @@ def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     with hold(connect(server), "ann", "deploy", SINCE, str(path)) as lock:
         assert modes(path, busy) == [0o600, 0o600]
         busy.unlink()
-        lock.fenced(connect(server)).hosts["n1"].run(Command(': >"$1"', (str(made),)))
-        assert modes(busy, made) == [0o600, 0o644]
+        lock.fenced(connect(server)).hosts["n1"].run(Command(': >"$1"', (str(marker),)))
+        assert modes(busy, marker) == [0o600, 0o644]
 
 
 def modes(*paths: Path) -> list[int]:
@@ -230,7 +230,7 @@ def test_hint_omits_a_recorded_pid_that_does_not_hold_the_lock(server: Sshd, con
     """The files keep the IDs of processes that have ended, and IDs are reused."""
     assert server.process is not None
     other = server.process.pid
-    path = Path(each_own(server))
+    path = Path(lock_path(server))
     path.write_text(f'{{"who": "ann", "task": "deploy", "since": "noon"}}\n{other}\n')
     with path.open() as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -246,26 +246,26 @@ def test_hint_omits_the_reused_pid_of_a_finished_command(
     """A finished command stays listed until the next run, and another process may have its ID by then."""
     assert server.process is not None
     other = server.process.pid
-    busy = Path(f"{each_own(server)}.busy")
+    busy = Path(f"{lock_path(server)}.busy")
     busy.write_text(f"{other} {other} unpack etcd\n")
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     with busy.open() as file:
         fcntl.flock(file, fcntl.LOCK_SH)
         with pytest.raises(Refused, match="an unknown command") as caught:
-            hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
+            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
     assert "kill" not in caught.value.hint
     assert "grep run/etcdctl-remote'` on n1 to find its process" in caught.value.hint
 
 
 def test_lock_file_with_garbage_still_blocks_a_second_run(server: Sshd, connect: Connect) -> None:
     """The kernel's lock decides, whatever the file contains."""
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)):
-        Path(each_own(server)).write_text("garbage")
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)):
+        Path(lock_path(server)).write_text("garbage")
         with pytest.raises(Refused, match="another run"):
-            hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
+            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
 
 
-# -- what a dead run began -------------------------------------------------------------------
+# -- commands left by a dead run -------------------------------------------------------------
 
 # Writes its parent's process ID, and then waits until a line comes through the pipe $1.
 WORK = 'exec 8<>"$1"; echo $PPID >"$1.process"; read -r _ <&8; echo done >"$1.done"'
@@ -277,9 +277,11 @@ def work(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
     pipe = server.folder / "pipe"
     os.mkfifo(pipe)
     os.mkfifo(f"{pipe}.process")
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
         host = lock.fenced(connect(server)).hosts["n1"]
-        run = threading.Thread(target=dies, args=(host, Command(WORK, (str(pipe),), about="unpack etcd")))
+        run = threading.Thread(
+            target=run_until_lost, args=(host, Command(WORK, (str(pipe),), about="unpack etcd"))
+        )
         run.start()
         process = int(Path(f"{pipe}.process").read_text())
         server.signal_sessions(signal.SIGKILL)
@@ -288,7 +290,7 @@ def work(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
     finish(pipe)
 
 
-def dies(host: Host, command: Command) -> None:
+def run_until_lost(host: Host, command: Command) -> None:
     """Run a command, and expect its connection to be lost."""
     with pytest.raises(ConnectionLost):
         host.run(command)
@@ -312,7 +314,7 @@ def test_new_run_waits_for_the_command_of_a_dead_run(
         messages.append(line)
         finish(pipe)
 
-    with hold(connect(server), "bob", "deploy", SINCE, each_own(server), tell):
+    with hold(connect(server), "bob", "deploy", SINCE, lock_path(server), tell):
         assert pipe.with_suffix(".done").exists()
     (line,) = messages
     assert re.fullmatch(
@@ -326,18 +328,18 @@ def test_wait_for_the_command_of_a_dead_run_times_out_with_its_pid(
 ) -> None:
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     with pytest.raises(Refused, match=rf"unpack etcd, since .* \(process {work[1]}\)") as caught:
-        hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
+        hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
     assert "wait until it finishes" in caught.value.hint
     assert "stop it with `sudo kill PROCESS` on n1" in caught.value.hint
     os.kill(work[1], signal.SIGTERM)
-    taken(server, connect)
+    await_lock(server, connect)
     assert not work[0].with_suffix(".done").exists()
 
 
 def test_read_only_command_does_not_take_the_busy_lock(
     server: Sshd, connect: Connect, work: tuple[Path, int]
 ) -> None:
-    with hold(connect(server), "bob", "deploy", SINCE, f"{each_own(server)}-other") as lock:
+    with hold(connect(server), "bob", "deploy", SINCE, f"{lock_path(server)}-other") as lock:
         host = lock.fenced(connect(server)).hosts["n1"]
         assert host.run(Command("ls -l /proc/self/fd", writes=False)).text.count("busy") == 0
         assert host.run(Command("ls -l /proc/self/fd")).text.count("busy") == 1
@@ -347,17 +349,17 @@ def test_read_only_command_does_not_take_the_busy_lock(
 def test_command_is_refused_after_another_run_took_the_lock(
     server: Sshd, connect: Connect, check: bool
 ) -> None:
-    made = server.folder / "made"
-    touch = Command('touch -- "$1"', (str(made),), about="touch")
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lost:
+    marker = server.folder / "made"
+    touch = Command('touch -- "$1"', (str(marker),), about="touch")
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lost:
         host: Host = lost.fenced(connect(server)).hosts["n1"]
         lost.held["n1"].close()
-        with hold(connect(server), "bob", "stop", SINCE, each_own(server)) as lock:
+        with hold(connect(server), "bob", "stop", SINCE, lock_path(server)) as lock:
             with pytest.raises(Refused, match="bob has been running stop since"):
                 host.run(touch, check=check)
-            assert not made.exists()
+            assert not marker.exists()
             lock.fenced(connect(server)).hosts["n1"].run(touch, check=check)
-            assert made.exists()
+            assert marker.exists()
 
 
 def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, connect: Connect) -> None:
@@ -367,10 +369,10 @@ def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, conne
     """
     listen = Command("echo open; exec cat >/dev/null", about="listen on 2380")
     bob, eve = (
-        beside(connect(server), f"a check by {who}", each_own(server)).hosts["n1"] for who in ("bob", "eve")
+        beside(connect(server), f"a check by {who}", lock_path(server)).hosts["n1"] for who in ("bob", "eve")
     )
     with (
-        hold(connect(server), "ann", "deploy", SINCE, each_own(server)),
+        hold(connect(server), "ann", "deploy", SINCE, lock_path(server)),
         pytest.raises(Refused, match="ann has been running deploy since"),
     ):
         bob.hold(listen)
@@ -384,38 +386,38 @@ def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, conne
         messages.append(line)
         held.close()
 
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server), tell):
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server), tell):
         assert held.ended()
     assert "waiting for a command of another run: listen on 2380 for a check by bob" in messages[0]
 
 
 def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, connect: Connect) -> None:
     with (
-        hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock,
+        hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock,
         ThreadPoolExecutor() as pool,
-        Path(f"{each_own(server)}.busy").open("a") as busy,
+        Path(f"{lock_path(server)}.busy").open("a") as busy,
     ):
         fcntl.flock(busy, fcntl.LOCK_EX)
         running = pool.submit(lock.fenced(connect(server)).hosts["n1"].run, Command("echo done"))
-        until(lambda: waited_for(Path(busy.name)))
+        until(lambda: has_waiter(Path(busy.name)))
         fcntl.flock(busy, fcntl.LOCK_UN)
         assert running.result().text == "done\n"
 
 
 def test_a_command_keeps_its_arguments_and_its_exit_code(server: Sshd, connect: Connect) -> None:
-    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
+    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
         host = lock.fenced(connect(server)).hosts["n1"]
-        seen = host.run(Command('cat; printf "%s|" "$#" "$@"; exit 7', ("a b", "c")), b"in ", check=False)
-        assert (seen.exit, seen.stdout, seen.stderr) == (7, b"in 2|a b|c|", b"")
+        result = host.run(Command('cat; printf "%s|" "$#" "$@"; exit 7', ("a b", "c")), b"in ", check=False)
+        assert (result.exit, result.stdout, result.stderr) == (7, b"in 2|a b|c|", b"")
 
 
-def taken(server: Sshd, connect: Connect) -> None:
+def await_lock(server: Sshd, connect: Connect) -> None:
     """Take the lock, as soon as it is free."""
     fleet = connect(server)
 
-    def ours() -> bool:
-        with suppress(Refused), hold(fleet, "bob", "deploy", SINCE, each_own(server)):
+    def first_run() -> bool:
+        with suppress(Refused), hold(fleet, "bob", "deploy", SINCE, lock_path(server)):
             return True
         return False
 
-    until(ours)
+    until(first_run)

@@ -34,24 +34,24 @@ def add(agent: Path, key: Path) -> None:
     subprocess.run(["ssh-add", "-q", str(key)], check=True, env={**os.environ, "SSH_AUTH_SOCK": str(agent)})
 
 
-def let_in(server: Sshd, key: Path) -> None:
+def authorize(server: Sshd, key: Path) -> None:
     (server.folder / "authorized_keys").write_text(public(key) + "\n")
 
 
 @pytest.mark.parametrize("kind", ["ed25519", "ecdsa", "rsa"])
 def test_every_key_type_logs_in(server: Sshd, connect: Connect, tmp_path: Path, kind: str) -> None:
     key = make_key(tmp_path / "key", kind=kind)
-    let_in(server, key)
+    authorize(server, key)
     assert connect(server, key=key).hosts["n1"].run(HELLO).text == "hello\n"
 
 
 def test_passphrase_is_asked_once_for_all_hosts(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     key = make_key(tmp_path / "locked", passphrase="open sesame")
-    let_in(server, key)
-    asked = RecordingPrompt("open sesame")
-    fleet = connect(server, *(f"n{number}" for number in range(5)), key=key, password=asked)
+    authorize(server, key)
+    prompt = RecordingPrompt("open sesame")
+    fleet = connect(server, *(f"n{number}" for number in range(5)), key=key, password=prompt)
     assert len(fleet.hosts) == 5
-    assert asked.prompts == [f"passphrase of {key}"]
+    assert prompt.prompts == [f"passphrase of {key}"]
 
 
 def test_wrong_passphrase_fails_before_any_login(server: Sshd, connect: Connect, tmp_path: Path) -> None:
@@ -75,11 +75,11 @@ def test_public_key_given_as_private_key_is_refused_with_a_hint(
     server: Sshd, connect: Connect, tmp_path: Path, name: str
 ) -> None:
     key = make_key(tmp_path / "key")
-    given = tmp_path / name
-    given.write_text(public(key) + " me@here\n")
+    public_key = tmp_path / name
+    public_key.write_text(public(key) + " me@here\n")
     with pytest.raises(LoginFailed) as caught:
-        connect(server, key=given)
-    assert caught.value.message == f"n1: {given} is a public key, but the private key is needed"
+        connect(server, key=public_key)
+    assert caught.value.message == f"n1: {public_key} is a public key, but the private key is needed"
     assert caught.value.hint == (
         f"set `ssh.key: {key}`" if name == "key.pub" else "set `ssh.key` to the private key"
     )
@@ -98,7 +98,7 @@ def test_encrypted_key_in_the_agent_needs_no_passphrase(
     server: Sshd, connect: Connect, tmp_path: Path, agent: Path
 ) -> None:
     key = make_key(tmp_path / "locked")
-    let_in(server, key)
+    authorize(server, key)
     add(agent, key)
     subprocess.run(
         ["ssh-keygen", "-q", "-p", "-P", "", "-N", "secret", "-f", str(key)], check=True, capture_output=True

@@ -1,4 +1,4 @@
-"""The trial of another tool's settings, with etcd itself."""
+"""Try the settings of an attached cluster's next start with a real etcd."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_good_settings_pass_without_the_members_ports_and_files(tmp_path, progra
 @pytest.mark.slow
 @pytest.mark.parametrize("version", FOR_TESTS)
 @pytest.mark.parametrize(
-    ("given", "words"),
+    ("settings", "words"),
     [
         ({"variables": {"ETCD_HEARTBEAT_INTERVAL": "abc"}}, "ETCD_HEARTBEAT_INTERVAL"),
         ({"variables": {"ETCD_DATA_DIR": "a"}, "flags": ["--data-dir=a"]}, "ETCD_DATA_DIR"),
@@ -75,8 +75,8 @@ def test_good_settings_pass_without_the_members_ports_and_files(tmp_path, progra
         ({"config": "heartbeat-interval: abc"}, "heartbeat-interval"),
     ],
 )
-def test_bad_settings_fail_in_etcds_words(tmp_path, programs, version, given, words):
-    code, reason = trial(tmp_path, programs(version), **given)
+def test_bad_settings_fail_in_etcds_words(tmp_path, programs, version, settings, words):
+    code, reason = trial(tmp_path, programs(version), **settings)
     assert (code, words in reason) == (1, True), reason
 
 
@@ -84,7 +84,7 @@ def test_bad_settings_fail_in_etcds_words(tmp_path, programs, version, given, wo
 @pytest.mark.parametrize(
     ("flag", "code"), [("--name=a", 0), ("--force-new-cluster", 1), ("--config-file=a", 1)]
 )
-def test_flags_that_decide_on_the_data_are_refused(tmp_path, programs, flag, code):
+def test_flags_that_could_affect_the_data_are_refused(tmp_path, programs, flag, code):
     assert trial(tmp_path, programs("3.6.18"), [flag])[0] == code
 
 

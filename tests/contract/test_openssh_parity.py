@@ -39,28 +39,28 @@ def agent(monkeypatch, tmp_path):
     process.wait()
 
 
-def configured(server, ssh_config, *lines):
+def configure_ssh(server, ssh_config, *lines):
     """Write all settings for the server into OpenSSH's configuration."""
     text = [f"Port {server.port}", f"User {USER}", f"UserKnownHostsFile {server.known_hosts}", *lines]
     ssh_config.write_text("Host 127.0.0.1\n" + "".join(f"  {line}\n" for line in text))
 
 
-def as_ssh_does(server, connect, **wish):
+def log_in_like_ssh(server, connect, **options):
     """Assert that plain ssh can log in, and then log in with an inventory that has no SSH settings."""
     plain = subprocess.run(
         ["ssh", "-o", "BatchMode=yes", "127.0.0.1", "echo hello"], capture_output=True, text=True
     )
     assert plain.stdout == "hello\n", plain.stderr
-    host = connect(server, user=None, port=None, key=None, known_hosts=None, **wish).hosts["n1"]
+    host = connect(server, user=None, port=None, key=None, known_hosts=None, **options).hosts["n1"]
     assert host.run(HELLO).text == "hello\n"
     return host
 
 
-def let_in(server, *lines):
+def authorize(server, *lines):
     (server.folder / "authorized_keys").write_text("".join(f"{line}\n" for line in lines))
 
 
-def signed(ca, key, *options):
+def sign_key(ca, key, *options):
     """Have a certificate authority sign a key."""
     subprocess.run(["ssh-keygen", "-q", "-s", str(ca), "-I", "it", *options, f"{key}.pub"], check=True)
 
@@ -68,10 +68,10 @@ def signed(ca, key, *options):
 def test_public_identity_file_selects_the_key_in_the_agent(server, connect, ssh_config, agent, tmp_path):
     """As with hardware tokens and password managers, the file only selects one of the agent's keys."""
     key = make_key(tmp_path / "id")
-    let_in(server, public(key))
+    authorize(server, public(key))
     agent(key)
-    configured(server, ssh_config, f"IdentityFile {key}.pub", "IdentitiesOnly yes")
-    as_ssh_does(server, connect)
+    configure_ssh(server, ssh_config, f"IdentityFile {key}.pub", "IdentitiesOnly yes")
+    log_in_like_ssh(server, connect)
     assert list(connect(server, key=key.with_name("id.pub")).hosts) == ["n1"]
 
 
@@ -82,11 +82,11 @@ def test_agent_with_key_and_certificate_logs_in_with_either(
 ):
     ca = make_key(tmp_path / "ca")
     key = make_key(tmp_path / "id", kind=kind)
-    signed(ca, key, "-n", USER)
-    let_in(server, public(key) if trusted == "key" else f"cert-authority {public(ca)}")
+    sign_key(ca, key, "-n", USER)
+    authorize(server, public(key) if trusted == "key" else f"cert-authority {public(ca)}")
     agent(key)
-    configured(server, ssh_config, "IdentityFile none")
-    as_ssh_does(server, connect)
+    configure_ssh(server, ssh_config, "IdentityFile none")
+    log_in_like_ssh(server, connect)
 
 
 def test_unusable_keys_before_a_good_key_are_skipped(server, connect, ssh_config, tmp_path):
@@ -95,25 +95,25 @@ def test_unusable_keys_before_a_good_key_are_skipped(server, connect, ssh_config
     garbage.write_text("-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----\n")
     garbage.chmod(0o600)
     files = [f"IdentityFile {path}" for path in (locked, garbage, tmp_path, server.key)]
-    configured(server, ssh_config, *files)
-    as_ssh_does(server, connect)
+    configure_ssh(server, ssh_config, *files)
+    log_in_like_ssh(server, connect)
 
 
 def test_a_passphrase_is_not_asked_for_without_need(server, connect, ssh_config, tmp_path):
     locked = make_key(tmp_path / "locked", passphrase="secret")
-    configured(server, ssh_config, f"IdentityFile {locked}", f"IdentityFile {server.key}")
+    configure_ssh(server, ssh_config, f"IdentityFile {locked}", f"IdentityFile {server.key}")
 
     def ask(prompt):
         raise AssertionError(prompt)
 
-    as_ssh_does(server, connect, password=ask)
+    log_in_like_ssh(server, connect, password=ask)
 
 
 def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_path):
     locked = make_key(tmp_path / "locked", passphrase="secret")
     other = make_key(tmp_path / "other")
     server.key.chmod(0o644)
-    configured(server, ssh_config, *(f"IdentityFile {path}" for path in (locked, other, server.key)))
+    configure_ssh(server, ssh_config, *(f"IdentityFile {path}" for path in (locked, other, server.key)))
     with pytest.raises(LoginFailed) as caught:
         connect(server, user=None, port=None, key=None, known_hosts=None)
     assert f"the key {locked} needs a passphrase" in caught.value.message
@@ -135,9 +135,9 @@ def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_
 def test_login_works_on_hardened_servers(start, connect, ssh_config, tmp_path, option):
     server = start("hardened", option)
     second = make_key(tmp_path / "second")
-    let_in(server, public(server.key), public(second))
-    configured(server, ssh_config, f"IdentityFile {server.key}", f"IdentityFile {second}")
-    as_ssh_does(server, connect)
+    authorize(server, public(server.key), public(second))
+    configure_ssh(server, ssh_config, f"IdentityFile {server.key}", f"IdentityFile {second}")
+    log_in_like_ssh(server, connect)
 
 
 def test_changed_host_key_is_refused_when_falling_back_to_openssh(start, connect, tmp_path):
@@ -167,12 +167,12 @@ def test_cipher_mismatch_without_openssh_names_the_ciphers_of_both_sides(
 def test_host_certificate_is_accepted_only_from_a_known_ca(start, connect, ssh_config, tmp_path):
     server = start("certified", f"HostCertificate {tmp_path}/certified/host-cert.pub")
     ca = make_key(tmp_path / "ca")
-    signed(ca, server.host_key, "-h", "-n", "127.0.0.1")
+    sign_key(ca, server.host_key, "-h", "-n", "127.0.0.1")
     server.stop()
     server.start()
-    configured(server, ssh_config, f"IdentityFile {server.key}")
+    configure_ssh(server, ssh_config, f"IdentityFile {server.key}")
     server.known_hosts.write_text(f"@cert-authority * {public(ca)}\n")
-    as_ssh_does(server, connect)
+    log_in_like_ssh(server, connect)
     server.known_hosts.write_text(f"@cert-authority * {public(make_key(tmp_path / 'other'))}\n")
     with pytest.raises(HostKeyRefused, match="is unknown"):
         connect(server)
@@ -185,31 +185,31 @@ def test_ssh_config_paths_may_have_tokens_variables_and_spaces(
     (tmp_path / "my keys").mkdir()
     server.key.rename(tmp_path / "my keys" / f"{USER}-{server.port}")
     server.known_hosts.rename(tmp_path / "my keys" / "known 127.0.0.1")
-    configured(server, ssh_config, 'IdentityFile "${KEYS}/%r-%p"')
+    configure_ssh(server, ssh_config, 'IdentityFile "${KEYS}/%r-%p"')
     text = ssh_config.read_text().replace(str(server.known_hosts), f'"{tmp_path}/my keys/known %h"')
     ssh_config.write_text(text)
-    as_ssh_does(server, connect)
+    log_in_like_ssh(server, connect)
     monkeypatch.setattr("etcdctl_remote.remote.opening.log_in_with_ssh", lambda *_: "ssh is not asked")
-    as_ssh_does(server, connect)
+    log_in_like_ssh(server, connect)
 
 
 def test_accept_new_in_ssh_config_records_the_host_key(server, connect, ssh_config):
     """StrictHostKeyChecking applies unless the inventory sets `host_keys`. A read-only run records no key."""
-    configured(server, ssh_config, f"IdentityFile {server.key}", "StrictHostKeyChecking accept-new")
+    configure_ssh(server, ssh_config, f"IdentityFile {server.key}", "StrictHostKeyChecking accept-new")
     server.known_hosts.write_text("")
-    wish = {"user": None, "port": None, "key": None, "known_hosts": None}
+    unset = {"user": None, "port": None, "key": None, "known_hosts": None}
     with pytest.raises(HostKeyRefused):
-        connect(server, host_keys="strict", **wish)
-    connect(server, read_only=True, **wish)
+        connect(server, host_keys="strict", **unset)
+    connect(server, read_only=True, **unset)
     assert server.known_hosts.read_text() == ""
-    connect(server, **wish)
+    connect(server, **unset)
     assert public(server.host_key) in server.known_hosts.read_text()
 
 
 def test_changed_host_key_is_refused_even_without_strict_checking(server, connect, ssh_config, tmp_path):
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no")
     server.known_hosts.write_text(f"{server.name} {public(make_key(tmp_path / 'evil'))}\n")
-    configured(server, ssh_config, *lines)
+    configure_ssh(server, ssh_config, *lines)
     ssh_config.write_text(
         ssh_config.read_text().replace(f"{server.known_hosts}", f"{server.known_hosts} other")
     )
@@ -221,8 +221,8 @@ def test_changed_host_key_is_refused_even_without_strict_checking(server, connec
 def test_host_key_listed_in_revoked_host_keys_is_refused(server, connect, ssh_config, tmp_path):
     revoked = tmp_path / "revoked"
     revoked.write_text(f"{public(server.key)}\n")
-    configured(server, ssh_config, f"IdentityFile {server.key}", f"RevokedHostKeys {revoked}")
-    as_ssh_does(server, connect)
+    configure_ssh(server, ssh_config, f"IdentityFile {server.key}", f"RevokedHostKeys {revoked}")
+    log_in_like_ssh(server, connect)
     revoked.write_text(f"{public(server.host_key)}\n")
     with pytest.raises(HostKeyRefused, match="RevokedHostKeys"):
         connect(server)
@@ -230,7 +230,7 @@ def test_host_key_listed_in_revoked_host_keys_is_refused(server, connect, ssh_co
 
 def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect, ssh_config, tmp_path):
     """An operator who has entered a one-time code for the shared connection is not asked again."""
-    configured(
+    configure_ssh(
         server,
         ssh_config,
         f"IdentityFile {server.key}",
@@ -239,8 +239,8 @@ def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect,
         "ControlPersist 60",
     )
     subprocess.run(["ssh", "127.0.0.1", "true"], check=True, stderr=subprocess.DEVNULL)
-    let_in(server)
-    freeze(server, host := as_ssh_does(server, connect))
+    authorize(server)
+    freeze(server, host := log_in_like_ssh(server, connect))
     with pytest.raises(ConnectionLost, match="no response for"):
         host.run(HELLO)
 
@@ -248,28 +248,28 @@ def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect,
 def test_bind_address_sets_the_source_address(start, connect, ssh_config):
     """BindAddress is needed if a firewall or sshd accepts only that source address."""
     server = start("picky", f"AllowUsers {USER}@127.0.0.2")
-    configured(server, ssh_config, f"IdentityFile {server.key}", "BindAddress 127.0.0.2")
-    assert not as_ssh_does(server, connect).link.by_ssh
+    configure_ssh(server, ssh_config, f"IdentityFile {server.key}", "BindAddress 127.0.0.2")
+    assert not log_in_like_ssh(server, connect).link.by_ssh
 
 
 def test_slow_proxy_command_may_exceed_the_connect_timeout(server, connect, ssh_config):
-    way = f"-F none -i {server.key} -p {server.port} -o UserKnownHostsFile={server.known_hosts} {USER}@127.0.0.1"
-    slow = f"sleep 3; exec ssh -W 127.0.0.1:{server.port} {way}"
-    configured(server, ssh_config, f"IdentityFile {server.key}", f"ProxyCommand sh -c '{slow}'")
-    as_ssh_does(server, connect, patience=replace(PATIENT, connect=2.0))
+    login = f"-F none -i {server.key} -p {server.port} -o UserKnownHostsFile={server.known_hosts} {USER}@127.0.0.1"
+    slow = f"sleep 3; exec ssh -W 127.0.0.1:{server.port} {login}"
+    configure_ssh(server, ssh_config, f"IdentityFile {server.key}", f"ProxyCommand sh -c '{slow}'")
+    log_in_like_ssh(server, connect, patience=replace(PATIENT, connect=2.0))
 
 
 def test_known_hosts_set_to_dev_null_connects_with_a_warning(server, connect, ssh_config):
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no", "UserKnownHostsFile /dev/null")
-    configured(server, ssh_config, *lines)
+    configure_ssh(server, ssh_config, *lines)
     text = ssh_config.read_text().replace(f"  UserKnownHostsFile {server.known_hosts}\n", "")
     ssh_config.write_text(text)
-    said = []
-    as_ssh_does(server, connect, tell=said.append)
-    assert "the identity of n1 is not checked" in said[-1]
-    said.clear()
-    connect(server, user=None, port=None, key=None, tell=said.append)
-    assert len(said) == 1
+    messages = []
+    log_in_like_ssh(server, connect, tell=messages.append)
+    assert "the identity of n1 is not checked" in messages[-1]
+    messages.clear()
+    connect(server, user=None, port=None, key=None, tell=messages.append)
+    assert len(messages) == 1
 
 
 def test_openssh_fallback_works_with_a_long_temp_directory(start, connect, monkeypatch, tmp_path):
@@ -300,11 +300,11 @@ def test_openssh_fallback_works_through_a_jump_host(start, connect, tmp_path):
 def test_key_that_the_agent_refuses_to_sign_with_is_skipped(server, connect, ssh_config, agent, tmp_path):
     bound = make_key(tmp_path / "bound")
     other = tmp_path / "other"
-    let_in(server, public(bound), public(server.key))
+    authorize(server, public(bound), public(server.key))
     other.write_text(f"elsewhere.example {public(make_key(tmp_path / 'host'))}\n")
     agent(bound, "-h", "elsewhere.example", "-H", str(other))
-    configured(server, ssh_config, f"IdentityFile {server.key}")
-    as_ssh_does(server, connect)
+    configure_ssh(server, ssh_config, f"IdentityFile {server.key}")
+    log_in_like_ssh(server, connect)
 
 
 # -- commands work over OpenSSH's connection as over our own -----------------------------------

@@ -60,8 +60,8 @@ def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: 
 
 
 @contextmanager
-def talking(say: Callable[[socket.socket], object]) -> Iterator[int]:
-    """Run a server that calls `say` for each client until the client disconnects, and yield its port."""
+def serving(send: Callable[[socket.socket], object]) -> Iterator[int]:
+    """Run a server that calls `send` for each client until the client disconnects, and yield its port."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def serve() -> None:
@@ -69,33 +69,36 @@ def talking(say: Callable[[socket.socket], object]) -> Iterator[int]:
                 while True:
                     caller = server.accept()[0]
                     with caller, suppress(OSError):
-                        say(caller)
+                        send(caller)
 
         threading.Thread(target=serve, daemon=True).start()
         yield server.getsockname()[1]
 
 
-def greet(caller: socket.socket) -> None:
+def send_endless_banner(caller: socket.socket) -> None:
     """Begin a first line, and never end it."""
     while True:
         caller.sendall(b"S" * 65536)
 
 
-def announce(caller: socket.socket) -> None:
+def send_huge_packet(caller: socket.socket) -> None:
     """Announce a packet of nearly 4 GiB, and begin to send it."""
     caller.sendall(b"SSH-2.0-Test\r\n" + struct.pack(">IB", 0xFFFFFFF4, 4))
-    greet(caller)
+    send_endless_banner(caller)
 
 
 @pytest.mark.parametrize(
-    ("say", "seen"),
-    [(greet, "the server sends an endless banner"), (announce, "an oversized packet of 42949672")],
+    ("send", "message"),
+    [
+        (send_endless_banner, "the server sends an endless banner"),
+        (send_huge_packet, "an oversized packet of 42949672"),
+    ],
 )
 def test_server_that_does_not_speak_ssh_fails_before_the_timeout(
-    server: Sshd, say: Callable[[socket.socket], None], seen: str
+    server: Sshd, send: Callable[[socket.socket], None], message: str
 ) -> None:
     began = time.monotonic()
-    with talking(say) as port, pytest.raises(Unreachable, match=seen):
+    with serving(send) as port, pytest.raises(Unreachable, match=message):
         Fleet.connect(server.cluster(port=port), patience=PATIENT)
     assert time.monotonic() - began < PATIENT.connect
 

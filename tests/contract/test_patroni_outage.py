@@ -121,8 +121,8 @@ def test_all_members_know_the_pause_before_the_outage_and_nothing_is_left_after_
 @pytest.mark.parametrize("other_scope", [False, True])
 def test_a_patroni_that_starts_while_the_plan_waits_is_paused(cluster, other_scope):
     cluster.ask("kv/deleterange", key=text(PREFIX), range_end=text(PREFIX + b"~"))
-    for each in keys({}, b"/other/stopped/") if other_scope else ():
-        cluster.ask("kv/put", key=text(each.key), value=text(each.value))
+    for pair in keys({}, b"/other/stopped/") if other_scope else ():
+        cluster.ask("kv/put", key=text(pair.key), value=text(pair.value))
 
     def start_patroni():
         cluster.put("config", json.dumps(CONFIG))
@@ -142,7 +142,9 @@ def test_a_dry_run_only_announces_the_pause(cluster):
 
 
 def test_a_pause_that_the_operator_sets_at_the_same_time_stays(cluster, monkeypatch):
-    monkeypatch.setattr(outage_pause, "write_record", lambda *given: cluster.put("config", '{"pause": true}'))
+    monkeypatch.setattr(
+        outage_pause, "write_record", lambda *arguments: cluster.put("config", '{"pause": true}')
+    )
     assert not cluster.run().incomplete
     assert cluster.scope.config == {"pause": True}
 

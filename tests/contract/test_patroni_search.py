@@ -81,7 +81,7 @@ def test_patroni_is_found_in_every_other_namespace(member):
 
 
 @pytest.mark.parametrize("member", FOR_TESTS, indirect=True)
-def test_a_later_look_lists_only_new_keys_even_after_a_compaction(member):
+def test_a_later_search_lists_only_new_keys_even_after_a_compaction(member):
     assert member.find() == set()
     written = member.start_patroni(b"/jobs/10/")
     member.put(*OTHERS, b"/registry/new")
@@ -94,14 +94,14 @@ def test_a_later_look_lists_only_new_keys_even_after_a_compaction(member):
     assert member.listed == []
 
 
-def test_the_first_key_after_a_look_is_seen(member):
+def test_the_first_key_written_after_a_search_is_seen(member):
     member.put(b"/a/config", value=b'{"ttl": 30}')
     assert member.find() == set()
     member.put(b"/a/initialize", value=b"7")
     assert member.find() == {b"/a/"}
 
 
-def test_a_patroni_that_starts_behind_a_running_listing_is_seen_by_the_next_look(member):
+def test_patroni_that_starts_in_an_already_listed_range_is_found_by_the_next_search(member):
     def start_once():
         member.after_page = lambda: None
         member.start_patroni(b"/a/")
@@ -111,7 +111,7 @@ def test_a_patroni_that_starts_behind_a_running_listing_is_seen_by_the_next_look
     assert member.find() == {b"/a/"}
 
 
-def test_a_listing_that_breaks_off_does_not_count(member):
+def test_an_interrupted_listing_is_repeated(member):
     def fail():
         raise ConnectionError
 
@@ -124,7 +124,7 @@ def test_a_listing_that_breaks_off_does_not_count(member):
 
 
 @pytest.mark.parametrize(("other_id", "ahead"), [(1, 0), (0, 1)], ids=["another cluster", "older data"])
-def test_what_is_known_of_other_data_is_not_used(member, other_id, ahead):
+def test_cached_search_of_other_data_is_ignored(member, other_id, ahead):
     member.start_patroni(b"/a/")
     cluster_id, revision = keys.present_revision(member)
     member.searches[cluster_id + other_id] = Search(revision + ahead)

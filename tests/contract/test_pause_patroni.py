@@ -45,8 +45,8 @@ def save(release, folder, pairs=OLD):
             return subprocess.check_output([release / "etcdctl", f"--endpoints={client}", *words])
 
         lease = etcdctl("lease", "grant", "900").split()[1]
-        for each in pairs:
-            etcdctl("put", each.key, each.value, "--lease", lease if each.leased else "0")
+        for pair in pairs:
+            etcdctl("put", pair.key, pair.value, "--lease", lease if pair.leased else "0")
         etcdctl("snapshot", "save", folder / "old.db")
     return folder / "old.db"
 
@@ -75,7 +75,7 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
         b"/s/stopped/": ({"ttl": 30}, {b"sync"}),
         b"/s/new/": ({"ttl": 99, "pause": "on"}, set()),
     }
-    assert [each.name for each in (tmp_path / "data").iterdir()] == ["member"]
+    assert [entry.name for entry in (tmp_path / "data").iterdir()] == ["member"]
 
 
 def test_a_snapshot_is_walked_once_if_only_kubernetes_has_keys_like_patronis(programs, tmp_path, monkeypatch):

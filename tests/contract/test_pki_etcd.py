@@ -65,7 +65,7 @@ class Member:
         self,
         port: int,
         path: str,
-        own: Credential | None,
+        credential: Credential | None,
         trust: bytes,
         body: str | None = None,
         name: str = "127.0.0.1",
@@ -74,10 +74,10 @@ class Member:
         """Send one HTTPS request from this process, and return the status and the body."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(cadata=trust.decode())
-        if own:
-            both = self.pki.parent / "presented.pem"
-            both.write_bytes(own.certificate_pem + own.key_pem.reveal)
-            context.load_cert_chain(both)
+        if credential:
+            combined = self.pki.parent / "presented.pem"
+            combined.write_bytes(credential.certificate_pem + credential.key_pem.reveal)
+            context.load_cert_chain(combined)
         connection = http.client.HTTPSConnection(name, port, timeout=PATIENCE, context=context)
         try:
             connection.request(
@@ -170,8 +170,8 @@ def test_health_needs_a_client_certificate(member: Member) -> None:
 def test_the_json_gateway_works(member: Member) -> None:
     """The gateway connects to etcd with the *server* certificate. Without client usage, the answer would be code 14."""
     trust = member.generation.ca_bundle
-    own = member.generation.client("n1")
-    status, answer = member.ask(member.client_port, "/v3/kv/range", own, trust, '{"key": "AA=="}')
+    credential = member.generation.client("n1")
+    status, answer = member.ask(member.client_port, "/v3/kv/range", credential, trust, '{"key": "AA=="}')
     assert status == 200, answer
     assert "header" in json.loads(answer)
 
@@ -205,53 +205,55 @@ def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
     port = member.client_port
     login = json.dumps({"name": "patroni", "password": PASSWORD})
 
-    def asked(kind: str, path: str, body: str, token: str = "") -> tuple[int, str]:
-        own = issue(member.cluster, IssueOptions("app", kind), datetime.now(UTC)).certificate.credential
-        return member.ask(port, path, own, trust, body, token=token)
+    def ask_as(kind: str, path: str, body: str, token: str = "") -> tuple[int, str]:
+        credential = issue(
+            member.cluster, IssueOptions("app", kind), datetime.now(UTC)
+        ).certificate.credential
+        return member.ask(port, path, credential, trust, body, token=token)
 
-    status, answer = asked("", "/v3/auth/authenticate", login)
+    status, answer = ask_as("", "/v3/auth/authenticate", login)
     assert (status, "CommonName" in answer) == (400, True)
     for kind in ("patroni", "gateway"):
-        status, answer = asked(kind, "/v3/auth/authenticate", login)
+        status, answer = ask_as(kind, "/v3/auth/authenticate", login)
         assert status == 200, answer
         token = json.loads(answer)["token"]
         key = base64.b64encode(b"/service/demo/leader").decode()
         put = json.dumps({"key": key, "value": "bjE="})
-        assert asked(kind, "/v3/kv/put", put, token)[0] == 200
-        assert asked(kind, "/v3/kv/put", put)[0] in (400, 403), "nobody without a login"
+        assert ask_as(kind, "/v3/kv/put", put, token)[0] == 200
+        assert ask_as(kind, "/v3/kv/put", put)[0] in (400, 403), "nobody without a login"
 
 
 def test_peer_connecting_from_its_own_address_is_accepted(member: Member) -> None:
     """The certificate has the source address, so its unresolvable DNS name does not matter."""
-    own = member.generation.credential("n1", Kind.PEER)
-    status, answer = member.ask(member.peer_port, "/members", own, member.generation.peer_ca_bundle)
-    assert (status, [one["name"] for one in json.loads(answer)]) == (200, ["n1"])
+    credential = member.generation.credential("n1", Kind.PEER)
+    status, answer = member.ask(member.peer_port, "/members", credential, member.generation.peer_ca_bundle)
+    assert (status, [entry["name"] for entry in json.loads(answer)]) == (200, ["n1"])
 
 
 def test_peer_certificate_of_another_node_is_refused(member: Member) -> None:
-    own = member.generation.credential("n2", Kind.PEER)
+    credential = member.generation.credential("n2", Kind.PEER)
     with pytest.raises((ssl.SSLError, ConnectionError, http.client.RemoteDisconnected)):
-        member.ask(member.peer_port, "/members", own, member.generation.peer_ca_bundle)
+        member.ask(member.peer_port, "/members", credential, member.generation.peer_ca_bundle)
 
 
 @pytest.mark.parametrize("kind", [Kind.CLIENT, Kind.SERVER])
 def test_the_peer_port_refuses_the_client_ca(member: Member, kind: Kind) -> None:
-    own = member.generation.credential("n1", kind)
+    credential = member.generation.credential("n1", kind)
     with pytest.raises((ssl.SSLError, ConnectionError)):
-        member.ask(member.peer_port, "/members", own, member.generation.peer_ca_bundle)
+        member.ask(member.peer_port, "/members", credential, member.generation.peer_ca_bundle)
 
 
 def test_the_client_port_refuses_the_peer_ca(member: Member) -> None:
-    own = member.generation.credential("n1", Kind.PEER)
+    credential = member.generation.credential("n1", Kind.PEER)
     with pytest.raises((ssl.SSLError, ConnectionError)):
-        member.ask(member.client_port, "/health", own, member.generation.ca_bundle)
+        member.ask(member.client_port, "/health", credential, member.generation.ca_bundle)
 
 
 def test_https_metrics_take_a_client_of_any_node(member: Member) -> None:
     """On that port, etcd checks a client's DNS and IP names against its source address, but ignores a URI."""
-    own = member.generation.client("n2")
+    credential = member.generation.client("n2")
     trust = member.generation.ca_bundle
-    status, answer = member.ask(member.metrics_port, "/metrics", own, trust)
+    status, answer = member.ask(member.metrics_port, "/metrics", credential, trust)
     assert status == 200
     assert "etcd_server_has_leader 1" in answer
 
@@ -296,8 +298,8 @@ class ThisHost:
 
 def test_a_new_connection_tells_how_far_it_got(member: Member) -> None:
     def reply(side, port, node, kind, scheme="https"):
-        own = member.generation.credential(node, kind)
-        return connect(ThisHost(), side, Url(scheme, "127.0.0.1", port), "127.0.0.1", own)
+        credential = member.generation.credential(node, kind)
+        return connect(ThisHost(), side, Url(scheme, "127.0.0.1", port), "127.0.0.1", credential)
 
     as_peer = reply(Port.PEER, member.peer_port, "n1", Kind.PEER)
     assert [entry.started for entry in listed_by_peer_port(as_peer.body)] == [True]

@@ -34,14 +34,14 @@ def paste(tmp_path):
         (programs / name).write_text(STAND_IN, encoding="utf-8")
         (programs / name).chmod(0o755)
 
-    def typed(shell, text):
+    def type_into(shell, text):
         done = subprocess.run(
             shell, input=text, cwd=tmp_path, env={"PATH": str(programs), "HOME": str(tmp_path)},
             capture_output=True, text=True, timeout=PATIENCE, start_new_session=True, check=True,
         )  # fmt: skip
         return done.stdout.splitlines()
 
-    return typed
+    return type_into
 
 
 def test_zsh_runs_the_readmes_commands_as_sh_does(paste):

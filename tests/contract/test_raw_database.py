@@ -53,24 +53,24 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
         early = early or (data / "member/snap/db").read_bytes()
     late = (data / "member/snap/db").read_bytes()
 
-    def fetched(text: Path) -> FetchedBackup:
+    def fetch(text: Path) -> FetchedBackup:
         stores, name = locate_backup(cluster_spec(), str(text))
         return Fetcher(cluster_spec(), stores, spool).take(name)
 
     with pytest.raises(UsageError, match="is a folder") as caught:
-        fetched(data)
+        fetch(data)
     assert f"`salvage --from {data} --out saved.db`" in caught.value.hint
-    found = fetched(data / "member/snap/db")
-    assert found.raw
-    held = drill_locally(release, found.path, tmp_path / "drills").content
-    assert (held.keys, held.revision) == (KEYS, 2 * KEYS + 1)
+    backup = fetch(data / "member/snap/db")
+    assert backup.raw
+    content = drill_locally(release, backup.path, tmp_path / "drills").content
+    assert (content.keys, content.revision) == (KEYS, 2 * KEYS + 1)
     assert (data / "member/snap/db").read_bytes() == late, "the file itself stays as it is"
 
-    found.path.unlink()
+    backup.path.unlink()
     (tmp_path / "torn").mkdir()
     (tmp_path / "torn/db").write_bytes(late[:TORN] + early[TORN:])
     with pytest.raises(Unrestorable, match=r"db cannot be restored \(this computer\): \S+"):
-        drill_locally(release, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
+        drill_locally(release, fetch(tmp_path / "torn/db").path, tmp_path / "drills")
     (tmp_path / "torn/none").write_bytes(b"\1" * 4096)
     with pytest.raises(Damaged, match="not a complete snapshot"):
         Fetcher(cluster_spec(), [Folder(tmp_path / "torn")], spool).take("none")

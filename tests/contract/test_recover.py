@@ -48,7 +48,7 @@ def write(client: str, number: int) -> int:
     return number
 
 
-def written(text: bytes) -> set[int]:
+def writes_in(text: bytes) -> set[int]:
     """Return the numbers of the writes that occur in these bytes."""
     return set(map(int, re.findall(rb"fresh/(\d+) ", text)))
 
@@ -60,14 +60,14 @@ def tail_of(log: bytes) -> Tail:
     return reading.tail
 
 
-def row(log: bytes) -> tuple[int, int]:
+def longest_entry_run(log: bytes) -> tuple[int, int]:
     """Return the start and end offsets of the longest run of entries. No record in it marks them as committed."""
-    found = (0, 0, 0)
+    longest = (0, 0, 0)
     begins = 0
     for kind, _, end in records(log):
         begins = begins if kind == ENTRY else end
-        found = max(found, (end - begins, begins, end))
-    return found[1:]
+        longest = max(longest, (end - begins, begins, end))
+    return longest[1:]
 
 
 @dataclass
@@ -95,7 +95,7 @@ class Survivor:
     def tail(self) -> Tail:
         return tail_of(self.log)
 
-    def taken(self, tail: Tail) -> set[int]:
+    def recover(self, tail: Tail) -> set[int]:
         """Run the step, and return the writes in its snapshot. The member's data must not change."""
         into = self.data.parent / "recovered.db"
         before = self.log
@@ -105,9 +105,9 @@ class Survivor:
         try:
             step.run(host, lambda done, total: None)
         finally:
-            assert [each.name for each in self.data.iterdir()] == ["member"]
+            assert [path.name for path in self.data.iterdir()] == ["member"]
             assert self.log == before
-        return written(into.read_bytes())
+        return writes_in(into.read_bytes())
 
 
 @pytest.fixture(params=FOR_TESTS)
@@ -117,96 +117,96 @@ def survivor(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) 
     with in_memory(tmp_path) as place:
         data = place / "data"
         data.mkdir(mode=0o700)
-        with running_etcd(release, data, *LAZY) as (process, client), ThreadPoolExecutor(16) as many:
+        with running_etcd(release, data, *LAZY) as (process, client), ThreadPoolExecutor(16) as pool:
             assert wait_for_leader(process, client)
-            assert set(many.map(lambda number: write(client, number), range(200))) == set(range(200))
+            assert set(pool.map(lambda number: write(client, number), range(200))) == set(range(200))
             process.kill()
         yield Survivor(release, data)
 
 
 def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) -> None:
     """The log is cut before the record that marks the entries as committed. etcd alone would drop those writes."""
-    _, end = row(survivor.log)
+    _, end = longest_entry_run(survivor.log)
     survivor.cut(survivor.log[:end])
     tail = survivor.tail
-    all_ = written(survivor.log)
+    all_writes = writes_in(survivor.log)
     assert tail.index > tail.state.commit
-    assert survivor.taken(tail) == all_
-    assert survivor.taken(replace(tail, index=tail.state.commit)) < all_
+    assert survivor.recover(tail) == all_writes
+    assert survivor.recover(replace(tail, index=tail.state.commit)) < all_writes
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release, tmp_path: Path) -> None:
     release = programs(version)
     with in_memory(tmp_path) as place:
-        one, two = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-        members = f"--initial-cluster=n1={one}"
+        first_peer, second_peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
+        members = f"--initial-cluster=n1={first_peer}"
         data = place / "data"
         for folder in (place / "n1", data):
             folder.mkdir(mode=0o700)
-        with running_etcd(release, place / "n1", *listening(one), members) as (process, client):
+        with running_etcd(release, place / "n1", *peer_flags(first_peer), members) as (process, client):
             assert wait_for_leader(process, client)
             until(lambda: has_cluster_version(client))
-            words = ("member", "add", "n2", "--learner", f"--peer-urls={two}")
+            words = ("member", "add", "n2", "--learner", f"--peer-urls={second_peer}")
             subprocess.run(
                 [release / "etcdctl", f"--endpoints={client}", *words], check=True, capture_output=True
             )
-            joining = ("--name=n2", f"{members},n2={two}", "--initial-cluster-state=existing")
-            with running_etcd(release, data, *listening(two), *joining) as (learner, _):
-                wrote = {write(client, number) for number in range(50)}
+            joining = ("--name=n2", f"{members},n2={second_peer}", "--initial-cluster-state=existing")
+            with running_etcd(release, data, *peer_flags(second_peer), *joining) as (learner, _):
+                writes = {write(client, number) for number in range(50)}
 
-                def there() -> bool:
+                def learner_has_writes() -> bool:
                     assert learner.poll() is None
-                    log = b"".join(each.read_bytes() for each in data.glob("member/wal/*.wal"))
-                    return wrote <= written(log)
+                    log = b"".join(path.read_bytes() for path in data.glob("member/wal/*.wal"))
+                    return writes <= writes_in(log)
 
-                until(there)
+                until(learner_has_writes)
                 learner.kill()
         survivor = Survivor(release, data)
         founder = replace(survivor, data=place / "n1")
         assert survivor.tail.cluster == founder.tail.cluster != 0, (
             "by that their logs are known to belong together"
         )
-        assert survivor.taken(survivor.tail) == wrote
+        assert survivor.recover(survivor.tail) == writes
 
 
 def has_cluster_version(client: str) -> bool:
-    """A new cluster can be healthy for seconds without one. A member that joins in that time exits."""
+    """A new cluster can be healthy for seconds before it has a cluster version. A member that joins in that time exits."""
     with closing(http.client.HTTPConnection(client, timeout=PATIENCE)) as connection:
         connection.request("GET", "/version")
         return json.load(connection.getresponse())["etcdcluster"] != "not_decided"
 
 
-def listening(peer: str) -> tuple[str, str]:
+def peer_flags(peer: str) -> tuple[str, str]:
     """Return the flags that make a member listen on this peer URL and advertise it."""
     return f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"
 
 
 def test_recovery_keeps_all_entries_before_a_hole_in_the_log(survivor: Survivor) -> None:
-    begins, end = row(survivor.log)
+    begins, end = longest_entry_run(survivor.log)
     hole = (begins + end) // 2 // 512 * 512
     survivor.cut(survivor.log[:hole] + bytes(512) + survivor.log[hole + 512 : end])
     tail = survivor.tail
-    all_ = written(survivor.log[: tail.end])
+    all_writes = writes_in(survivor.log[: tail.end])
     assert tail.index > tail.state.commit
-    assert survivor.taken(tail) == all_
+    assert survivor.recover(tail) == all_writes
 
 
 def test_recovery_works_from_a_log_with_a_snapshot_and_no_entries(survivor: Survivor) -> None:
     """Such a log belongs to a member that was added or far behind, if nothing has been written since."""
-    all_ = survivor.taken(survivor.tail)
+    all_writes = survivor.recover(survivor.tail)
     shutil.rmtree(survivor.data)
-    tool = next(each for name in ("etcdutl", "etcdctl") if (each := survivor.programs / name).exists())
+    tool = next(path for name in ("etcdutl", "etcdctl") if (path := survivor.programs / name).exists())
     words = ("snapshot", "restore", survivor.data.with_name("recovered.db"), "--data-dir", survivor.data)
     subprocess.run([tool, *words], check=True, capture_output=True)
-    found = {kind: data for kind, data, _ in records(survivor.log)}
-    log = Log(metadata=found[METADATA]).add(SNAPSHOT, b"").add(SNAPSHOT, found[SNAPSHOT])
+    record_by_kind = {kind: data for kind, data, _ in records(survivor.log)}
+    log = Log(metadata=record_by_kind[METADATA]).add(SNAPSHOT, b"").add(SNAPSHOT, record_by_kind[SNAPSHOT])
     index = tail_of(log.text).index
     survivor.cut(log.state(1, 0, index).text)
     tail = survivor.tail
     assert (tail.index, tail.entries) == (index, False)
     assert index > 0
-    assert survivor.taken(tail) == all_
+    assert survivor.recover(tail) == all_writes
 
 
 newest = pytest.mark.parametrize("survivor", [NEWEST], indirect=True)
@@ -218,7 +218,7 @@ def test_recovery_reads_a_wal_on_a_separate_disk(survivor: Survivor) -> None:
     survivor.apart = survivor.data.with_name("disk")
     survivor.apart.mkdir()
     (survivor.data / "member/wal").rename(survivor.apart / "wal")
-    assert survivor.taken(survivor.tail) == set(range(200))
+    assert survivor.recover(survivor.tail) == set(range(200))
 
 
 @newest
@@ -228,7 +228,7 @@ def test_damaged_database_is_reported_with_the_etcd_error(survivor: Survivor) ->
     for damaged, why in ((b"torn" * 4096, "invalid database"), (whole[:8192], "fault")):
         database.write_bytes(damaged)
         with pytest.raises(Unreadable, match=f"its data is damaged, and etcd cannot start with it: .*{why}"):
-            survivor.taken(survivor.tail)
+            survivor.recover(survivor.tail)
 
 
 def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
@@ -239,19 +239,21 @@ def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None
     for at, why in ((value, "crc mismatch"), (record, "proto:")):
         survivor.cut(whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :])
         with pytest.raises(Unreadable, match=why):
-            survivor.taken(tail)
+            survivor.recover(tail)
 
 
 @newest
 def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor: Survivor) -> None:
     """Replaying the log must raise no alarm, because the alarm would be restored too, and block all writes."""
-    own = survivor.data.with_name("programs")
-    own.mkdir()
+    wrappers = survivor.data.with_name("programs")
+    wrappers.mkdir()
     for name in ("etcdctl", "etcdutl"):
-        (own / name).symlink_to(survivor.programs / name)
-    (own / "etcd").write_text(f'#!/bin/sh\nexec {survivor.programs}/etcd --quota-backend-bytes=20000 "$@"\n')
-    (own / "etcd").chmod(0o755)
-    replace(survivor, programs=own).taken(survivor.tail)
+        (wrappers / name).symlink_to(survivor.programs / name)
+    (wrappers / "etcd").write_text(
+        f'#!/bin/sh\nexec {survivor.programs}/etcd --quota-backend-bytes=20000 "$@"\n'
+    )
+    (wrappers / "etcd").chmod(0o755)
+    replace(survivor, programs=wrappers).recover(survivor.tail)
     assert (
         drill_locally(survivor.programs, survivor.data.with_name("recovered.db"), survivor.data.parent).alarms
         == ()
@@ -260,12 +262,12 @@ def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor
 
 @newest
 def test_recovery_kills_the_process_left_by_a_killed_run(survivor: Survivor) -> None:
-    left = survivor.data / "etcdctl-remote.restored.new"
-    left.mkdir()
-    with subprocess.Popen(["sleep", "60"], cwd=left) as process:
+    old_folder = survivor.data / "etcdctl-remote.restored.new"
+    old_folder.mkdir()
+    with subprocess.Popen(["sleep", "60"], cwd=old_folder) as process:
         try:
-            (left / "pid").write_text(f"{process.pid}\n")
-            assert survivor.taken(survivor.tail) == set(range(200))
+            (old_folder / "pid").write_text(f"{process.pid}\n")
+            assert survivor.recover(survivor.tail) == set(range(200))
             assert process.poll() == -signal.SIGKILL
         finally:
             process.terminate()

@@ -1,4 +1,4 @@
-"""What each version of etcd logs of the clients that it turns away."""
+"""Read rejected clients from the log of each version of etcd."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def read_rejections(member):
     host = Programs(member.place / "data")
     host.add("journalctl", f"sed 's/^/1.000000 n1 etcd[7]: /' {member.place}/log")
     log = log_events.read(LocalHost("n1", host.path), 60)
-    return [(each.who, each.reason) for each in rejections(member.cluster, "n1", log)]
+    return [(rejection.who, rejection.reason) for rejection in rejections(member.cluster, "n1", log)]
 
 
 def await_logged(member, text, count):
@@ -47,7 +47,7 @@ def await_logged(member, text, count):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("version", FOR_TESTS)
-def test_rejected_connections_are_read_without_ours_and_those_that_only_close(tmp_path, programs, version):
+def test_rejections_exclude_our_own_probes_and_connections_that_only_close(tmp_path, programs, version):
     with running_member(programs(version), tmp_path, version) as member:
         port = member.cluster.ports.client
         for _ in range(4):
@@ -78,9 +78,8 @@ def test_a_certificate_of_another_ca_is_read_from_the_log(tmp_path, programs, ve
     log.write_text(re.sub(r'(from |addr":)"127.0.0.1:', r'\1"10.0.9.9:', log.read_text()))
     both_ports = version.startswith("3.4.")
     who = "a client or peer at 10.0.9.9" if both_ports else "the client at 10.0.9.9"
-    assert read_rejections(member) == [(who, "certificate signed by unknown authority")] * (
-        2 if both_ports else 1
-    )
+    count = 2 if both_ports else 1
+    assert read_rejections(member) == [(who, "certificate signed by unknown authority")] * count
 
 
 @pytest.mark.slow
@@ -92,8 +91,8 @@ def test_failed_logins_and_denied_writes_are_read_from_the_log(tmp_path, program
         assert not member.etcdctl("--user", "pg:wrong", "get", "a")
         assert not member.etcdctl("--user", "pg:x", "put", "a", "b")
         await_logged(member, "failed to apply request", 1)
-    found = {(who, reason.partition(",")[0]) for who, reason in read_rejections(member)}
-    assert found == {
+    reasons = {(who, reason.partition(",")[0]) for who, reason in read_rejections(member)}
+    assert reasons == {
         ('the user "pg"', "auth: authentication failed"),
         ('the user "pg"', "auth: permission denied"),
     }

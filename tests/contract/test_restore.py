@@ -24,7 +24,7 @@ pytestmark = pytest.mark.contract
 ME = pwd.getpwuid(os.geteuid()).pw_name
 
 
-def quiet(done: int, total: int) -> None:
+def ignore_progress(done: int, total: int) -> None:
     """Ignore the progress."""
 
 
@@ -50,26 +50,28 @@ def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
         return done.stdout.decode().strip()
 
     run("put a before", "snapshot save saved.db", "put a after")
-    tool = next(each for name in ("etcdutl", "etcdctl") if (each := release / name).exists())
+    tool = next(path for name in ("etcdutl", "etcdctl") if (path := release / name).exists())
     words = (str(tool), "snapshot", "restore", "--name=n1", "--initial-cluster=n1=http://127.0.0.1:1")
     flags = (*words, "--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-cluster-token=new")
-    PrepareData("n1", tmp_path / "saved.db", ME, str(data), str(log), flags).run(host, quiet)
+    PrepareData("n1", tmp_path / "saved.db", ME, str(data), str(log), flags).run(host, ignore_progress)
     places = Places(str(data), str(log), str(config), "S", "S-unused")
-    SwapData("n1", places, "n1").run(host, quiet)
+    SwapData("n1", places, "n1").run(host, ignore_progress)
     assert run("get a --print-value-only") == "before"
-    PutBack("n1", places).run(host, quiet)
+    PutBack("n1", places).run(host, ignore_progress)
     assert run("get a --print-value-only") == "after"
 
 
-raising = pytest.mark.parametrize("version", [each for each in FOR_TESTS if can_raise(Version.parse(each))])
+versions_that_raise = pytest.mark.parametrize(
+    "version", [path for path in FOR_TESTS if can_raise(Version.parse(path))]
+)
 
 
-@raising
+@versions_that_raise
 def test_revisions_are_raised_from_those_of_the_snapshot(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
     release = programs(version)
-    found = []
+    revisions = []
     above = (5_000_000, 8_000_000, 8_000_050)
     host: Any = LocalHost("n1")
     for number in range(len(above) + 1):
@@ -83,23 +85,25 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
             result = subprocess.run(
                 [*tool, "endpoint", "status", "-w", "json"], check=True, capture_output=True
             )
-            found.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
+            revisions.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
         if number < len(above):
             flags = (f"{RAISE}1000:{above[number]}", "--mark-compacted")
-            restoring = (str(release / "etcdutl"), "snapshot", "restore", *flags)
+            restore_command = (str(release / "etcdutl"), "snapshot", "restore", *flags)
             into = tmp_path / str(number + 1)
-            PrepareData("n1", tmp_path / f"{number}.db", ME, str(into), "", restoring).run(host, quiet)
+            PrepareData("n1", tmp_path / f"{number}.db", ME, str(into), "", restore_command).run(
+                host, ignore_progress
+            )
             (into / "etcdctl-remote.restored/member").rename(into / "member")
-    assert found == [2, 5_000_000, 8_000_000, 8_001_000]
+    assert revisions == [2, 5_000_000, 8_000_000, 8_001_000]
 
 
-@raising
+@versions_that_raise
 @pytest.mark.parametrize("keys", [0, 1])
 def test_restored_cluster_starts_at_the_predicted_revision(
     version: str, keys: int, programs: Release, tmp_path: Path
 ) -> None:
     release = programs(version)
-    found = []
+    revisions = []
     for name in ("before", "after"):
         (tmp_path / name).mkdir(mode=0o700, exist_ok=True)
         with running_etcd(release, tmp_path / name) as (process, client):
@@ -111,9 +115,15 @@ def test_restored_cluster_starts_at_the_predicted_revision(
             result = subprocess.run(
                 [*tool, "endpoint", "status", "-w", "json"], check=True, capture_output=True
             )
-            found.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
+            revisions.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
         if name == "before":
             flags = ("--bump-revision=1000", "--mark-compacted", f"--data-dir={tmp_path}/after")
-            restoring = (str(release / "etcdutl"), "snapshot", "restore", f"{tmp_path}/saved.db", *flags)
-            subprocess.run(restoring, check=True, capture_output=True)
-    assert found == [1 + keys, first_revision(1 + keys, ("--bump-revision=1000",))]
+            restore_command = (
+                str(release / "etcdutl"),
+                "snapshot",
+                "restore",
+                f"{tmp_path}/saved.db",
+                *flags,
+            )
+            subprocess.run(restore_command, check=True, capture_output=True)
+    assert revisions == [1 + keys, first_revision(1 + keys, ("--bump-revision=1000",))]

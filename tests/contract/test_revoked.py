@@ -75,13 +75,15 @@ class Member:
     ports: dict[Port, int]
     held: Generation
 
-    def shown(self, port: Port, own: Credential) -> list[Acceptance]:
+    def present(self, port: Port, credential: Credential) -> list[Acceptance]:
         """Present a certificate to a port, once for each of its protocols."""
-        here: Any = Loopback()
-        return [probe(here, "127.0.0.1", self.ports[port], own, protocol) for protocol in PROTOCOLS[port]]
+        host: Any = Loopback()
+        return [
+            probe(host, "127.0.0.1", self.ports[port], credential, protocol) for protocol in PROTOCOLS[port]
+        ]
 
-    def accepts(self, port: Port, own: Credential) -> set[bool | None]:
-        return {answer.accepted for answer in self.shown(port, own)}
+    def accepts(self, port: Port, credential: Credential) -> set[bool | None]:
+        return {answer.accepted for answer in self.present(port, credential)}
 
     def revoke(self, serial: str) -> None:
         """Add a serial to the revocation lists that the running etcd reads."""
@@ -117,24 +119,24 @@ def member(
     cluster = ClusterSpec("demo", Version.parse(version), (node,), place / "inventory.yaml")
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
-    held = store.load()
-    assert held is not None
+    generation = store.load()
+    assert generation is not None
     ports: dict[Port, int] = {"client": free_port(), "peer": free_port()}
-    found = Member(cluster, place, ports, held)
-    found.revoke("1")
+    etcd = Member(cluster, place, ports, generation)
+    etcd.revoke("1")
     with (place / "log").open("wb") as log:
         process = subprocess.Popen(
-            [str(release / "etcd"), *flags(found)],
+            [str(release / "etcd"), *flags(etcd)],
             stdout=log,
             stderr=log,
             env={"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"},
         )
     try:
         end = time.monotonic() + PATIENCE
-        while found.accepts("client", held.client("n1")) != {True}:
+        while etcd.accepts("client", generation.client("n1")) != {True}:
             assert process.poll() is None, (place / "log").read_text()[-3000:]
             assert time.monotonic() < end, (place / "log").read_text()[-3000:]
-        yield found
+        yield etcd
     finally:
         process.terminate()
         process.wait(PATIENCE)
@@ -165,11 +167,11 @@ def flags(member: Member) -> list[str]:
 
 
 def test_revoked_client_certificate_is_refused_without_a_restart(member: Member) -> None:
-    one = issue(member.cluster, IssueOptions("app"), datetime.now(UTC)).certificate
-    assert one.credential
-    assert member.accepts("client", one.credential) == {True}
-    member.revoke(one.leaf.serial)
-    assert member.accepts("client", one.credential) == {False}
+    client = issue(member.cluster, IssueOptions("app"), datetime.now(UTC)).certificate
+    assert client.credential
+    assert member.accepts("client", client.credential) == {True}
+    member.revoke(client.leaf.serial)
+    assert member.accepts("client", client.credential) == {False}
     assert member.accepts("client", member.held.client("n1")) == {True}
     assert member.accepts("peer", member.held.credential("n1", Kind.PEER)) == {True}
 
@@ -187,10 +189,10 @@ def test_revoked_peer_certificate_is_refused_on_the_peer_port(member: Member) ->
 
 
 def test_unreadable_crl_makes_etcd_refuse_a_valid_client(member: Member) -> None:
-    kept = (member.pki / "ca.crl").read_bytes()
+    original = (member.pki / "ca.crl").read_bytes()
     (member.pki / "ca.crl").write_bytes(b"garbage")
     assert member.accepts("client", member.held.client("n1")) == {False}
-    (member.pki / "ca.crl").write_bytes(kept)
+    (member.pki / "ca.crl").write_bytes(original)
     assert member.accepts("client", member.held.client("n1")) == {True}
 
 
@@ -198,5 +200,5 @@ def profile(member: Member) -> Profile:
     return node_profiles(member.cluster, member.cluster.nodes[0])[Kind.PEER]
 
 
-def serial(own: Credential) -> int:
-    return x509.load_pem_x509_certificate(own.certificate_pem).serial_number
+def serial(credential: Credential) -> int:
+    return x509.load_pem_x509_certificate(credential.certificate_pem).serial_number

@@ -1,4 +1,4 @@
-"""Real data directories of each etcd version are damaged, and what comes back is compared with their recorded past."""
+"""Damage real data directories of each etcd version, and compare the salvaged data with their recorded history."""
 
 import functools
 import json
@@ -23,7 +23,7 @@ from etcdctl_remote.salvage.findings import examine
 from etcdctl_remote.salvage.method import Outcome
 from etcdctl_remote.salvage.salvage import NothingTrue
 from tests.contract import pasts
-from tests.contract.pasts import DATABASE, assert_everything, assert_true_state, overwrite, salvaged
+from tests.contract.pasts import DATABASE, assert_everything, assert_true_state, overwrite, salvage_data
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.reporting import SUMMARY_LINE
 from tests.shells import runs
@@ -36,7 +36,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 CURRENT = "3.6.18"
 VERSIONS = ("3.4.23", "3.5.37", CURRENT, "3.7.5")
-OTHERWISE = {
+SKIP_REASONS = {
     (
         "3.4.23",
         "zeroed_root",
@@ -48,7 +48,7 @@ OTHERWISE = {
 @pytest.fixture(scope="module")
 def past_of(programs, tmp_path_factory):
     return functools.cache(
-        lambda kind, version: pasts.live(programs(version), tmp_path_factory.mktemp(kind), kind)
+        lambda kind, version: pasts.record_history(programs(version), tmp_path_factory.mktemp(kind), kind)
     )
 
 
@@ -57,9 +57,9 @@ def past_of(programs, tmp_path_factory):
         pytest.param(version, marks=() if version == CURRENT else pytest.mark.long) for version in VERSIONS
     ]
 )
-def damaged(request, past_of, tmp_path):
+def damage_member(request, past_of, tmp_path):
     def damage_and_start_twice(kind, damage):
-        if reason := OTHERWISE.get((request.param, damage.__name__)):
+        if reason := SKIP_REASONS.get((request.param, damage.__name__)):
             pytest.skip(reason)
         past = past_of(kind, request.param)
         data = pasts.copy(past.data, tmp_path / "data")
@@ -123,49 +123,49 @@ def empty_snap_files(past, data):
         pytest.param("purged", empty_snap_files, marks=pytest.mark.long),
     ],
 )
-def test_everything_comes_back(damaged, tmp_path, kind, damage):
-    past, data = damaged(kind, damage)
-    assert_everything(past, salvaged(past, data, tmp_path / "work"))
+def test_everything_comes_back(damage_member, tmp_path, kind, damage):
+    past, data = damage_member(kind, damage)
+    assert_everything(past, salvage_data(past, data, tmp_path / "work"))
 
 
-def test_damage_above_the_database_gives_the_state_before_it_and_names_the_later_keys(damaged, tmp_path):
-    past, data = damaged("auth", changed_unapplied_entry)
-    result = salvaged(past, data, tmp_path / "work")
+def test_damaged_unapplied_entry_gives_the_state_before_it_and_names_the_later_keys(damage_member, tmp_path):
+    past, data = damage_member("auth", changed_unapplied_entry)
+    result = salvage_data(past, data, tmp_path / "work")
     assert (result.outcome, result.proof.content.revision) == (Outcome.EARLIER_STATE, past.revision - 3)
     assert_true_state(past, result)
     assert result.loss.endswith("/last/6 /last/7")
 
 
-def test_the_log_of_a_restored_cluster_needs_a_backup_from_after_the_restore(damaged, tmp_path):
-    past, data = damaged("restored", empty_database)
+def test_the_log_of_a_restored_cluster_needs_a_backup_from_after_the_restore(damage_member, tmp_path):
+    past, data = damage_member("restored", empty_database)
     before_restore = past.folder / "before-restore" / DATABASE
-    assert salvaged(past, data, tmp_path / "none", backups=[before_restore]) is None
+    assert salvage_data(past, data, tmp_path / "none", backups=[before_restore]) is None
     assert_everything(
-        past, salvaged(past, data, tmp_path / "work", backups=[before_restore, past.earlier / DATABASE])
+        past, salvage_data(past, data, tmp_path / "work", backups=[before_restore, past.earlier / DATABASE])
     )
 
 
-def test_a_database_from_before_a_restore_is_no_base_in_the_members_own_place(past_of, tmp_path):
+def test_database_from_before_a_restore_is_refused_even_in_the_data_directory(past_of, tmp_path):
     past = past_of("restored", CURRENT)
     data = pasts.copy(past.data, tmp_path / "data")
     shutil.copy(past.folder / "before-restore" / DATABASE, data / DATABASE)
-    assert salvaged(past, data, tmp_path / "none") is None
+    assert salvage_data(past, data, tmp_path / "none") is None
 
 
-def test_a_log_that_began_after_the_old_one_was_deleted_is_not_the_whole_past(past_of, tmp_path):
+def test_new_log_beside_an_old_database_is_not_taken_for_the_whole_history(past_of, tmp_path):
     past = past_of("auth", CURRENT)
     data = tmp_path / "data"
     with running_etcd(past.programs, data) as (process, client):
         assert wait_for_leader(process, client)
     shutil.copy(past.data / DATABASE, data / DATABASE)
     zeroed_shared_leaf(past, data)
-    assert salvaged(past, data, tmp_path / "none") is None
+    assert salvage_data(past, data, tmp_path / "none") is None
 
 
-def test_only_partial_saves_the_other_pages(damaged, tmp_path):
-    past, data = damaged("restored", zeroed_shared_leaf)
-    assert salvaged(past, data, tmp_path / "none") is None
-    result = salvaged(past, data, tmp_path / "work", partial=True)
+def test_undamaged_pages_are_salvaged_only_with_partial(damage_member, tmp_path):
+    past, data = damage_member("restored", zeroed_shared_leaf)
+    assert salvage_data(past, data, tmp_path / "none") is None
+    result = salvage_data(past, data, tmp_path / "work", partial=True)
     assert "missing, old, or back from deletion" in result.loss
     lost = past.states[past.revision].items() - pasts.keys_in(result.path).items()
     assert 1 <= len(lost) <= 8
@@ -183,7 +183,7 @@ def test_a_log_that_etcd_has_cut_is_read_from_its_original(past_of, tmp_path, ke
     pasts.copy(log, log.with_suffix(".wal.broken"))
     with log.open("r+b") as file:
         file.truncate(record.offset)
-    result = salvaged(past, data, tmp_path / "work")
+    result = salvage_data(past, data, tmp_path / "work")
     assert_true_state(past, result)
     assert result.outcome is outcome
     assert (b"/last/7" in result.later_keys) is (outcome is Outcome.EARLIER_STATE)
@@ -205,7 +205,7 @@ def test_random_damage_gives_a_recorded_state_or_a_refusal(
         past = past_of(kinds[seed % len(kinds)], version)
         data = pasts.copy(past.data, tmp_path / "data")
         print(f"seed {seed}:", *pasts.damage_at_random(past, data, Random(f"{version} {seed}")))  # noqa: S311
-        result = salvaged(past, data, data / "work")
+        result = salvage_data(past, data, data / "work")
         if result:
             assert_true_state(past, result)
         if result and result.outcome is Outcome.EVERYTHING:
@@ -272,17 +272,17 @@ def test_a_moved_folder_gives_the_writes_that_only_its_log_has(past_of, tmp_path
     (tmp_path / member).parent.mkdir(parents=True)
     moved.rename(tmp_path / member)
     name = member.removesuffix("/member").rpartition("/")[2]
-    found = fetch_moved(tmp_path, name)
+    backup = fetch_moved(tmp_path, name)
     assert (
-        pasts.keys_in(found.path)
+        pasts.keys_in(backup.path)
         == past.states[past.revision]
         != pasts.keys_in(tmp_path / member / "snap/db")
     )
-    assert (found.doubt, list(found.members)) == ("it is not signed", ["n1"])
-    assert "No acknowledged write is lost" not in " ".join(found.notes)
+    assert (backup.doubt, list(backup.members)) == ("it is not signed", ["n1"])
+    assert "No acknowledged write is lost" not in " ".join(backup.notes)
 
 
-def test_a_second_run_knows_a_moved_folder_again_and_tells_it_from_another(past_of, tmp_path):
+def test_checksum_of_a_moved_folder_is_stable_and_differs_from_another_folders(past_of, tmp_path):
     past = past_of("auth", CURRENT)
     pasts.copy(past.data, tmp_path / "etcd.20270202T000000")
     pasts.copy(past.earlier, tmp_path / "etcd.20270101T000000")
@@ -292,7 +292,7 @@ def test_a_second_run_knows_a_moved_folder_again_and_tells_it_from_another(past_
     assert first.checksum == again.checksum != other.checksum
 
 
-def test_a_moved_folder_without_a_true_state_is_refused(past_of, tmp_path):
+def test_moved_folder_without_a_consistent_state_is_refused(past_of, tmp_path):
     past = past_of("restored", CURRENT)
     empty_database(past, pasts.copy(past.data, tmp_path / "etcd.20270101T000000"))
     with pytest.raises(NothingTrue):
@@ -306,12 +306,12 @@ def test_a_result_is_not_lossless_once_the_files_have_a_v2_key(programs, tmp_pat
     flags = ("--enable-v2=true", f"--snapshot-count={snapshot_count}")
     with past.running(*flags):
         past.write(5)
-    assert salvaged(past, past.data, tmp_path / "before").loss == "No acknowledged write is lost"
+    assert salvage_data(past, past.data, tmp_path / "before").loss == "No acknowledged write is lost"
     with past.running(*flags):
         past.connection.request("PUT", "/v2/keys/service/pg/leader?value=pg1")
         assert json.load(past.connection.getresponse())["action"] == "set"
         past.write(10)
-    result = salvaged(past, past.data, tmp_path / "after")
+    result = salvage_data(past, past.data, tmp_path / "after")
     assert (result.outcome, result.is_lossless) == (Outcome.EVERYTHING, False)
     assert "holds none of the keys of the v2 API" in result.loss
     assert "write is lost" not in result.loss

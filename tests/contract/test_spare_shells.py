@@ -1,4 +1,4 @@
-"""Spare shells that wait for commands on a real sshd are used, block nothing, and leave nothing behind."""
+"""Spare shells wait for commands on a real sshd. Commands use them, and they block nothing and leave nothing behind."""
 
 from __future__ import annotations
 
@@ -18,15 +18,19 @@ from tests.waiting import until
 ECHO = Command('echo "$1"; cat', ("word",), root=False)
 
 
-def waiting(server: Sshd) -> list[int]:
+def await_spare_shells(server: Sshd) -> list[int]:
     """Wait until all spare shells have started, and return their processes."""
 
-    def below(above: list[int]) -> list[int]:
-        found = children(*above)
-        return found + below(found) if found else []
+    def descendants(parents: list[int]) -> list[int]:
+        pids = children(*parents)
+        return pids + descendants(pids) if pids else []
 
     def shells() -> list[int]:
-        return [pid for pid in below(server.sessions()) if command_line(pid).startswith(b"sh\0-c\0IFS= read")]
+        return [
+            pid
+            for pid in descendants(server.sessions())
+            if command_line(pid).startswith(b"sh\0-c\0IFS= read")
+        ]
 
     until(lambda: len(shells()) == SPARES, lambda: f"waiting shells: {shells()}")
     return shells()
@@ -42,12 +46,12 @@ def test_commands_get_every_session_that_a_server_allows(start: Start, connect: 
     host = connect(start("few", f"MaxSessions {most}")).hosts["n1"]
     held = [host.hold(Command("echo held; cat", root=False)) for _ in range(most - 1)]
     assert [host.run(ECHO).text for _ in range(3)] == ["word\n"] * 3
-    assert [each.ended() for each in held] == [""] * (most - 1)
+    assert [command.ended() for command in held] == [""] * (most - 1)
 
 
 def test_a_shell_that_was_killed_is_not_used(server: Sshd, host: SshHost) -> None:
     host.run(ECHO)
-    for pid in waiting(server):
+    for pid in await_spare_shells(server):
         signal_all(pid, signal.SIGKILL)
     shells = [spare.result() for spare in host.link.spares._spares]
     until(lambda: all(shell.closed for shell in shells), lambda: "a session is still open")
@@ -69,6 +73,6 @@ def test_a_write_that_finds_the_connection_dead_is_reported_as_lost(host: SshHos
 
 def test_waiting_shells_end_with_the_connection(server: Sshd, host: SshHost) -> None:
     host.run(ECHO)
-    shells = waiting(server)
+    shells = await_spare_shells(server)
     host.close()
     until(lambda: not any(map(command_line, shells)), lambda: "a shell is still there")

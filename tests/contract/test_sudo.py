@@ -85,16 +85,16 @@ def prepare(server: Sshd, connect: Connect, tmp_path: Path, monkeypatch: pytest.
         sudo_module, "ENVIRONMENT", f"/usr/bin/env -i PATH={tmp_path}/bin:{sudo_module.PATH} LC_ALL=C"
     )
 
-    def begin(mode: str, *names: str, password: object = None) -> list[Host]:
+    def make_hosts(mode: str, *names: str, password: object = None) -> list[Host]:
         (tmp_path / "mode").write_text(mode)
-        wish = {"password": password} if password else {}
-        hosts = list(connect(server, *(names or ("n1",)), **wish).hosts.values())
+        options = {"password": password} if password else {}
+        hosts = list(connect(server, *(names or ("n1",)), **options).hosts.values())
         for host in hosts:
             assert isinstance(host, SshHost)
             host.sudo = True
         return hosts
 
-    return begin
+    return make_hosts
 
 
 def tries(tmp_path: Path) -> int:
@@ -116,27 +116,27 @@ def test_passwordless_sudo_is_called_once_per_command(prepare: Prepare, tmp_path
 
 
 def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) -> None:
-    asked = RecordingPrompt(PASSWORD)
-    hosts = prepare("password", "n1", "n2", "n3", password=asked)
+    prompt = RecordingPrompt(PASSWORD)
+    hosts = prepare("password", "n1", "n2", "n3", password=prompt)
     data = bytes(range(256)) * 4000
     for host in hosts:
         for _ in range(2):
             result = host.run(Command("cat"), data)
             assert result.stdout == data
             assert result.stderr == b""
-    assert asked.prompts == ["sudo password"]
+    assert prompt.prompts == ["sudo password"]
 
 
 @pytest.mark.parametrize(
-    ("mode", "said"), [("free", "needs no password"), ("password", "accepted the password")]
+    ("mode", "message"), [("free", "needs no password"), ("password", "accepted the password")]
 )
 def test_the_debug_log_says_how_sudo_let_us_in(
-    prepare: Prepare, caplog: pytest.LogCaptureFixture, mode: str, said: str
+    prepare: Prepare, caplog: pytest.LogCaptureFixture, mode: str, message: str
 ) -> None:
     watch_debug_log(caplog)
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     host.run(CAT)
-    assert f"n1 | sudo {said}" in caplog.messages
+    assert f"n1 | sudo {message}" in caplog.messages
     assert PASSWORD not in caplog.text
 
 
@@ -144,11 +144,11 @@ def test_the_debug_log_says_how_sudo_let_us_in(
 def test_sudo_lecture_and_prompt_are_removed_from_stderr(prepare: Prepare, mode: str) -> None:
     """sudo-rs wraps the prompt in one of its own. Both are also removed from streamed output."""
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
-    said: list[bytes] = []
+    chunks: list[bytes] = []
     for _ in range(2):
         assert host.run(Command("echo oops >&2; echo on")).stderr == b"oops\n"
-        assert host.stream(Command("echo oops >&2; exit 3"), None, said.append, said.append) == 3
-    assert b"".join(said) == b"oops\n" * 2
+        assert host.stream(Command("echo oops >&2; exit 3"), None, chunks.append, chunks.append) == 3
+    assert b"".join(chunks) == b"oops\n" * 2
 
 
 def test_wrong_password_is_detected_with_sudo_rs(prepare: Prepare) -> None:
@@ -200,8 +200,8 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
     """A mistyped password causes one failed login, not three on each host. It is recognised in any locale."""
     from concurrent.futures import ThreadPoolExecutor
 
-    asked = RecordingPrompt("wrong")
-    hosts = prepare("password", "n1", "n2", "n3", password=asked)
+    prompt = RecordingPrompt("wrong")
+    hosts = prepare("password", "n1", "n2", "n3", password=prompt)
 
     def attempt(host: Host) -> str:
         with pytest.raises(LoginFailed) as caught:
@@ -212,7 +212,7 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
         messages = list(pool.map(attempt, hosts))
     assert all("sudo rejected the password" in message for message in messages)
     assert tries(tmp_path) == 1
-    assert len(asked.prompts) == 1
+    assert len(prompt.prompts) == 1
 
 
 def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp_path: Path) -> None:
@@ -224,9 +224,9 @@ def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp
     messages = sorted(caught.value.hosts.values())
     assert len(messages) == 3
     assert tries(tmp_path) == 1
-    (tried,) = (host for host, seen in caught.value.hosts.items() if "not tried here" not in seen)
+    (tried,) = (host for host, message in caught.value.hosts.items() if "not tried here" not in message)
     assert messages[1:] == [f"{messages[0]} on {tried}, so it was not tried here"] * 2
-    assert not any(seen.startswith(("n1:", "n2:", "n3:")) for seen in messages)
+    assert not any(message.startswith(("n1:", "n2:", "n3:")) for message in messages)
     assert caught.value.hint == sudo_module.RETYPE
 
 
@@ -244,7 +244,7 @@ def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
     hosts = {host.name: host for host in prepare(mode, "n1", "n2", "n3", password=RecordingPrompt(PASSWORD))}
     with pytest.raises(Unreachable) as caught:
         Fleet(hosts).each(lambda host: host.run(CAT))
-    assert [reason in seen for seen in caught.value.hosts.values()] == [True] * 3
+    assert [reason in message for message in caught.value.hosts.values()] == [True] * 3
     assert advice in caught.value.hint
     assert tries(tmp_path) == tried
 
@@ -257,16 +257,16 @@ def test_password_needed_without_a_terminal_is_a_login_failure(prepare: Prepare,
 
 
 @pytest.mark.parametrize(
-    ("mode", "seen"),
+    ("mode", "message"),
     [
         ("tty", "must have a tty"),
         ("denied", "not in the sudoers file"),
         ("broken", "sudo does not let .* run commands as root: env: 'timeout'"),
     ],
 )
-def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, seen: str) -> None:
+def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, message: str) -> None:
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
-    with pytest.raises(LoginFailed, match=seen) as caught:
+    with pytest.raises(LoginFailed, match=message) as caught:
         host.run(CAT)
     assert "NOPASSWD: ALL" in caught.value.hint
     assert "!requiretty" in caught.value.hint

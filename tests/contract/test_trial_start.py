@@ -32,18 +32,18 @@ from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
-SOME = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
+RSA_SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
 
 
 NODE = NodeSpec("n1", "127.0.0.1", address="127.0.0.1")
 
 
 def trial(
-    folder: Path, programs: Path, version: str, wanted: Mapping[str, str], peers: Sequence[str] = ()
+    folder: Path, programs: Path, version: str, overrides: Mapping[str, str], peers: Sequence[str] = ()
 ) -> tuple[int, str]:
     """Try settings with our certificates in `folder`, and return the exit code and the output."""
     release = Version.parse(version)
-    node = replace(NODE, settings=settings.resolve(release, wanted))
+    node = replace(NODE, settings=settings.resolve(release, overrides))
     paths = Layout(config=str(folder), data=str(folder / "data"))
     cluster = ClusterSpec("demo", release, (node,), folder / "inventory.yaml", paths=paths)
     now = datetime.now(UTC)
@@ -64,20 +64,20 @@ def trial(
         timeout=PATIENCE,
         check=False,
     )
-    said, _, code = done.stdout.rpartition("@@")
-    return int(code), said
+    output, _, code = done.stdout.rpartition("@@")
+    return int(code), output
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
     tmp_path: Path, programs: Release, version: str
 ) -> None:
-    wanted = {"log-level": "error", "election-timeout": "50000", "heartbeat-interval": "5000"}
-    assert trial(tmp_path, programs(version), version, wanted) == (0, "\n")
+    overrides = {"log-level": "error", "election-timeout": "50000", "heartbeat-interval": "5000"}
+    assert trial(tmp_path, programs(version), version, overrides) == (0, "\n")
 
 
 @pytest.mark.parametrize(
-    ("version", "wanted", "code", "why"),
+    ("version", "overrides", "code", "why"),
     [
         (
             "3.6.18",
@@ -93,7 +93,7 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
         ),
         (
             "3.5.37",
-            {"cipher-suites": SOME, "tls-max-version": "TLS1.2"},
+            {"cipher-suites": RSA_SUITE, "tls-max-version": "TLS1.2"},
             MEMBERS,
             "no cipher suite supported by both",
         ),
@@ -106,27 +106,27 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
     ],
 )
 def test_trial_start_with_bad_settings_reports_the_cause(
-    tmp_path: Path, programs: Release, version: str, wanted: Mapping[str, str], code: int, why: str
+    tmp_path: Path, programs: Release, version: str, overrides: Mapping[str, str], code: int, why: str
 ) -> None:
-    found, text = trial(tmp_path, programs(version), version, wanted)
-    assert (found, why in main_error_line(text)) == (code, True), text
+    exit_code, text = trial(tmp_path, programs(version), version, overrides)
+    assert (exit_code, why in main_error_line(text)) == (code, True), text
 
 
 @runs("install/trial_etcd")
 def test_trial_start_detects_a_tls_version_mismatch_with_other_members(
     tmp_path: Path, programs: Release
 ) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as door:
-        asked = threading.Thread(target=_old, args=(door, tmp_path), daemon=True)
-        asked.start()
-        urls = [f"https://127.0.0.1:{free_port()}", f"https://127.0.0.1:{door.getsockname()[1]}"]
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        old_peer = threading.Thread(target=_serve_tls_1_2, args=(listener, tmp_path), daemon=True)
+        old_peer.start()
+        urls = [f"https://127.0.0.1:{free_port()}", f"https://127.0.0.1:{listener.getsockname()[1]}"]
         code, text = trial(tmp_path, programs("3.6.18"), "3.6.18", {"tls-min-version": "TLS1.3"}, urls)
-        asked.join(PATIENCE)
+        old_peer.join(PATIENCE)
     assert (code, "protocol version" in main_error_line(text)) == (OTHERS, True), text
 
 
-def _old(door: socket.socket, folder: Path) -> None:
-    connection, _ = door.accept()
+def _serve_tls_1_2(listener: socket.socket, folder: Path) -> None:
+    connection, _ = listener.accept()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(folder / "peer.crt", folder / "peer.key")

@@ -1,4 +1,4 @@
-"""Tunnels carry real bytes both ways, and a forbidding sshd is named."""
+"""Tunnels carry real bytes both ways. If sshd forbids forwarding, the error says so."""
 
 from __future__ import annotations
 
@@ -188,7 +188,7 @@ def test_sshd_that_may_not_connect_counts_as_forbidding_and_not_as_a_closed_port
 
 
 def test_address_without_a_route_is_not_blamed_on_sshd(start, connect):
-    """sshd has the same words for both."""
+    """sshd reports a missing route and a forbidden connection with the same message."""
     host = connect(start("unrouted")).hosts["n1"]
     with failing_connects(host, "error=ENETUNREACH:when=1"), pytest.raises(ConnectionRefusedError):
         host.dial("127.0.0.2", free_port(), PATIENCE)

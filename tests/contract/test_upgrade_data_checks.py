@@ -30,7 +30,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 
 @dataclass(frozen=True)
-class Alone:
+class SingleMember:
     """A cluster of one."""
 
     programs: Path
@@ -43,11 +43,11 @@ class Alone:
 
 
 @contextmanager
-def running(programs: Path, place: Path, *flags: str) -> Iterator[Alone]:
+def running(programs: Path, place: Path, *flags: str) -> Iterator[SingleMember]:
     """Start a cluster of one, and wait until it accepts a write."""
     client, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
     place.mkdir()
-    member = Alone(programs, place / "data", client)
+    member = SingleMember(programs, place / "data", client)
     words = [
         f"--data-dir={member.data}",
         f"--listen-client-urls={client}",
@@ -60,9 +60,9 @@ def running(programs: Path, place: Path, *flags: str) -> Iterator[Alone]:
     with (place / "log").open("wb") as log:
         process = subprocess.Popen([str(programs / "etcd"), *words], stdout=log, stderr=log)
     try:
-        said = (place / "log").read_text
-        until(lambda: "ready to serve client requests" in said() or process.poll() is not None, said)
-        assert process.poll() is None, said()
+        read_log = (place / "log").read_text
+        until(lambda: "ready to serve client requests" in read_log() or process.poll() is not None, read_log)
+        assert process.poll() is None, read_log()
         yield member
     finally:
         process.terminate()
@@ -70,7 +70,7 @@ def running(programs: Path, place: Path, *flags: str) -> Iterator[Alone]:
 
 
 @pytest.fixture
-def begin(programs: Release, tmp_path: Path) -> Iterator[Callable[..., Alone]]:
+def start_member(programs: Release, tmp_path: Path) -> Iterator[Callable[..., SingleMember]]:
     """Yield a function that starts a cluster of one, by version and name."""
     with ExitStack() as stack:
         yield lambda version, name, *flags: stack.enter_context(
@@ -83,16 +83,18 @@ def no_progress(done: int, total: int) -> None:
 
 
 @pytest.mark.long
-def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], programs: Release) -> None:
-    member = begin("3.4.23", "n1", "--enable-v2=true", "--snapshot-count=5")
+def test_v2_data_is_found_by_etcds_own_tool(
+    start_member: Callable[..., SingleMember], programs: Release
+) -> None:
+    member = start_member("3.4.23", "n1", "--enable-v2=true", "--snapshot-count=5")
     etcdutl = str(programs("3.5.37") / "etcdutl")
     local: Any = LocalHost("n1")
     step = CheckV2Store("n1", "root", etcdutl, str(member.data))
     for number in range(20):
         member.ask("put", "a", str(number))
     step.run(local, no_progress)
-    written = [str(member.programs / "etcdctl"), f"--endpoints={member.url}", "set", "old", "1"]
-    subprocess.run(written, env={"ETCDCTL_API": "2"}, check=True)
+    v2_write = [str(member.programs / "etcdctl"), f"--endpoints={member.url}", "set", "old", "1"]
+    subprocess.run(v2_write, env={"ETCDCTL_API": "2"}, check=True)
     for number in range(20):
         member.ask("put", "a", str(number))
     with pytest.raises(
@@ -103,8 +105,8 @@ def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], program
 
 
 @runs("releases/read_v2", "releases/add_entries")
-def test_v2_keys_are_removed_only_once_all_are_saved(begin, tmp_path):
-    member = begin("3.5.37", "n1", "--enable-v2=true", "--snapshot-count=2")
+def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
+    member = start_member("3.5.37", "n1", "--enable-v2=true", "--snapshot-count=2")
     local = LocalHost("n1")
     address = ("127.0.0.1", int(member.url.rpartition(":")[2]))
     api = V2Api("n1", lambda: Gateway(socket.create_connection(address), None, address[0], PATIENCE))
@@ -130,7 +132,11 @@ def test_v2_keys_are_removed_only_once_all_are_saved(begin, tmp_path):
     until(lambda: len(files().keys) == 3, "a snapshot")
     remove(files().keys)
     saved = json.loads((tmp_path / "saved/keys.json").read_text())
-    assert {each["key"]: each["value"] for each in saved} == {"/a b": None, "/a b/_hidden": "1", "/late": "2"}
+    assert {entry["key"]: entry["value"] for entry in saved} == {
+        "/a b": None,
+        "/a b/_hidden": "1",
+        "/late": "2",
+    }
     assert (api.listed(), files().logged) == ((), True)
     assert not files().accounts
     role = [member.programs / "etcdctl", f"--endpoints={member.url}", "role", "add", "app"]

@@ -69,9 +69,9 @@ class TlsMember:
     cluster: ClusterSpec
     process: subprocess.Popen[bytes]
 
-    def session(self, heard: list[Event]) -> Session:
+    def session(self, events: list[Event]) -> Session:
         hosts = {"n1": LoopbackHost()}
-        ui = UserInterface(listen=heard.append, canary=True)
+        ui = UserInterface(listen=events.append, canary=True)
         return Session(self.cluster, Fleet(hosts), None, ui)  # type: ignore[arg-type]
 
     def etcdctl(self, *words: str) -> str:
@@ -116,11 +116,11 @@ def running_member(programs: Path, place: Path, version: str, *flags: str) -> It
             stderr=log,
             env={"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"},
         )
-    found = TlsMember(programs, place, cluster, process)
+    member = TlsMember(programs, place, cluster, process)
     try:
-        until(lambda: found.etcdctl("endpoint", "status") or process.poll() is not None)
+        until(lambda: member.etcdctl("endpoint", "status") or process.poll() is not None)
         assert process.poll() is None, (place / "log").read_text()[-3000:]
-        yield found
+        yield member
     finally:
         process.send_signal(signal.SIGCONT)
         process.kill()
