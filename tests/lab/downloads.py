@@ -19,15 +19,15 @@ LENT = "/usr/local/lib/lent"
 
 
 def lend(node: LabNode, program: str) -> None:
-    """Copy a program with its libraries to where a reset removes it. Nodes reach no package mirror."""
+    """Copy a program and its libraries to a node, which reaches no package mirror. A reset removes them."""
     path = shutil.which(program)
     assert path, f"{program} is not installed"
     listed = subprocess.run(["ldd", path], capture_output=True, text=True, check=True).stdout
-    libraries = [Path(each) for each in re.findall(r"(/\S+) \(0x", listed)]
+    libraries = [Path(library) for library in re.findall(r"(/\S+) \(0x", listed)]
     execute(node, 'mkdir -p "$1"', LENT)
     for file in (Path(path), *libraries):
         write(node, f"{LENT}/{file.name}", file.read_bytes(), 0o755)
-    loader = next(each.name for each in libraries if each.name.startswith("ld-"))
+    loader = next(library.name for library in libraries if library.name.startswith("ld-"))
     script = f'#!/bin/sh\nexec {LENT}/{loader} --library-path {LENT} {LENT}/{program} "$@"\n'
     write(node, f"/usr/local/bin/{program}", script.encode(), 0o755)
 

@@ -23,7 +23,7 @@ def emulate(machine: str, say: Say = quiet) -> None:
         if not (folder / "register").exists():
             sh(["mount", "-t", "binfmt_misc", "binfmt_misc", str(folder)])
         if not (folder / f"qemu-{kind}").exists():
-            known = Path(f"/usr/lib/binfmt.d/qemu-{kind}.conf").read_text(encoding="ascii")
-            (folder / "register").write_text(known.strip(), encoding="ascii")
+            registration = Path(f"/usr/lib/binfmt.d/qemu-{kind}.conf").read_text(encoding="ascii")
+            (folder / "register").write_text(registration.strip(), encoding="ascii")
     except (OSError, Failed) as error:
         raise Failed(f"this machine cannot run {machine} programs: {error}") from error

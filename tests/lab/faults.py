@@ -95,11 +95,11 @@ def reboot(node: LabNode) -> None:
     await_boot(node)
 
 
-def _until(node: LabNode, done: Callable[[], bool], otherwise: str) -> None:
+def _until(node: LabNode, condition: Callable[[], bool], failure: str) -> None:
     deadline = time.monotonic() + 15
-    while not done():
+    while not condition():
         if time.monotonic() > deadline:
-            raise TimedOut(f"{node.name} {otherwise} within 15 s")
+            raise TimedOut(f"{node.name} {failure} within 15 s")
         time.sleep(0.1)
 
 
@@ -148,13 +148,7 @@ def busy(nodes: Sequence[LabNode]) -> Iterator[None]:
 
 def fill(node: LabNode, folder: str, leave_kb: int = 0) -> None:
     """Fill the disk of a folder until `leave_kb` are free. Use it only on a lab's small disks."""
-    execute(
-        node,
-        script("fill"),
-        folder,
-        BALLAST,
-        str(leave_kb),
-    )
+    execute(node, script("fill"), folder, BALLAST, str(leave_kb))
 
 
 def free(node: LabNode, folder: str) -> None:
@@ -162,7 +156,7 @@ def free(node: LabNode, folder: str) -> None:
     execute(node, 'rm -f "$1/$2"', folder, BALLAST)
 
 
-# -- afresh --------------------------------------------------------------------------------
+# -- reset ---------------------------------------------------------------------------------
 
 
 def reset(lab: Lab, nodes: Sequence[LabNode] | None = None) -> None:

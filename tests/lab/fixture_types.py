@@ -31,5 +31,5 @@ class LabFactory(Protocol):
     """Returns a fresh lab. Its containers are created once for each test run, and reset between tests."""
 
     def __call__(
-        self, nodes: int = 3, *, version: str = NEWEST, **special: Unpack[LabOptions]
+        self, nodes: int = 3, *, version: str = NEWEST, **options: Unpack[LabOptions]
     ) -> labs.Lab: ...

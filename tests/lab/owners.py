@@ -14,7 +14,7 @@ from etcdctl_remote.lab.nodes import down
 
 def me() -> str:
     """Return this process's ID and start time, from which another process can tell whether it still runs."""
-    return f"{os.getpid()}:{_started(os.getpid())}"
+    return f"{os.getpid()}:{_start_time(os.getpid())}"
 
 
 def sweep(say: Say = quiet) -> None:
@@ -22,23 +22,23 @@ def sweep(say: Say = quiet) -> None:
     client = connect_if_running()
     if client is None:
         return
-    things = [
+    resources = [
         *client.containers.list(all=True, ignore_removed=True, filters={"label": f"{LABEL}.owner"}),
         *client.networks.list(filters={"label": f"{LABEL}.owner"}),
     ]
-    for name, folder, owner in sorted({_owner(thing) for thing in things}):
+    for name, folder, owner in sorted({_owner(resource) for resource in resources}):
         pid, _, started = owner.partition(":")
-        if owner and _started(int(pid)) != started:
+        if owner and _start_time(int(pid)) != started:
             down(name, say, state=Path(folder).parent)
             say(f"lab {name} of a run that has ended is gone")
 
 
-def _owner(thing: Any) -> tuple[str, str, str]:
-    labels = thing.attrs.get("Labels") or thing.attrs["Config"]["Labels"]
+def _owner(resource: Any) -> tuple[str, str, str]:
+    labels = resource.attrs.get("Labels") or resource.attrs["Config"]["Labels"]
     return labels[LABEL], labels[STATE], labels[f"{LABEL}.owner"]
 
 
-def _started(pid: int) -> str:
+def _start_time(pid: int) -> str:
     """Return a process's start time in clock ticks since boot; empty if there is no such process."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")

@@ -1,6 +1,6 @@
 """Make this machine ready for the demo or the tests: engine, node images, etcd releases.
 
-`python -m tests.lab.prepare demo|check|matrix`; what is there already is only checked.
+`python -m tests.lab.prepare demo|check|matrix`. Anything that already exists is only checked.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ def check(say: Say) -> None:
     Images wait for a mirror and releases for the compiler, so both are built in parallel.
     """
     engine.connect(say)
-    with ThreadPoolExecutor(1) as beside:
-        images = [beside.submit(image.ensure, system, say) for system in MIXED.split(",")]
+    with ThreadPoolExecutor(1) as pool:
+        images = [pool.submit(image.ensure, system, say) for system in MIXED.split(",")]
         for version in UPGRADE:
             _try(partial(releases.ensure, version, say=say), say)
-        for ready in images:
-            ready.result()
+        for future in images:
+            future.result()
 
 
 def matrix(say: Say) -> None:
@@ -50,9 +50,9 @@ def matrix(say: Say) -> None:
 
 
 def _other_architecture(say: Say) -> None:
-    there = "arm64" if arch() == "amd64" else "amd64"
-    emulate(there, say)
-    releases.ensure(releases.FOR_TESTS[0], say=say, machine=there)
+    machine = "arm64" if arch() == "amd64" else "amd64"
+    emulate(machine, say)
+    releases.ensure(releases.FOR_TESTS[0], say=say, machine=machine)
 
 
 def _try(make: Callable[[], object], say: Say) -> None:

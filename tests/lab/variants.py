@@ -14,10 +14,7 @@ def login_shell(node: LabNode, shell: str, user: str = "ops") -> None:
 
 def umask_077(node: LabNode) -> None:
     """Make 077 the umask of every login, as hardened hosts have it."""
-    execute(
-        node,
-        script("umask_077"),
-    )
+    execute(node, script("umask_077"))
 
 
 def no_sftp(node: LabNode) -> None:
@@ -34,16 +31,9 @@ def foreign_locale(node: LabNode, name: str = "de_DE.UTF-8") -> None:
 
 def proxies(node: LabNode) -> None:
     """Set proxy variables for every login, as corporate images do. Nothing listens at that proxy."""
-    execute(
-        node,
-        script("proxies"),
-    )
+    execute(node, script("proxies"))
 
 
 def architecture(node: LabNode, machine: str) -> None:
     """Have a node report another architecture, such as `aarch64`. See `emulation.emulate`."""
-    execute(
-        node,
-        script("architecture"),
-        machine,
-    )
+    execute(node, script("architecture"), machine)

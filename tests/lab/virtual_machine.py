@@ -140,24 +140,10 @@ class VirtualMachine:
     def _command(self) -> list[str]:
         public_key = self.lab.key.with_suffix(".pub").read_text("ascii").split()[1]
         command = [need("qemu-system-x86_64", "qemu-system-x86"), "-nodefaults", "-no-reboot"]
-        command += [
-            "-accel",
-            "tcg",
-            "-cpu",
-            "qemu64,+rdrand",
-            "-m",
-            "1536",
-            "-display",
-            "none",
-            "-serial",
-            "stdio",
-        ]
-        command += [
-            "-kernel",
-            str(self._image / "kernel"),
-            "-append",
-            f"{KERNEL_ARGUMENTS} ssh_key={public_key}",
-        ]
+        command += ["-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "1536"]
+        command += ["-display", "none", "-serial", "stdio"]
+        command += ["-kernel", str(self._image / "kernel")]
+        command += ["-append", f"{KERNEL_ARGUMENTS} ssh_key={public_key}"]
         command += ["-nic", f"user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:{self._port}-:22"]
         command += ["-device", "nvme,serial=lab"]
         for disk in DISKS:

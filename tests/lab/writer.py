@@ -38,7 +38,7 @@ MODES: tuple[Literal["fresh", "kept"], ...] = ("fresh", "kept")
 
 
 @dataclass
-class Seen:
+class WriteLog:
     """The results of one client."""
 
     acked: list[tuple[int, float]] = field(default_factory=list)
@@ -71,7 +71,7 @@ class Client:
         self.pause = pause
         self.wait = wait
         self.kept: dict[str, http.client.HTTPConnection] = {}
-        self.seen = Seen()
+        self.seen = WriteLog()
         self.context = ssl.create_default_context()
         self.loaded: tuple[int, ...] = ()
         """Identifies the certificate files in `context`. They are cached, because loading takes as long as a connection."""
@@ -97,11 +97,11 @@ class Client:
             try:
                 self.put(url, f"{self.mode}/{number}", self.seen.value(number))
             except (OSError, http.client.HTTPException) as error:
-                said = f"{url}: {type(error).__name__}: {error}"
+                message = f"{url}: {type(error).__name__}: {error}"
                 if not (self.folder / "retry").exists() or time.monotonic() > end:
-                    self.seen.failed.append((number, said))
+                    self.seen.failed.append((number, message))
                     return
-                self.seen.retried.append((number, said))
+                self.seen.retried.append((number, message))
                 if url == self.urls[-1]:
                     time.sleep(self.pause)
             else:
@@ -131,16 +131,16 @@ class Client:
             self.seen.connections += 1
             return http.client.HTTPConnection(urlsplit(url).netloc, timeout=self.wait)
         authorities = self.folder / "ca.crt"
-        own = self.folder / "client.pem"
-        files = tuple(path.stat().st_mtime_ns for path in (authorities, own))
+        credential = self.folder / "client.pem"
+        files = tuple(path.stat().st_mtime_ns for path in (authorities, credential))
         if files != self.loaded:
             self.context = ssl.create_default_context(cafile=str(authorities))
-            self.context.load_cert_chain(own)
+            self.context.load_cert_chain(credential)
             self.loaded = files
-        at = urlsplit(url)
+        parts = urlsplit(url)
         self.seen.connections += 1
         return http.client.HTTPSConnection(
-            at.hostname or "", at.port, timeout=self.wait, context=self.context
+            parts.hostname or "", parts.port, timeout=self.wait, context=self.context
         )
 
 
@@ -151,8 +151,8 @@ def encoded(text: str) -> str:
 def equip(lab: Lab, folder: Path, node: str = "n1") -> None:
     """Give the clients the store's current CA bundle, and a node's client certificate with its key."""
     trust(lab, folder)
-    own = (_store(lab) / node / f"etcdctl.{end}" for end in ("crt", "key"))
-    _replace(folder / "client.pem", b"".join(path.read_bytes() for path in own))
+    paths = (_store(lab) / node / f"etcdctl.{suffix}" for suffix in ("crt", "key"))
+    _replace(folder / "client.pem", b"".join(path.read_bytes() for path in paths))
 
 
 def trust(lab: Lab, folder: Path) -> None:
@@ -181,7 +181,7 @@ def writing(
     pause: float = PAUSE,
     wait: float = TIMEOUT,
     scheme: str = "https",
-) -> Iterator[dict[str, Seen]]:
+) -> Iterator[dict[str, WriteLog]]:
     """Have both clients write during the block. Their results are complete after it.
 
     `folder` has their certificates; see `equip`.
@@ -192,21 +192,21 @@ def writing(
     if retry:
         (folder / "retry").touch()
     run = ("nice", "-n", "-15", sys.executable, __file__, str(folder))
-    given = [[*run, mode, str(pause), str(wait), *urls] for mode in MODES]
-    running = [subprocess.Popen(words, stdout=subprocess.PIPE) for words in given]
-    found: dict[str, Seen] = {}
+    commands = [[*run, mode, str(pause), str(wait), *urls] for mode in MODES]
+    processes = [subprocess.Popen(words, stdout=subprocess.PIPE) for words in commands]
+    logs: dict[str, WriteLog] = {}
     try:
-        for process in running:
+        for process in processes:
             if process.stdout is not None:
                 process.stdout.readline()
-        yield found
+        yield logs
     finally:
         (folder / "stop").touch()
-        for process in running:
+        for process in processes:
             process.communicate(timeout=30)
     for mode in MODES:
         document: dict[str, Any] = json.loads((folder / f"{mode}.json").read_text(encoding="utf-8"))
-        found[mode] = Seen(**document)
+        logs[mode] = WriteLog(**document)
 
 
 if __name__ == "__main__":
