@@ -13,7 +13,7 @@ HOST = "n4"
 """The host of all clients. In some lives it is also a node."""
 REFUSALS = ("permission denied", "authentication failed", "authentication handshake failed", "tls: ")
 CLOSED = ("connection reset by peer", "broken pipe", "server preface", "connection closed")
-"""All that a client sees if its certificate is on the revocation list."""
+"""The only errors that a client gets if its certificate is on the revocation list."""
 _FILES = 'cd "$1" && for file in *; do printf "%s\\0" "$file"; cat "$file"; printf "\\0"; done'
 
 
@@ -28,7 +28,7 @@ def usual_clients(life):
     return {"app": client(life, prefix="/app/"), "reader": reader}
 
 
-def delivered(life, name):
+def copy_delivered_files(life, name):
     """Copy the files that a client has now into a new folder."""
     folder = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=life.place))
     fields = execute(life.here.node(HOST), _FILES, declared_clients.directory(life.here, name)).split("\0")
@@ -44,7 +44,7 @@ def endpoints(life):
 
 
 def may(life, folder, urls, *words, patience=20):
-    """Whether any of these members lets the client do this. An error that is no refusal fails the test."""
+    """Whether any of these members lets the client do this. Any error other than a refusal fails the test."""
     flags = [f"--endpoints={','.join(urls)}", f"--command-timeout={patience}s", f"--dial-timeout={patience}s"]
     if urls[0].startswith("https:"):
         flags += [f"--cacert={folder}/ca.crt", f"--cert={folder}/client.crt", f"--key={folder}/client.key"]

@@ -42,12 +42,12 @@ class Birth:
     def parse(cls, text):
         origin, version, *options = text.split(",")
         assert any(origin in kind for kind in (*ORIGINS, ATTACHED)), f"unknown origin: {origin}"
-        known = (*(ATTACHED_OPTIONS if origin in ATTACHED else OPTIONS), *UUTILS, REPLACED)
-        assert set(options) <= set(known), f"the options are: {', '.join(known)}"
+        allowed = (*(ATTACHED_OPTIONS if origin in ATTACHED else OPTIONS), *UUTILS, REPLACED)
+        assert set(options) <= set(allowed), f"the options are: {', '.join(allowed)}"
         return cls(origin, version, tuple(options))
 
     @classmethod
-    def chosen(cls, random, *, attached, replaces=False):
+    def at_random(cls, random, *, attached, replaces=False):
         kind = ATTACHED if attached else random.choice(ORIGINS)
         origin, versions = random.choice(list(kind.items()))
         options = ATTACHED_OPTIONS if attached else OPTIONS
@@ -79,17 +79,21 @@ class Birth:
 
 
 @contextmanager
-def born(life, birth, program):
-    """Make a cluster with one backup, and a second folder."""
+def create_cluster(life, birth, program):
+    """Make a cluster with one backup, and the folder of a second operator."""
     life.recipient = folders.new_identity(life.place)
-    with _attached(life, birth) if birth.origin in ATTACHED else _managed(life, birth, program):
+    with (
+        _install_and_attach(life, birth)
+        if birth.origin in ATTACHED
+        else _create_managed(life, birth, program)
+    ):
         life.folders = {"a": life.here, "b": folders.copy(life.here, life.place / "b")}
         life.model.facts = birth.facts
         yield
 
 
 @contextmanager
-def _attached(life, birth):
+def _install_and_attach(life, birth):
     """Install another tool's cluster, and attach to it. Its nodes get an `etcdctl.sh`, because the steps write with that."""
     installer = installers.INSTALLERS[birth.origin.removeprefix("attached-")]
     settings = installer.settings | {"quota-backend-bytes": 16 << 20}
@@ -99,7 +103,7 @@ def _attached(life, birth):
             command = shlex.join((f"{installer.bin}/etcdctl", *installers.etcdctl_flags(node, installer)))
             write(node, "/usr/local/bin/etcdctl.sh", f'#!/bin/sh\nexec {command} "$@"\n'.encode(), 0o755)
         adopting.attach(life.here)
-        life.edit(backup=_backup(life, birth))
+        life.edit(backup=_backup_section(life, birth))
         life.write_keys(0)
         life.run("backup")
         life.model.owners_files = owners_files(life.here)
@@ -107,11 +111,11 @@ def _attached(life, birth):
 
 
 @contextmanager
-def _managed(life, birth, program):
+def _create_managed(life, birth, program):
     """Make a managed cluster of three. `program`, which may be a released version, runs every task that it supports."""
-    present = life.program
+    current_program = life.program
     life.program = program
-    with (_adopted if birth.origin in _ADOPTED else _declared)(life, birth):
+    with (_install_and_adopt if birth.origin in _ADOPTED else _declare)(life, birth):
         if birth.origin not in ("0.1.0", "0.2.0"):
             _add_clients(life, birth)
         life.run("deploy")
@@ -121,23 +125,22 @@ def _managed(life, birth, program):
             life.run("backup.schedule --every 1d")
 
         deployed = life.inventory
-        life.program = present
+        life.program = current_program
         _add_clients(life, birth)
         if "shared" in birth.options:
             key = {"recipients": [life.recipient], "identity": f"{life.place}/identity"}
             life.edit(pki={"shared": {"at": f"{life.place}/shared", **key}})
-        if program != present or life.inventory != deployed:
+        if program != current_program or life.inventory != deployed:
             life.run("deploy")
         if birth.origin == "0.1.0" and "shared" in birth.options:
-            life.run(
-                "backup"
-            )  # as docs/backups.md says: sharing made a key, so the unsigned one no longer counts
+            # As docs/backups.md says: sharing made a signing key, so the unsigned backup no longer counts.
+            life.run("backup")
         yield
 
 
 @contextmanager
-def _declared(life, birth):
-    life.edit(nodes={access.HOST: None}, backup=_backup(life, birth))
+def _declare(life, birth):
+    life.edit(nodes={access.HOST: None}, backup=_backup_section(life, birth))
     if REPLACED in birth.options:
         installers.fail_to_install(
             replace(life.here, nodes=life.here.nodes[:3]), birth.version, life.place / "old"
@@ -147,21 +150,21 @@ def _declared(life, birth):
 
 
 @contextmanager
-def _adopted(life, birth):
+def _install_and_adopt(life, birth):
     three = replace(life.here, nodes=life.here.nodes[:3])
     old = life.place / "old"
     installer = replace(installers.INSTALLERS[birth.origin], version=birth.version)
     with installers.installed(three, installer, old):
         adopting.written(three)
-        life.edit(backup=_backup(life, birth))
+        life.edit(backup=_backup_section(life, birth))
         life.run(f"adopt --import {old}/ca.crt,{old}/ca.key" if installer.ca else "adopt")
         try:
             yield
         finally:
-            installers.end(life.here.node(access.HOST), installer)
+            installers.uninstall(life.here.node(access.HOST), installer)
 
 
-def _backup(life, birth):
+def _backup_section(life, birth):
     key = {"encrypt": [life.recipient], "identity": f"{life.place}/identity"}
     return {
         "to": [f"{life.place}/backups"],

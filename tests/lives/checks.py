@@ -51,13 +51,13 @@ def clients(life):
     unrestricted = not life.inventory.get("auth")
     urls = access.endpoints(life)
     for name, client in life.inventory.get("clients", {}).items():
-        files = access.delivered(life, name)
-        own = f"{client['prefix']}key"
+        files = access.copy_delivered_files(life, name)
+        own_key = f"{client['prefix']}key"
         if life.change is not changes.MEMBER_CHANGE:
             assert sorted((files / "endpoints").read_text().strip().split(",")) == urls, name
         allowed = {
-            ("get", own): True,
-            ("put", own, "1"): unrestricted or client.get("access") != "read",
+            ("get", own_key): True,
+            ("put", own_key, "1"): unrestricted or client.get("access") != "read",
             ("get", f"{PREFIX}last"): unrestricted,
         }
         assert {words: access.may(life, files, urls, *words) for words in allowed} == allowed, name
@@ -104,8 +104,8 @@ def reading_tasks(life):
         lines = [line for line in lines if line != "compare"]
     if life.attached:
         lines = [line for line in lines if runs_on_attached(line.split()[0])]
-    ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
-    failed = [f"{line}: {done}" for line, done in ends.items() if done.code not in _exit_codes(life, line)]
+    runs = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
+    failed = [f"{line}: {done}" for line, done in runs.items() if done.code not in _exit_codes(life, line)]
     assert not failed, "\n".join(failed)
 
 
@@ -123,12 +123,12 @@ def schedule(life):
     assert not any(each(others, lambda node: execute(node, _TIMERS).strip()))
     if not scheduled:
         return
-    said = each(life.members, lambda node: execute(node, _TAKE_TURN))
-    assert "FAILED" not in str(said), said
-    assert any(line.startswith("saved ") for line in said), said
-    shown = life.run("backup.schedule --show -o json").json()
-    assert shown["schedule"]["nodes"] == [node.name for node in life.members]
-    assert [node for node in shown["nodes"] if node["passed_over"] or not node["current"]] == []
+    outputs = each(life.members, lambda node: execute(node, _TAKE_TURN))
+    assert "FAILED" not in str(outputs), outputs
+    assert any(line.startswith("saved ") for line in outputs), outputs
+    report = life.run("backup.schedule --show -o json").json()
+    assert report["schedule"]["nodes"] == [node.name for node in life.members]
+    assert [node for node in report["nodes"] if node["passed_over"] or not node["current"]] == []
 
 
 def backups(life):
@@ -142,7 +142,7 @@ def backups(life):
         assert "backup" not in life.model.facts, "`backup.list --check` accepts no backup"
 
 
-def due(life):
+def due_checks(life):
     """Return the checks that apply now. A cluster with an open change need not match its inventory."""
     if life.change:
         credentials = () if life.attached else (clients, revoked)

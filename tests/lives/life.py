@@ -21,7 +21,7 @@ from .changes import Change
 PREFIX = "/data/"
 REFUSED = 4
 HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
-"""Advice that `status` rightly gives about a sound cluster."""
+"""Advice codes that `status` may give about a healthy cluster."""
 UNFINISHED = "unfinished: "
 _NO_CA_KEY = "it needs a certificate, but the CA's key is not on this computer"
 _LEFT_OUT_CLIENTS = "this folder lacks the current certificates or inventory"
@@ -116,7 +116,7 @@ class Life:
     def settle_keys(self):
         """Update the model after a killed restore.
 
-        The old and the new data are both right, but the first served must stay.
+        Either the old or the new data is acceptable, but whichever a member serves first must stay.
         """
         model = self.model
         if model.swapped_in is None or not (serving := self.serving()):
@@ -173,7 +173,7 @@ class Life:
         if _needs_newer_store(done) and self._catch_up():
             return self.attempt(line, program)
         self._update_model(words, done)
-        if done.code >= 0 and self.program == drive.PROGRAM and not self._reports_truly(words[0], done):
+        if done.code >= 0 and self.program == drive.PROGRAM and not self._reports_open_change(words[0], done):
             self.log(f"=== wrong last lines: {line}")
             self.unreported.append(f"{line}: {done}")
         return done
@@ -188,15 +188,15 @@ class Life:
         followed = []
         while (done := self.attempt(line)).code == REFUSED:
             message = [text for text in follow_advice.error_lines(done) if not text.startswith(UNFINISHED)]
-            command = self.advised(message, followed)
+            command = self.advised_command(message, followed)
             assert command, f"{line} is refused after {followed}, and names nothing else: {done}"
             assert len(waiting) + len(followed) <= follow_advice.LIMIT, f"too much advice: {chain}: {done}"
             self.run(command, chain)
             followed.append(command)
-        assert done.code == 0 or self._has_left_out_rightly(done), f"{line}: {done}"
+        assert done.code == 0 or self._has_valid_omissions(done), f"{line}: {done}"
         return done
 
-    def _has_left_out_rightly(self, done):
+    def _has_valid_omissions(self, done):
         """During an open change, a task may exit 1 for members that are down, or for clients while the CA's key is lost."""
         names = set(done.out.partition("; left out: ")[2].partition("\n")[0].split())
         if not (self.change and done.code == 1 and names):
@@ -204,7 +204,7 @@ class Life:
         down = {node.name for node in self.members} - {node.name for node in self.serving()}
         return all(f"{name} is left out: {_NO_CA_KEY}" in done.err for name in names - down)
 
-    def advised(self, message, followed=()):
+    def advised_command(self, message, followed=()):
         """Return the next task that a message advises; empty if there is none, or it is read-only."""
         lines = [line.replace(f" -i {self.here.inventory}`", "`") for line in message]
         command = follow_advice.next_command(lines, self.here, followed)
@@ -217,12 +217,12 @@ class Life:
         status = self.status or self.run("status -o json").json()
         self.status = status
         advice = zip(status["advice_codes"], status["advice"], strict=True)
-        found = [(code, text) for code, text in advice if not self._is_about_revoked(code, text)]
-        assert {code for code, _ in found} - HARMLESS or status["state"] == "healthy", status
-        return [text for code, text in found if code not in (*HARMLESS, *but)]
+        relevant = [(code, text) for code, text in advice if not self._is_about_revoked(code, text)]
+        assert {code for code, _ in relevant} - HARMLESS or status["state"] == "healthy", status
+        return [text for code, text in relevant if code not in (*HARMLESS, *but)]
 
     def _is_about_revoked(self, code, text):
-        """Whether `status` has seen the check `revoked`, which connects from here with certificates of a former CA."""
+        """Whether our own check `revoked` caused this advice. It connects from here with a former CA's certificates."""
         return (
             code == "client-rejected"
             and bool(self.model.revoked)
@@ -233,7 +233,7 @@ class Life:
     def repair(self):
         """After a mishap, do what `status` says. One command must be enough, unless a change is open."""
         complaints = self.complaints()
-        command = self.advised(complaints)
+        command = self.advised_command(complaints)
         assert command, f"`status` names no repair: {complaints}"
         self.run(command)
         if self.change:
@@ -243,14 +243,14 @@ class Life:
         """Do what `status` says, until it has only advice with these codes."""
         followed = []
         while complaints := self.complaints(but):
-            command = self.advised(complaints)
+            command = self.advised_command(complaints)
             assert command, f"`status` names no repair: {complaints}"
             assert command not in followed, f"a circle of advice: {' → '.join((*followed, command))}"
             assert len(followed) < follow_advice.LIMIT, f"not well after {followed}: {complaints}"
             self.run(command)
             followed.append(command)
 
-    def _reports_truly(self, task, done):
+    def _reports_open_change(self, task, done):
         """Whether a run's last lines name the command for an open change. The advice of `status` or of a refusal counts."""
         if task in NO_LAST_LINES:
             return True
@@ -263,7 +263,7 @@ class Life:
         return any(f"`{name}" in report for name in self.change.tasks) or not self.change.is_open(self)
 
     def _catch_up(self):
-        """Bring the other folder's store here, as the task says. False if that has been done already."""
+        """Copy the other folder's certificate store here, as the task advises. False if that was done already."""
         (other,) = (folder for folder in self.folders.values() if folder != self.here)
         file = self.place / f"store-{hash(str(drive.folder(other.state / 'certs')))}.age"
         if file.exists():
@@ -289,8 +289,8 @@ class Life:
             return
         if model.in_use == model.backups[max(model.backups)] and "--prefix" not in words:
             return
-        said = done.out + done.err
-        announced = min((name for name in model.backups if name in said), key=said.index)
+        output = done.out + done.err
+        announced = min((name for name in model.backups if name in output), key=output.index)
         assert announced == max(model.backups), f"`latest` is not the newest backup: {done}"
         restored = model.backups[announced]
         if "--prefix" in words:
@@ -302,7 +302,7 @@ class Life:
 
 def _needs_newer_store(done):
     """Whether a task was refused, or has left out the clients, because of this folder's store."""
-    said = done.err + done.out
+    output = done.err + done.out
     if done.code == REFUSED:
-        return "`certs.restore --from FILE" in said
-    return done.code == 1 and _LEFT_OUT_CLIENTS in said
+        return "`certs.restore --from FILE" in output
+    return done.code == 1 and _LEFT_OUT_CLIENTS in output

@@ -1,4 +1,4 @@
-"""Run a script on lab nodes."""
+"""Run the script of a life on lab nodes. A life is a cluster's birth, followed by a series of steps."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from tests import released
 from tests.cluster import compatibility, drive
 from tests.lab.fixture_types import NEWEST
 
-from .birth import born
-from .checks import due
+from .birth import create_cluster
+from .checks import due_checks
 from .life import Life
 from .steps import STEPS, second_address
 
 
 def live(request, script):
     """Run a script. Fail with each fault, and the command that replays the steps up to it."""
-    found = faults(request, script)
+    failures = faults(request, script)
     transcript = request.getfixturevalue("tmp_path") / "transcript"
-    assert not found, "\n".join([*found.values(), f"all commands and their output: {transcript}"])
+    assert not failures, "\n".join([*failures.values(), f"all commands and their output: {transcript}"])
 
 
 def faults(request, script, release=""):
@@ -30,33 +30,35 @@ def faults(request, script, release=""):
 
     A life goes on after a failed check, because it takes long to get there. A failed step ends it.
     """
-    found = {}
+    failures = {}
 
     @contextmanager
-    def recorded(name, count):
+    def recording_failure(name, count):
         try:
             yield
         except Exception:
             replay = f"make lives REPLAY='{replace(script, events=script.events[:count])}'"
-            if name not in found:
-                found[name] = f"=== {name} failed at step {count}: {replay}\n{traceback.format_exc(limit=-2)}"
-                life.log(found[name])
+            if name not in failures:
+                failures[name] = (
+                    f"=== {name} failed at step {count}: {replay}\n{traceback.format_exc(limit=-2)}"
+                )
+                life.log(failures[name])
 
     with _new_life(request, script.birth, release) as life:
         for count, event in enumerate(script.events, 1):
             life.log(f"=== step {count}: {event}, at {time.strftime('%X')}")
-            with recorded("a step", count):
+            with recording_failure("a step", count):
                 life.move_to(event.folder)
                 life.write_keys(count)
                 STEPS[event.step].run(life, event.number)
-            if "a step" in found:
+            if "a step" in failures:
                 break
             life.model.facts = STEPS[event.step].after(life.model.facts)
             life.steps_left = len(script.events) - count
-            for check in due(life):
-                with recorded(check.__name__, count):
+            for check in due_checks(life):
+                with recording_failure(check.__name__, count):
                     check(life)
-    return found
+    return failures
 
 
 @contextmanager
@@ -70,7 +72,9 @@ def _new_life(request, birth, release):
     lab = fixture("lab_factory")(birth.hosts, version=birth.version, os=birth.os)
     life = Life(lab, fixture("tmp_path"), fixture("programs")(NEWEST) / "etcdctl", program(release))
     try:
-        with born(life, birth, program(birth.origin if birth.origin in released.COMMITS else release)):
+        with create_cluster(
+            life, birth, program(birth.origin if birth.origin in released.COMMITS else release)
+        ):
             yield life
     finally:
         for node in lab.nodes:

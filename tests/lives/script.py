@@ -63,31 +63,31 @@ def is_attached(seed):
 
 def chosen(seed, length):
     """Return the script of a seed."""
-    met = set()
+    covered = set()
     for earlier in range(seed - seed % SERIES, seed):
         if is_attached(earlier) == is_attached(seed):
-            _choose(earlier, length, met)
-    return _choose(seed, length, met)
+            _choose(earlier, length, covered)
+    return _choose(seed, length, covered)
 
 
-def _choose(seed, length, met):
-    """Build a script, and add its pairs to `met`.
+def _choose(seed, length, covered):
+    """Build a script, and add its pairs to `covered`.
 
     Each step is the one with the most new pairs, and then the rarest so far.
     """
     random = Random(seed)  # noqa: S311 - no secret
-    birth = Birth.chosen(random, attached=is_attached(seed), replaces=seed % 2 == 1)
+    birth = Birth.at_random(random, attached=is_attached(seed), replaces=seed % 2 == 1)
     names = []
     facts = birth.facts
-    seen = {later for _, later in met}
+    used_steps = {later for _, later in covered}
 
     def pairs(name):
         return {(earlier, name) for earlier in [birth.origin, *names][-NEAR:]}
 
     def rank(name):
         # Each step has its own random rank, so adding a kind of step leaves most short scripts as they are.
-        lot = sha256(f"{seed} {len(names)} {name}".encode()).digest()
-        return len(pairs(name) - met), -names.count(name), name not in seen, lot
+        tiebreaker = sha256(f"{seed} {len(names)} {name}".encode()).digest()
+        return len(pairs(name) - covered), -names.count(name), name not in used_steps, tiebreaker
 
     finish_at = None
     for index in range(length):
@@ -95,7 +95,7 @@ def _choose(seed, length, met):
         best = "finish" if index == finish_at else max(fitting, key=rank)
         if STEPS[best].opens:
             finish_at = min(index + 1 + random.choice(OPEN_FOR), length - 1)
-        met |= pairs(best)
+        covered |= pairs(best)
         names.append(best)
         facts = STEPS[best].after(facts)
     return Script(birth, tuple(Event(name, random.choice("ab"), random.randrange(10)) for name in names))

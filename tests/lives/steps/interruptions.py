@@ -101,7 +101,7 @@ def killed_addition(life, number):
     name = add_spare(life)
 
     def complete():
-        """The advice after a mishap may have given the addition up. Later steps need four members, so it begins anew."""
+        """Add the node, even if the advice after a mishap cancelled the addition. Later steps need four members."""
         spare = name if name in life.inventory["nodes"] else add_spare(life)
         life.run(f"add-node --name {spare}")
 
@@ -120,7 +120,7 @@ def killed_removal(life, number):
 
 def _open_ca_replacement(life):
     def complete():
-        life.attempt("plan")  # only a current store knows of it
+        life.attempt("plan")  # updates the store: only a current one records the replacement
         if life.change.is_open(life):
             replace_ca(life, 0)
 

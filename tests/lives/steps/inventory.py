@@ -47,7 +47,7 @@ def add_guest(life, number):
 
 @step("deploy certs.revoke", needs="guest !http", gives="!guest")
 def revoke_guest(life, number):
-    life.model.revoked.append(access.delivered(life, "guest"))
+    life.model.revoked.append(access.copy_delivered_files(life, "guest"))
     _deploy(life, clients={"guest": None})
     life.run("certs.revoke --name guest")
 

@@ -91,8 +91,8 @@ def _minor(life):
 @step("rotate-certs")
 def replace_ca(life, number):
     """Replace the CA. The task may pause for a `deploy` or for unknown clients, but declared clients must keep working."""
-    for more in ("", life.confirm):
-        done = life.attempt(f"rotate-certs --ca {more}")
+    for flags in ("", life.confirm):
+        done = life.attempt(f"rotate-certs --ca {flags}")
         if done.code == 0:
             return
         checks.clients(life)
