@@ -21,11 +21,11 @@ def test_a_cluster_from_kubespray_is_attached_and_then_adopted_under_traffic(lab
             status = drive.document(lab3, "status")
             assert (status["state"], status["advice"]) == ("healthy", [])
             assert "test restore passed" in drive.must(lab3, "backup").out
-            said = drive.must(lab3, "adopt")
+            preview = drive.must(lab3, "adopt")
         inventory = yaml.safe_load(lab3.inventory.read_text("utf-8"))
         assert (inventory["user"], inventory["settings"]["auto-compaction-retention"]) == ("root", 8)
-        assert "backup-etcd.timer" in said.out
-        assert installer.ca_key in said.out
+        assert "backup-etcd.timer" in preview.out
+        assert installer.ca_key in preview.out
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0, pause=0.06):
             done = drive.must(lab3, "adopt", "-y")
         assert "test restore passed" in done.err

@@ -1,4 +1,4 @@
-"""A cluster that stays with another tool gets its data back."""
+"""Restore an attached cluster, which another tool still manages."""
 
 from __future__ import annotations
 

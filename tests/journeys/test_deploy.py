@@ -20,22 +20,22 @@ def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_pat
     with drive.untouched(lab3):
         assert drive.run(lab3, "plan").code == 5
     drive.deploy(lab3)
-    serves(lab3)
-    again(lab3)
-    another_setting(lab3, tmp_path)
-    refused_setting(lab3)
+    assert_three_voters_serve(lab3)
+    deploy_again(lab3)
+    roll_out_setting(lab3, tmp_path)
+    try_invalid_setting(lab3)
 
 
-def serves(lab: Lab) -> None:
+def assert_three_voters_serve(lab: Lab) -> None:
     """Assert that there is one cluster of three voters, in which every node reads what the others wrote."""
     for node in lab.nodes:
         drive.put(node, f"from-{node.name}", "here")
-    assert {drive.get(node, f"from-{other.name}") for node in lab.nodes for other in lab.nodes} == {"here"}
+    assert {drive.get(node, f"from-{writer.name}") for node in lab.nodes for writer in lab.nodes} == {"here"}
     assert drive.must(lab, "health").out.count("is healthy") == 3
     assert drive.document(lab, "status")["tolerates"] == 1
 
 
-def again(lab: Lab) -> None:
+def deploy_again(lab: Lab) -> None:
     """A second deploy keeps all processes and certificates, and leaves no temporary file."""
     before = drive.pids(lab), drive.certificates(lab)
     assert "nothing to do" in drive.deploy(lab).out
@@ -43,22 +43,22 @@ def again(lab: Lab) -> None:
     assert drive.leftovers(lab) == []
 
 
-def another_setting(lab: Lab, folder: Path) -> None:
+def roll_out_setting(lab: Lab, folder: Path) -> None:
     """Change a setting under traffic. Each member stops only once the previous one serves, and no write is lost."""
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     clients.equip(lab, folder)
     since = time.time()
-    with clients.writing_on(lab, folder, pause=0.04) as seen:
+    with clients.writing_on(lab, folder, pause=0.04) as logs:
         drive.deploy(lab)
-    invariants.nothing_lost(lab, seen)
+    invariants.nothing_lost(lab, logs)
     stops = invariants.stops(lab, since)
     assert [stop.node for stop in stops] == restarts_in(last_plan(lab))
     assert sorted(stop.node for stop in stops) == ["n1", "n2", "n3"]
-    assert all(one.began + one.seconds <= other.began for one, other in pairwise(stops))
+    assert all(earlier.began + earlier.seconds <= later.began for earlier, later in pairwise(stops))
     drive.assert_converged(lab)
 
 
-def refused_setting(lab: Lab) -> None:
+def try_invalid_setting(lab: Lab) -> None:
     """A setting that etcd rejects in a trial start is refused before any member stops."""
     drive.edit(lab, settings="{cipher-suites: [FOO]}")
     with drive.untouched(lab, "/var/lib/etcd"):

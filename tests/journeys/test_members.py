@@ -25,33 +25,33 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
     drive.name_only(lab, "n1")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing_on(lab, tmp_path, pause=0.06) as seen:
-        two_more(lab)
-        a_lost_disk(lab)
-        a_dead_host(lab)
-    assert invariants.assert_writes_kept(lab.node("n4"), seen) > 100
-    one_less(lab)
+    with clients.writing_on(lab, tmp_path, pause=0.06) as logs:
+        add_two_nodes(lab)
+        lose_disk_and_replace(lab)
+        lose_host_and_replace(lab)
+    assert invariants.assert_writes_kept(lab.node("n4"), logs) > 100
+    remove_one_node(lab)
 
 
-def two_more(lab: Lab) -> None:
+def add_two_nodes(lab: Lab) -> None:
     """Add two nodes. `deploy` adds no member, and names the task that does."""
     drive.name_only(lab, "n1", "n2", "n3")
     drive.assert_line(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
     drive.must(lab, "add-node", "-y")
-    are(lab, "n1", "n2", "n3")
+    assert_members(lab, "n1", "n2", "n3")
 
 
-def a_lost_disk(lab: Lab) -> None:
+def lose_disk_and_replace(lab: Lab) -> None:
     """A member without its data starts neither by hand nor by `deploy`; it is replaced on the same host."""
     execute(lab.node("n3"), WIPE)
     with pytest.raises(Failed, match="Assertion failed"):
         execute(lab.node("n3"), "systemctl start etcd")
     drive.assert_line(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
-    are(lab, "n1", "n2", "n3")
+    assert_members(lab, "n1", "n2", "n3")
 
 
-def a_dead_host(lab: Lab) -> None:
+def lose_host_and_replace(lab: Lab) -> None:
     """A dead host is reported, blocks the restart of any other member, and is replaced by another host."""
     faults.power_off(lab.node("n2"))
     assert drive.run(lab, "health").code == 1
@@ -60,17 +60,17 @@ def a_dead_host(lab: Lab) -> None:
     assert done.code in (3, 4), done
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "-y", "--name", "n2", "--with", "n4", "--confirm", lab.name)
-    are(lab, "n1", "n3", "n4")
+    assert_members(lab, "n1", "n3", "n4")
 
 
-def one_less(lab: Lab) -> None:
+def remove_one_node(lab: Lab) -> None:
     """Remove a member. Two members tolerate no failure, so that needs `--confirm`."""
     assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == 2
     drive.must(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
-    are(lab, "n3", "n4")
+    assert_members(lab, "n3", "n4")
 
 
-def are(lab: Lab, *names: str) -> None:
+def assert_members(lab: Lab, *names: str) -> None:
     """Assert that these are the members, that they have the same data, and that nothing is left to do."""
     nodes = [lab.node(name) for name in names]
     assert invariants.member_list(nodes[0]) == {node.name: f"https://{node.address}:2380" for node in nodes}

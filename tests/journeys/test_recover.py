@@ -1,4 +1,4 @@
-"""Two of three hosts are lost for good: the cluster goes on from the one that is left."""
+"""Two of three hosts are lost for good, and the cluster is recovered from the survivor."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
     survivor, *others = lab3.nodes
     drive.fails(lab3, 4, "has a quorum, so there is nothing to recover", "replace-node", task="recover")
     clients.equip(lab3, tmp_path)
-    with clients.writing(lab3, tmp_path, pause=0.0) as seen:
+    with clients.writing(lab3, tmp_path, pause=0.0) as logs:
         each(others, faults.kill)
         each(others, lambda node: execute(node, drive.BLANK))
     logged = set(map(int, execute(survivor, LOGGED).split()))
-    assert {number for number, _ in seen["fresh"].acked} & logged
+    assert {number for number, _ in logs["fresh"].acked} & logged
 
     drive.fails(lab3, 4, "lost its quorum", "`recover`")
     drive.must(lab3, "recover", "--confirm", lab3.name)
-    found = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
-    assert set(map(int, found.split())) >= logged
+    recovered = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
+    assert set(map(int, recovered.split())) >= logged
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)

@@ -1,6 +1,7 @@
-"""An operator deployed with a released version, and goes on with this one.
+"""An operator deployed with a released version, and continues with this checkout.
 
-On nodes, only the latest. `tests/matrix/deploy/test_released.py` has every version, with exit codes and backups.
+Only the latest release runs on nodes here.
+`tests/matrix/deploy/test_released.py` has every version, with exit codes and backups.
 `test_released_unfinished.py` beside it has the other changes that can be left unfinished.
 """
 
@@ -22,7 +23,7 @@ from tests.cluster.compatibility import MAIN
 pytestmark = pytest.mark.cluster
 
 OLDEST, *_, LATEST = released.COMMITS
-OFFERED = """
+LIST_FLAGS = """
 import json, etcdctl_remote
 from etcdctl_remote.tasks import namespace
 flags = [
@@ -39,14 +40,14 @@ print(json.dumps({"package": etcdctl_remote.__file__, "flags": flags}))
 @pytest.mark.parametrize("former", [OLDEST, LATEST], indirect=True)
 def test_every_task_flag_and_key_is_still_offered(former: released.Installed) -> None:
     pythons = former.python, (sys.executable,)
-    before, now = (said(each, "-c", OFFERED) for each in pythons)
+    before, after = (json_from_python(python, "-c", LIST_FLAGS) for python in pythons)
     assert not Path(before["package"]).is_relative_to(drive.ROOT)
     assert ["deploy", "y", "bool"] in before["flags"]
-    assert [flag for flag in before["flags"] if flag not in now["flags"]] == []
+    assert [flag for flag in before["flags"] if flag not in after["flags"]] == []
 
-    before, now = (keys(said(each, *MAIN, "init", "--schema")) for each in pythons)
+    before, after = (schema_keys(json_from_python(python, *MAIN, "init", "--schema")) for python in pythons)
     assert "nodes" in before
-    assert before - now == set()
+    assert before - after == set()
 
 
 @pytest.mark.preinstalled
@@ -99,14 +100,14 @@ def test_restore_and_replacement_that_the_released_commit_left_unfinished_are_fi
     compatibility.assert_finished(lab3, "kept")
 
 
-def said(python: Sequence[str], *words: str) -> Any:
+def json_from_python(python: Sequence[str], *words: str) -> Any:
     """Run Python, and read the JSON that it prints."""
     return json.loads(
         subprocess.run([*python, *words], cwd=drive.ROOT, capture_output=True, check=True).stdout
     )
 
 
-def keys(schema: Any) -> set[str]:
+def schema_keys(schema: Any) -> set[str]:
     """List the keys that an inventory's JSON schema allows, each prefixed with its section."""
-    sections = {"": schema, **{f"{name}.": each for name, each in schema["$defs"].items()}}
-    return {name + key for name, each in sections.items() for key in each.get("properties", ())}
+    sections = {"": schema, **{f"{name}.": section for name, section in schema["$defs"].items()}}
+    return {name + key for name, section in sections.items() for key in section.get("properties", ())}

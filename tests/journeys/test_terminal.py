@@ -23,8 +23,8 @@ def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> No
     terminal.login(lab3, "admin", terminal.encrypted(lab3))
     password = access.give_password(lab3)
     drive.fails(lab3, 3, "passphrase", "ssh-add")
-    shown = mistyped(lab3) + deployed(lab3, password) + rotated(lab3, password)
-    nowhere(lab3, shown, (PASSPHRASE, password, "not this one"))
+    shown = mistype_password(lab3) + decline_then_deploy(lab3, password) + rotate_certs(lab3, password)
+    assert_not_leaked(lab3, shown, (PASSPHRASE, password, "not this one"))
 
 
 def invoke(lab: Lab, *words: str, answers: terminal.Answers) -> drive.Done:
@@ -32,7 +32,7 @@ def invoke(lab: Lab, *words: str, answers: terminal.Answers) -> drive.Done:
     return terminal.run(lab, *words, answers=answers, env={"SSH_AUTH_SOCK": ""}, program=drive.INVOKE)
 
 
-def mistyped(lab: Lab) -> str:
+def mistype_password(lab: Lab) -> str:
     """A wrong sudo password ends the run after one failed login in all, not one on each host."""
     done = invoke(lab, "deploy", answers=[(KEY, PASSPHRASE), (SUDO, "not this one")])
     assert done.code == 3, done
@@ -42,31 +42,31 @@ def mistyped(lab: Lab) -> str:
     return done.out
 
 
-def deployed(lab: Lab, password: str) -> str:
+def decline_then_deploy(lab: Lab, password: str) -> str:
     """Answering no changes nothing, and answering yes deploys the cluster."""
-    known = [(KEY, PASSPHRASE), (SUDO, password)]
-    assert invoke(lab, "deploy", answers=[*known, (QUESTION, "n")]).code == 4
+    passwords = [(KEY, PASSPHRASE), (SUDO, password)]
+    assert invoke(lab, "deploy", answers=[*passwords, (QUESTION, "n")]).code == 4
     assert drive.started(lab) == {"n1": 0, "n2": 0, "n3": 0}
-    done = invoke(lab, "deploy", answers=[*known, (QUESTION, "y")])
+    done = invoke(lab, "deploy", answers=[*passwords, (QUESTION, "y")])
     assert done.code == 0, done
     assert (done.out.count("passphrase of"), done.out.count("sudo password")) == (1, 1)
-    health = invoke(lab, "health", answers=known)
+    health = invoke(lab, "health", answers=passwords)
     assert health.out.count("is healthy") == 3, health
     return done.out + health.out
 
 
-def rotated(lab: Lab, password: str) -> str:
+def rotate_certs(lab: Lab, password: str) -> str:
     """`rotate-certs` reports that no certificate is due."""
     done = invoke(lab, "rotate-certs", answers=[(KEY, PASSPHRASE), (SUDO, password)])
     assert (done.code, "nothing to do" in done.out) == (0, True), done
     return done.out
 
 
-def nowhere(lab: Lab, shown: str, secrets: tuple[str, ...]) -> None:
+def assert_not_leaked(lab: Lab, shown: str, secrets: tuple[str, ...]) -> None:
     """No password is on the screen, in a file of the laptop, or in a journal of a host."""
-    kept = [path for path in lab.state.rglob("*") if path.is_file() and path.suffix in (".jsonl", ".json")]
-    assert kept
+    files = [path for path in lab.state.rglob("*") if path.is_file() and path.suffix in (".jsonl", ".json")]
+    assert files
     journals = [execute(node, JOURNAL) for node in lab.nodes]
     assert all("sudo" in journal for journal in journals)
-    texts = [shown, *(path.read_text() for path in kept), *journals]
+    texts = [shown, *(path.read_text() for path in files), *journals]
     assert not [text for text in texts for secret in secrets if secret in text]
