@@ -1,4 +1,4 @@
-"""What all tests share: releases that some source gives, labs that are made once a run."""
+"""Fixtures and hooks for all tests: etcd releases, labs that are created once per run, and the run's summary."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from tests.reporting import SUMMARY_LINE
 # Failed assertions in helper modules show their values, as those in tests do.
 pytest.register_assert_rewrite("tests.simulation", "tests.unit", "tests.contract", "tests.lives")
 
-# An example may take long, to make and to run, on a machine that nodes and other tests share.
+# Hypothesis may be slow to generate and run an example, because nodes and other tests share the machine.
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("short", settings.get_profile("unhurried"), max_examples=20)
 settings.load_profile("short")  # the matrix runs the same tests with all examples
@@ -44,12 +44,12 @@ Pool = Callable[[labs.Shape, int], labs.Lab]
 
 
 def pytest_configure() -> None:
-    """Let Ctrl-C reach the programs that tests start: whatever a background job starts would ignore it."""
+    """Restore the SIGINT handler. If pytest is a background job, the programs that tests start would ignore Ctrl-C."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:
-    """Keep the cases with further versions of etcd out of `make test`, which has only the demo's."""
+    """Mark the cases that need other versions of etcd, because `make test` has only the demo's version."""
     if "programs" not in item.fixturenames:
         return
     versions = set(re.findall(r"3\.\d+\.\d+", item.name)) - {NEWEST}
@@ -58,7 +58,7 @@ def pytest_itemcollected(item: pytest.Function) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Keep the collector off thousands of tests that stay until the end: it took a tenth of the time."""
+    """Freeze the collected tests, which live until the end. Scanning them for garbage took a tenth of the run."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(20_000)
@@ -68,12 +68,12 @@ def pytest_collection_finish() -> None:
 def shell_of_hosts(request: pytest.FixtureRequest) -> Iterator[None]:
     """Choose the shell of a test that has the mark `runs`: see `tests/shells.py`."""
     names = [name for mark in request.node.iter_markers("runs") for name in mark.args]
-    with shells.chosen(request.param, names) if hasattr(request, "param") else nullcontext():
+    with shells.using_shell(request.param, names) if hasattr(request, "param") else nullcontext():
         yield
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Give a test its shells, its pairs, or its cells of the fault matrix."""
+    """Parametrize a test by shell, by pair of etcd and Debian versions, or by cell of the fault matrix."""
     if metafunc.definition.get_closest_marker("runs"):
         metafunc.parametrize("shell_of_hosts", shells.SHELLS, indirect=True)
     if "pair" in metafunc.fixturenames:
@@ -84,7 +84,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @functools.cache
 def archive_or_reason(version: str) -> Path | str:
-    """Ask the sources once a run: each may take seconds to say no."""
+    """Return a release's archive, or why no source has it. This is cached, because a source may take seconds to fail."""
     try:
         return releases.ensure(version)
     except Failed as error:
@@ -92,71 +92,71 @@ def archive_or_reason(version: str) -> Path | str:
 
 
 def archive_or_skip(version: str) -> Path:
-    """Give the archive of a release; the test skips, with the reasons, if no source has it."""
-    found = archive_or_reason(version)
-    if isinstance(found, str):
-        pytest.skip(f"no source here gives etcd {version} ({found})")
-    return found
+    """Return a release's archive. Skip the test, with the reasons, if no source has it."""
+    archive = archive_or_reason(version)
+    if isinstance(archive, str):
+        pytest.skip(f"no source here gives etcd {version} ({archive})")
+    return archive
 
 
 @pytest.fixture
 def release(request: pytest.FixtureRequest) -> Release:
-    """Give the archive of an etcd release, and count the test as one that covers it."""
+    """Return a function that gets an etcd release's archive, and records that the test covers that version."""
 
     def obtain(version: str) -> Path:
-        found = archive_or_skip(version)
+        archive = archive_or_skip(version)
         request.node.user_properties.append((COVERED, version))
-        return found
+        return archive
 
     return obtain
 
 
 @pytest.fixture(scope="session")
 def programs(tmp_path_factory: pytest.TempPathFactory) -> Release:
-    """Give the folder with a release's programs for this machine, unpacked once a run."""
+    """Return a function that gets the folder with a release's programs. Each release is unpacked once per run."""
 
     @functools.cache
-    def unpacked(version: str) -> Path:
+    def unpack(version: str) -> Path:
         place = tmp_path_factory.mktemp("release")
         with tarfile.open(archive_or_skip(version)) as tar:
-            wanted = (entry for entry in tar if Path(entry.name).name in releases.PROGRAMS)
+            entries = (entry for entry in tar if Path(entry.name).name in releases.PROGRAMS)
             tar.extraction_filter = getattr(tarfile, "data_filter", None)  # from Python 3.11.4
-            tar.extractall(place, wanted)  # noqa: S202
+            tar.extractall(place, entries)  # noqa: S202
         return next(place.glob("etcd-v*"))
 
-    return unpacked
+    return unpack
 
 
 @pytest.fixture
 def former(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> released.Installed:
-    """Give the released version that the test's parameter names, installed once a run."""
+    """Return the released version of our program that the test's parameter names. It is installed once per run."""
     return released.install(request.param, tmp_path_factory.getbasetemp() / "released")
 
 
 @pytest.fixture(scope="session")
 def lab_pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
-    """Keep one lab for each shape (and each further one of a shape in one test) until the run ends.
+    """Keep labs until the run ends: one for each shape, or more if a single test needs several of that shape.
 
-    Each worker of a run that goes side by side has its own; the first one sweeps for all.
+    Each xdist worker has its own pool. The first worker removes the labs that killed runs have left.
     """
     if os.environ.get("PYTEST_XDIST_WORKER", "gw0") == "gw0":
         owners.sweep()
-    made: dict[str, labs.Lab] = {}
+    pool: dict[str, labs.Lab] = {}
     state = tmp_path_factory.mktemp("labs")
     owner = owners.me()
 
     def take(shape: labs.Shape, number: int) -> labs.Lab:
         key = f"{shape} {number}"
-        if key in made:
-            faults.reset(made[key])
+        if key in pool:
+            faults.reset(pool[key])
         else:
             owned = labs.Shape(shape.nodes, shape.os, shape.jump, shape.disks, owner)
-            name = f"test-{owner.partition(':')[0]}-{len(made) + 1}"
-            made[key] = labs.up(name, owned, state)
-        return made[key]
+            name = f"test-{owner.partition(':')[0]}-{len(pool) + 1}"
+            pool[key] = labs.up(name, owned, state)
+        return pool[key]
 
     yield take
-    for lab in made.values():
+    for lab in pool.values():
         labs.down(lab.name, state=state)
 
 
@@ -164,15 +164,15 @@ def lab_pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
 def lab_for_module(
     lab_pool: Pool, request: pytest.FixtureRequest
 ) -> Iterator[Callable[[labs.Shape, str], labs.Lab]]:
-    """Give a fresh lab that a module's tests share: only while none of them takes one of its own."""
-    given: list[labs.Lab] = []
+    """Yield a function that makes a fresh lab for a whole module. No test of that module may take its own lab."""
+    used_labs: list[labs.Lab] = []
 
     def make(shape: labs.Shape, version: str) -> labs.Lab:
-        given.append(prepared(lab_pool(shape, 0), version, request.node))
-        return given[-1]
+        used_labs.append(prepare_lab(lab_pool(shape, 0), version, request.node))
+        return used_labs[-1]
 
     yield make
-    secrets.scan_and_stop(given)
+    secrets.scan_and_stop(used_labs)
 
 
 @pytest.fixture
@@ -185,22 +185,24 @@ def lab_os() -> str:
 def lab_factory(
     lab_pool: Pool, lab_os: str, release: Release, request: pytest.FixtureRequest
 ) -> Iterator[LabFactory]:
-    """Give labs of any shape, fresh, with an inventory for the wanted release."""
-    taken = itertools.count()
-    given: list[labs.Lab] = []
+    """Yield a function that makes a fresh lab of any shape, with an inventory for the given release."""
+    numbers = itertools.count()
+    used_labs: list[labs.Lab] = []
 
-    def make(nodes: int = 3, *, version: str = NEWEST, **special: Unpack[LabOptions]) -> labs.Lab:
+    def make(nodes: int = 3, *, version: str = NEWEST, **options: Unpack[LabOptions]) -> labs.Lab:
         release(version)
-        special.setdefault("os", lab_os)
-        given.append(prepared(lab_pool(labs.Shape(nodes, **special), next(taken)), version, request.node))
-        return given[-1]
+        options.setdefault("os", lab_os)
+        used_labs.append(
+            prepare_lab(lab_pool(labs.Shape(nodes, **options), next(numbers)), version, request.node)
+        )
+        return used_labs[-1]
 
     yield make
-    secrets.scan_and_stop(given)
+    secrets.scan_and_stop(used_labs)
 
 
-def prepared(lab: labs.Lab, version: str, user: pytest.Item | pytest.Collector) -> labs.Lab:
-    """Give the lab an inventory, and remove what a former test left beside it: certificates, journals."""
+def prepare_lab(lab: labs.Lab, version: str, test: pytest.Item | pytest.Collector) -> labs.Lab:
+    """Write the lab's inventory, and remove the certificates and journals that an earlier test left beside it."""
     archive = archive_or_skip(version)
     keep = {lab.key.name, f"{lab.key.name}.pub", lab.known_hosts.name}
     for path in sorted(lab.state.rglob("*"), reverse=True):
@@ -209,7 +211,7 @@ def prepared(lab: labs.Lab, version: str, user: pytest.Item | pytest.Collector) 
         elif path.parent != lab.state or path.name not in keep:
             path.unlink()
     access.write_inventory(lab, version)
-    if user.get_closest_marker(preinstalled.MARK):
+    if test.get_closest_marker(preinstalled.MARK):
         preinstalled.preinstall(lab, version, archive)
     return lab
 
@@ -221,22 +223,24 @@ def lab3(lab_factory: LabFactory) -> labs.Lab:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Say what tests told, which etcd versions the run really used, and why others were not."""
+    """Print the tests' summary lines, the fault matrix, the etcd versions used, and why others were skipped."""
     used: Counter[str] = Counter()
     summaries: list[str] = []
     verdicts: list[list[str]] = []
     for report in (*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")):
         if report.when == "call":
-            named = [(name, str(value)) for name, value in report.user_properties]
-            used.update({value for name, value in named if name == COVERED and report.passed})
-            verdicts += [json.loads(value) for name, value in named if name == matrix.CELL]
+            properties = [(name, str(value)) for name, value in report.user_properties]
+            used.update({value for name, value in properties if name == COVERED and report.passed})
+            verdicts += [json.loads(value) for name, value in properties if name == matrix.CELL]
             summaries += [
-                f"{report.nodeid.rpartition('/')[2]} {value}" for name, value in named if name == SUMMARY_LINE
+                f"{report.nodeid.rpartition('/')[2]} {value}"
+                for name, value in properties
+                if name == SUMMARY_LINE
             ]
     missing = {
-        found[1]: found[2]
+        match[1]: match[2]
         for report in terminalreporter.getreports("skipped")
-        if (found := re.search(r"no source here gives etcd (\S+) (.*)", str(report.longrepr)))
+        if (match := re.search(r"no source here gives etcd (\S+) (.*)", str(report.longrepr)))
     }
     _section(terminalreporter, "what tests tell", sorted(summaries))
     _section(terminalreporter, "fault matrix", [" | ".join(row) for row in sorted(verdicts)])

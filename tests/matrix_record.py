@@ -18,7 +18,7 @@ RECORD = "tests/matrix_record.tsv"
 NEVER = "never"
 FAILED = "failed"
 GUESSED_MINUTES = 3.0
-"""For a piece that has not passed yet."""
+"""The assumed duration of a piece that has not passed yet."""
 SERIAL_GROUPS = ("alone", "gate")
 """A piece of these groups has the machine to itself. The others share it."""
 OUT_OF_TIME = "no time is left; the next `make matrix` begins here"
@@ -40,8 +40,8 @@ def read_record(path):
 
 def write_record(path, record):
     rows = (
-        f"{group}\t{name}\t{each.commit}\t{each.minutes:.1f}\n"
-        for (group, name), each in sorted(record.items())
+        f"{group}\t{name}\t{result.commit}\t{result.minutes:.1f}\n"
+        for (group, name), result in sorted(record.items())
     )
     path.write_text("".join(rows), "utf-8")
 
@@ -89,7 +89,7 @@ def _history(config):
 
 
 class Scheduler:
-    """Chooses and orders the tests. Every worker must come to the same list, so the clock is not read for that."""
+    """Chooses and orders the tests. Every worker must get the same list, so the choice never reads the clock."""
 
     def __init__(self, config):
         self.config = config
@@ -116,13 +116,13 @@ class Scheduler:
             items.sort(key=lambda item: places[self._piece_of(item)])
 
     def _choose(self, collected):
-        """The pieces of later groups count too, so that those groups get their share of the time."""
+        """Choose the pieces that fit the time. Those of later groups count too, so that these groups get their share."""
         group = self.config.getoption("group")
         history = _history(self.config)
         parts = os.environ.get("MATRIX_PARTS", "").split()
         recorded = read_record(self.config.rootpath / RECORD)
         others = {
-            piece: each for piece, each in recorded.items() if piece[0] != group and _is_in(piece, parts)
+            piece: result for piece, result in recorded.items() if piece[0] != group and _is_in(piece, parts)
         }
         record = others | {piece: recorded.get(piece, Result()) for piece in collected}
         due = [piece for piece in stalest_first(record, history) if record[piece].commit != history[0]]
@@ -158,17 +158,17 @@ class Recorder:
         group, name, size = dict(report.user_properties)[_PROPERTY]
         reports = self.reports[group, name]
         reports.append(report)
-        if self.commit and sum(each.when == "teardown" for each in reports) == size:
+        if self.commit and sum(phase.when == "teardown" for phase in reports) == size:
             self._record((group, name), reports)
 
     def _record(self, piece, reports):
         record = read_record(self.path)
-        has_run = any(each.passed and each.when == "call" for each in reports)
-        was_cut = any(each.skipped and OUT_OF_TIME in str(each.longrepr) for each in reports)
-        if any(each.failed for each in reports):
+        has_run = any(phase.passed and phase.when == "call" for phase in reports)
+        was_cut = any(phase.skipped and OUT_OF_TIME in str(phase.longrepr) for phase in reports)
+        if any(phase.failed for phase in reports):
             record[piece] = Result(FAILED, record.get(piece, Result()).minutes)
         elif has_run and not was_cut:
-            record[piece] = Result(self.commit, sum(each.duration for each in reports) / 60)
+            record[piece] = Result(self.commit, sum(phase.duration for phase in reports) / 60)
         write_record(self.path, record)
 
     def pytest_terminal_summary(self, terminalreporter):

@@ -51,7 +51,7 @@ def since(version: str) -> list[str]:
 
 
 def install(version: str, folder: Path) -> Installed:
-    """Install a released version below a folder, unless it is there. Versions with one lock share the dependencies."""
+    """Install a released version in a folder, if needed. Versions with the same lock file share dependencies."""
     source = folder / version / "source"
     environment = folder / version / "environment"
     python = str(environment / "bin/python")

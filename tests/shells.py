@@ -25,7 +25,7 @@ from tests import sync_order
 SHELLS = ("dash", "bash")
 runs = pytest.mark.runs
 
-_NOTING = """#!/bin/sh
+_RECORDING_WRAPPER = """#!/bin/sh
 printf '%s\\0' "${{2-}}" >>{folder}/given
 exec {program} "$@"
 """
@@ -45,8 +45,8 @@ def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) 
     if not _chosen:
         return ["sh", "-c", text, "sh", *map(str, args)]
     (folder,) = _chosen
-    with (folder / "given").open("a", encoding="utf-8") as given:
-        given.write(f"{script}\0")
+    with (folder / "given").open("a", encoding="utf-8") as script_log:
+        script_log.write(f"{script}\0")
     command = [f"{folder}/real/sh", "-c", f"PATH={folder}:$PATH\n{text}", "sh", *map(str, args)]
     if sync_order.applies_to(script) and (folder / "real/sh").readlink().name == "dash":
         return sync_order.traced(command, folder / f"{uuid.uuid4()}.trace")
@@ -54,20 +54,20 @@ def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) 
 
 
 @contextmanager
-def chosen(shell: str, names: list[str]) -> Iterator[None]:
+def using_shell(shell: str, names: list[str]) -> Iterator[None]:
     """Use this shell as `sh` during the block, and then assert that it has run the named scripts."""
-    with tempfile.TemporaryDirectory(prefix="shell.") as made:
-        folder = Path(made)
+    with tempfile.TemporaryDirectory(prefix="shell.") as temporary:
+        folder = Path(temporary)
         _install(shell, folder)
         _chosen.append(folder)
         try:
             yield
         finally:
             _chosen.clear()
-        given = (folder / "given").read_text(encoding="utf-8", errors="replace").split("\0")
+        scripts_run = (folder / "given").read_text(encoding="utf-8", errors="replace").split("\0")
         faults = [fault for trace in folder.glob("*.trace") for fault in sync_order.find_faults(trace)]
     assert not faults, "\n".join(faults)
-    assert [name for name in names if scripts.load(name) not in given] == [], f"not run by {shell}"
+    assert [name for name in names if scripts.load(name) not in scripts_run] == [], f"not run by {shell}"
 
 
 def _install(shell: str, folder: Path) -> None:
@@ -77,7 +77,7 @@ def _install(shell: str, folder: Path) -> None:
     (folder / "real").mkdir()
     (folder / "real/sh").symlink_to(program)  # under this name, bash runs in POSIX mode
     for name, real in (("sh", folder / "real/sh"), ("bash", shutil.which("bash"))):
-        (folder / name).write_text(_NOTING.format(folder=folder, program=real), encoding="utf-8")
+        (folder / name).write_text(_RECORDING_WRAPPER.format(folder=folder, program=real), encoding="utf-8")
     (folder / "given").touch()
     for path, mode in (("", 0o755), ("real", 0o755), ("sh", 0o755), ("bash", 0o755), ("given", 0o666)):
         (folder / path).chmod(mode)

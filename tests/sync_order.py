@@ -24,7 +24,7 @@ from etcdctl_remote import scripts
 TEMPORARY = re.compile(r"\.new(/|\.\d|$)|\.etcdctl-remote|/snapshot\.\w{6}|/etcdctl-remote\.[\w.-]+/")
 """Names on which nothing depends until they are renamed."""
 NEVER_SYNCED = re.compile(r"^/(proc|run|dev(?!/shm))/|\.tar\.gz|\.part-|/(sh-thd|tmp)\.")
-"""What is not on a disk, the archives of `files/upload.sh`, and the shell's own temporary files."""
+"""Paths that are not on a disk, the archives of `files/upload.sh`, and the shell's own temporary files."""
 TRIALS = ("attach/trial", "install/trial", "install/rehearse")
 """These scripts work below /run, which their tests replace with a folder on a disk."""
 UNITS = "/etc/systemd/system"
@@ -49,7 +49,7 @@ def traced(command: list[str], trace: Path) -> list[str]:
 
 
 def find_faults(trace: Path) -> list[str]:
-    """Replay the output of a `traced` command."""
+    """Replay the trace that a `with_strace` command wrote, and return its faults."""
     text = trace.read_text("ascii")
     if re.search(r"\(AT_FDCWD, .* = \d", text):
         warnings.warn(
@@ -86,7 +86,7 @@ class _Change:
     """The path whose sync saves the change: the file for its content, or its directory for its name."""
     pid: str
     may_be_link: bool = False
-    """A link cannot be opened, so a sync of its directory has to do."""
+    """A link cannot be opened, so a sync of its directory is accepted instead."""
 
 
 class _Disk:
@@ -127,8 +127,8 @@ class _Disk:
         self.unsynced -= set(changes)
 
     def _read_paths(self, call: re.Match[str]) -> list[str]:
-        if shown := _WORKING_DIRECTORY.search(call["arguments"]):
-            self._working_directories[call["pid"]] = _decode(shown[1])
+        if match := _WORKING_DIRECTORY.search(call["arguments"]):
+            self._working_directories[call["pid"]] = _decode(match[1])
         paths = []
         for argument in _PATH.finditer(call["arguments"]):
             directory = _decode(argument["descriptor"]) or self._working_directories.get(call["pid"], "")

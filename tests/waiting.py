@@ -11,13 +11,13 @@ PATIENCE = 120.0
 
 
 def until(
-    true: Callable[[], object],
+    condition: Callable[[], object],
     missing: Callable[[], object] | str = "it did not come true",
     pause: float = 0.01,
 ) -> None:
     """Wait until a condition is true. `missing` is the failure message, or a function that returns it."""
     end = time.monotonic() + PATIENCE
-    while not true():
+    while not condition():
         assert time.monotonic() < end, missing() if callable(missing) else missing
         time.sleep(pause)
 
