@@ -22,7 +22,6 @@ class TlsFiles(NamedTuple):
 
 
 def patroni(endpoints: Sequence[str], files: TlsFiles, login: Login | None = None) -> str:
-    """Return Patroni's section."""
     scheme = urlsplit(endpoints[0]).scheme
     section: dict[str, object] = {
         "hosts": [urlsplit(endpoint).netloc for endpoint in endpoints],

@@ -16,19 +16,19 @@ from .monitoring import files as monitoring
 
 CURRENT = "current"
 LOADED = "loaded"
-"""The link to the set with which the client was last reloaded. It shows a reload that a killed run left undone."""
+"""The link to the set that the client last reloaded. If it differs from `CURRENT`, a killed run left a reload undone."""
 CA = "ca.crt"
 CERTIFICATE = "client.crt"
 KEY = "client.key"
 ENDPOINTS = "endpoints"
 PASSWORD = "password"  # noqa: S105 - a file name
 SOURCE = "source"
-"""Names the cluster and the client, so that two never overwrite each other's files."""
+"""The file that names the cluster and the client, so that two clients never overwrite each other's files."""
 
 
 @dataclass(frozen=True)
 class ClientSecrets:
-    """What a client proves itself with, and the CAs that it trusts."""
+    """A client's credentials, and the CAs that it trusts."""
 
     bundle: bytes
     certificate: bytes
@@ -38,8 +38,6 @@ class ClientSecrets:
 
 @dataclass(frozen=True)
 class ClientFiles:
-    """One set of files."""
-
     name: str
     """The name of the set's directory, which is a hash of the files."""
     files: tuple[FileSpec, ...]

@@ -1,4 +1,4 @@
-"""Where things lie on a host. Scripts get the paths as arguments, and know only the bare names of our files."""
+"""All paths on a host. Scripts get the paths as arguments, and know only the bare names of our files."""
 
 from __future__ import annotations
 

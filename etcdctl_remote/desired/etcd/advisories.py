@@ -20,7 +20,6 @@ def why_avoid(version: Version) -> str:
 
 
 def has(name: str, version: Version) -> bool:
-    """Whether a version has the problem of that name."""
     return any(advisory.name == name and advisory.hits(version) for advisory in ADVISORIES)
 
 

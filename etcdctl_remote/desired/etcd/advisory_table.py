@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from ..inventory.model import Version
 
 NEVER = "3.4.99"
-"""The end of a range if that minor version never got the fix."""
+"""The end of a range in 3.4, if 3.4 never got the fix."""
 HIDDEN = "#21815"
 """The bug that hides the members' status from this tool when etcd's authentication is enabled."""
 

@@ -39,19 +39,19 @@ def complaints(
 
     `used_paths` are the directories under `paths`; `options` are the unit options under `service`.
     """
-    key = _key(flags)
+    key = _outputs_flag(flags)
     targets = _targets(flags)
-    alone = next((target for target in targets if target in EXCLUSIVE_TARGETS), None)
-    if alone and len(targets) > 1:
-        yield Complaint(key, f"`{alone}` cannot be combined with other targets; use `stderr` instead")
+    exclusive = next((target for target in targets if target in EXCLUSIVE_TARGETS), None)
+    if exclusive and len(targets) > 1:
+        yield Complaint(key, f"`{exclusive}` cannot be combined with other targets; use `stderr` instead")
     for path in files(flags):
-        if text := _misplaced(path, used_paths, options):
+        if text := _why_unusable(path, used_paths, options):
             yield Complaint(key, f"`{key}`: {text}")
     if flags.get("enable-log-rotation") == "true":
-        yield from _rotation(flags)
+        yield from _check_rotation(flags)
 
 
-def _misplaced(path: str, used_paths: Mapping[str, str], options: Mapping[str, object]) -> str:
+def _why_unusable(path: str, used_paths: Mapping[str, str], options: Mapping[str, object]) -> str:
     """Say why etcd cannot, or must not, log to a file; empty if it can."""
     try:
         directory = posixpath.dirname(value_checks.check_log_file(path))
@@ -63,7 +63,7 @@ def _misplaced(path: str, used_paths: Mapping[str, str], options: Mapping[str, o
     return service.why_hidden(directory, options, writes=True)
 
 
-def _rotation(flags: Mapping[str, str]) -> Iterator[Complaint]:
+def _check_rotation(flags: Mapping[str, str]) -> Iterator[Complaint]:
     if len(files(flags)) != 1:
         count = len(files(flags)) or "none"
         text = f"log rotation needs exactly one file in `log-outputs`; found {count}"
@@ -77,10 +77,10 @@ def _rotation(flags: Mapping[str, str]) -> Iterator[Complaint]:
         yield Complaint(key, f"`{key}` is not a JSON object; expected text such as '{{\"maxsize\": 100}}'")
 
 
-def _key(flags: Mapping[str, str]) -> str:
+def _outputs_flag(flags: Mapping[str, str]) -> str:
     """Return the name of the setting in use: 3.4 also accepts the old name."""
     return "log-output" if "log-output" in flags else "log-outputs"
 
 
 def _targets(flags: Mapping[str, str]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(flags.get(_key(flags), "default").split(",")))
+    return tuple(dict.fromkeys(flags.get(_outputs_flag(flags), "default").split(",")))

@@ -24,22 +24,19 @@ def arch_of(machine: str) -> str | None:
 
 
 def archive_name(version: Version, arch: str, system: str = "linux") -> str:
-    """Name the archive of one release, architecture and system."""
     return f"etcd-v{version}-{system}-{arch}.{'tar.gz' if system == 'linux' else 'zip'}"
 
 
 def archive_url(release: ReleaseSpec, version: Version, arch: str) -> str:
-    """Say where the archive is downloaded."""
     return f"{release.url.rstrip('/')}/v{version}/{archive_name(version, arch, release.system)}"
 
 
 def sums_url(release: ReleaseSpec, version: Version) -> str:
-    """Say where the checksums are downloaded."""
     return f"{release.url.rstrip('/')}/v{version}/{SUMS}"
 
 
 def local_archive(release: ReleaseSpec, version: Version, arch: str) -> Path:
-    """Fill in the pattern of a local archive, which is for Linux. That of another system lies beside it."""
+    """Fill in the pattern of a local archive, which is for Linux. An archive for another system is beside it."""
     path = Path((release.archive or "").replace("{version}", str(version)).replace("{arch}", arch))
     return path if release.system == "linux" else path.with_name(archive_name(version, arch, release.system))
 

@@ -42,7 +42,6 @@ class Flag:
     choices: tuple[str, ...] = ()
 
     def known_to(self, version: Version) -> bool:
-        """Whether this release has the flag."""
         return version.line in self.lines and version.patch >= self.lines[version.line]
 
 
@@ -78,13 +77,11 @@ def gates(version: Version) -> tuple[str, ...]:
 
 
 def flag_names(version: Version) -> tuple[str, ...]:
-    """List the flags of this release, sorted."""
     return tuple(sorted(name for name, flag in flags().items() if flag.known_to(version)))
 
 
 def defaults(version: Version) -> dict[str, str]:
-    """Return this tool's default settings."""
-    chosen = {
+    settings = {
         "logger": "zap",  # 3.4 still defaults to capnslog, which is unstructured
         "log-outputs": "stderr",  # the journal gets it; journald itself would drop on pressure
         "pre-vote": "true",  # 3.4 defaults to false: a returning member would disturb the leader
@@ -100,9 +97,9 @@ def defaults(version: Version) -> dict[str, str]:
     # so that an upgrade from 3.6 to 3.7 changes no flag.
     checks = "CompactHashCheck=true,InitialCorruptCheck=true"
     if gates(version):
-        chosen = {name: value for name, value in chosen.items() if not flags()[name].gate}
-        chosen[GATES] = checks
-    return {name: value for name, value in chosen.items() if flags()[name].known_to(version)}
+        settings = {name: value for name, value in settings.items() if not flags()[name].gate}
+        settings[GATES] = checks
+    return {name: value for name, value in settings.items() if flags()[name].known_to(version)}
 
 
 def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
@@ -124,7 +121,7 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
                 gate_states.pop(alias, None)
             merged.pop(name, None)
             if value is not None:
-                merged[name] = _converted(name, as_text(value))
+                merged[name] = _convert_units(name, as_text(value))
     if gate_states:
         merged[GATES] = ",".join(f"{gate}={state}" for gate, state in sorted(gate_states.items()))
     return dict(sorted(merged.items()))
@@ -157,17 +154,17 @@ def translated(written: Mapping[str, Value], version: Version) -> dict[str, Valu
             # A gate cannot be null, so etcd's default state is used instead.
             as_gates[flag.gate] = as_text(flag.gate in ON_BY_DEFAULT if value is None else value)
         else:
-            settings[_renamed(flag, version) or name] = value
+            settings[_equivalent_flag(flag, version) or name] = value
     if as_gates:
         settings[GATES] = split_gates(settings.get(GATES) or "") | as_gates
     return settings
 
 
-def _renamed(flag: Flag, version: Version) -> str | None:
+def _equivalent_flag(flag: Flag, version: Version) -> str | None:
     """Name the newer or older flag that a version has instead, if it accepts the same values."""
     candidates = [flags()[flag.becomes]] if flag.becomes else _former_flags(flag.name)
-    alike = (other for other in candidates if (other.kind, other.choices) == (flag.kind, flag.choices))
-    return next((other.name for other in alike if other.known_to(version)), None)
+    compatible = (other for other in candidates if (other.kind, other.choices) == (flag.kind, flag.choices))
+    return next((other.name for other in compatible if other.known_to(version)), None)
 
 
 def _flag_of_gate(gate: str, version: Version) -> str | None:
@@ -176,10 +173,10 @@ def _flag_of_gate(gate: str, version: Version) -> str | None:
     )
 
 
-def _available(flag: Flag, version: Version) -> bool:
+def _is_available(flag: Flag, version: Version) -> bool:
     """Whether a release has this setting under any name; feature gates are checked one by one."""
     as_gate = flag.name == GATES or flag.gate in gates(version)
-    return flag.known_to(version) or as_gate or _renamed(flag, version) is not None
+    return flag.known_to(version) or as_gate or _equivalent_flag(flag, version) is not None
 
 
 def check(settings: Mapping[str, Value], version: Version) -> list[Complaint]:
@@ -245,7 +242,7 @@ def _check(name: str, value: Value, version: Version) -> Iterator[Complaint]:
             name, (other for other in flag_names(version) if other not in OWNED), "a flag from etcd --help"
         )
         yield Complaint(name, f"unknown etcd setting `{name}`; {hint}")
-    elif not _available(flag, version):
+    elif not _is_available(flag, version):
         yield Complaint(name, _why_absent(flag, version))
     elif value is not None:
         yield from _check_value(flag, value, version)
@@ -259,10 +256,10 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
     if isinstance(value, Mapping) or nested or (isinstance(value, list) and flag.kind != "list"):
         yield Complaint(flag.name, f"`{flag.name}` takes one value; expected text or a number")
         return
-    text = _converted(flag.name, as_text(value))
+    text = _convert_units(flag.name, as_text(value))
     pattern, expected = KINDS.get(flag.kind, (re.compile(r"[^\x00-\x1f\x7f]*"), "one line of text"))
     if not pattern.fullmatch(text):
-        yield Complaint(flag.name, f"`{flag.name}` is {text!r}; expected {expected}{_unit(flag.name)}")
+        yield Complaint(flag.name, f"`{flag.name}` is {text!r}; expected {expected}{_unit_hint(flag.name)}")
     elif flag.choices and text and text not in flag.choices:
         yield Complaint(flag.name, f"`{flag.name}` is {text!r}; expected {' or '.join(flag.choices)}")
     elif flag.name == "auth-token" and not TOKEN.fullmatch(text):
@@ -275,7 +272,7 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
         yield Complaint(flag.name, warning, warning=True)
 
 
-def _converted(name: str, text: str) -> str:
+def _convert_units(name: str, text: str) -> str:
     """Convert a value with a unit to what etcd reads. A value that etcd reads already keeps its spelling."""
     count = None
     if name in COUNTED_IN:
@@ -292,7 +289,7 @@ def _converted(name: str, text: str) -> str:
     return text if count is None else str(count)
 
 
-def _unit(name: str) -> str:
+def _unit_hint(name: str) -> str:
     """Say what a plain number counts, and that a unit is allowed."""
     if name in COUNTED_IN:
         return f" (in {COUNTED_IN[name]}), or a duration of whole {COUNTED_IN[name]} such as 2s"
@@ -327,7 +324,7 @@ def _former_flags(name: str) -> list[Flag]:
 
 
 def _aliases(name: str) -> list[str]:
-    """Other spellings of one setting: the old or the new flag, the feature gate."""
+    """List the other spellings of one setting: the old or the new flag, the feature gate."""
     flag = flags().get(name)
     newer_names = [word for word in (flag.becomes, flag.gate) if word] if flag else []
     return newer_names + [other.name for other in _former_flags(name)]

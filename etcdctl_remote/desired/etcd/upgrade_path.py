@@ -55,7 +55,7 @@ def find_upgrade_path(
     """
     lowest = min(running.values())
     highest = max(running.values())
-    _refuse_unknown_lines(running)
+    _refuse_unknown_minors(running)
     if target < highest and (target.line != highest.line or not back):
         raise Refused(
             f"{_members_on(running, highest)}, and {target} is older; nothing was changed",
@@ -108,7 +108,7 @@ def _is_below_floor(version: Version) -> bool:
     return version < Version.parse(floor)
 
 
-def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
+def _refuse_unknown_minors(running: Mapping[str, Version]) -> None:
     unknown = {
         node: f"runs etcd {version}, a minor version that etcdctl-remote does not know"
         for node, version in running.items()
@@ -122,16 +122,16 @@ def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
 def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highest: Version) -> None:
     """Refuse a mix of versions from which no upgrade is safe."""
     lines = versions.minor_versions()
-    apart = lines.index(highest.line) - lines.index(lowest.line)
+    distance = lines.index(highest.line) - lines.index(lowest.line)
     by_node = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
-    if apart > 1:
+    if distance > 1:
         raise Refused(
-            f"the members are {apart} minor versions apart, but etcd allows only one; nothing was changed",
+            f"the members are {distance} minor versions apart, but etcd allows only one; nothing was changed",
             f"undo the manual version change by hand, so that no member is newer than {lines[lines.index(lowest.line) + 1]}",
             by_node,
         )
     floor, why = FLOORS.get(lowest.line, ("0.0.0", ""))
-    if apart == 1 and lowest < Version.parse(floor):
+    if distance == 1 and lowest < Version.parse(floor):
         raise Refused(
             f"an upgrade to {highest.line} was started too early: a member runs {lowest} and must run {floor} first; "
             "nothing was changed",
@@ -142,30 +142,30 @@ def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highe
 
 
 def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
-    """Whether a downgrade to a minor version has anything to do; Refused if it is not possible."""
-    _refuse_unknown_lines(running)
+    """Return whether any member runs a newer minor version than `target`; Refused if the downgrade is not possible."""
+    _refuse_unknown_minors(running)
     lines = versions.minor_versions()
     lowest = min(running.values())
     highest = max(running.values())
-    apart = lines.index(highest.line) - lines.index(target.line)
+    distance = lines.index(highest.line) - lines.index(target.line)
     if lines.index(lowest.line) < lines.index(target.line):
         raise Refused(
             f"{_members_on(running, lowest)}, so going to {target.line} is an upgrade",
             f"run `upgrade --to {target}`",
         )
-    if apart > 1:
+    if distance > 1:
         raise Refused(
             f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time; nothing was changed",
             f"run `downgrade --to {lines[lines.index(highest.line) - 1]}` first",
         )
-    if apart == 1 and lowest.line != target.line:
+    if distance == 1 and lowest.line != target.line:
         _refuse_3_4(target)
-    if apart == 1 and _is_below_floor(target) and target not in running.values():
+    if distance == 1 and _is_below_floor(target) and target not in running.values():
         raise Refused(
             f"{_members_on(running, highest)}, and {target} is too old to run beside it; nothing was changed",
             f"run `downgrade --to {target.line}`, then `downgrade --to {target}`",
         )
-    return apart == 1
+    return distance == 1
 
 
 def downgrade_patch(running: Mapping[str, Version], newest: Version) -> Version:
@@ -174,7 +174,6 @@ def downgrade_patch(running: Mapping[str, Version], newest: Version) -> Version:
 
 
 def _refuse_3_4(target: Version) -> None:
-    """Refuse a downgrade to 3.4."""
     if target.line == "3.4":
         raise Refused(
             "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one; nothing was changed",

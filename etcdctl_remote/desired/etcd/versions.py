@@ -44,7 +44,7 @@ def date() -> str:
 
 
 def listed(version: Version) -> bool:
-    """Whether the table covers a version. Of a newer one, nothing is known."""
+    """Whether the table covers a version. Nothing is known about a newer one."""
     return version.line in minor_versions() and version <= newest(version.line)
 
 

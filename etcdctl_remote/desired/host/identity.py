@@ -27,7 +27,6 @@ class Identity:
     name: str
 
     def encode(self) -> bytes:
-        """Write the file's content."""
         return (json.dumps(asdict(self), sort_keys=True) + "\n").encode()
 
     @classmethod
@@ -47,13 +46,13 @@ class Identity:
 def member_id(peer_urls: Iterable[str], token: str) -> int:
     """Compute the id of a bootstrap member: SHA-1 over its sorted peer URLs and the token."""
     joined = "".join(sorted(peer_urls)) + token
-    return _first_eight(joined.encode())
+    return _id_from_sha1(joined.encode())
 
 
 def cluster_id(member_ids: Iterable[int]) -> int:
     """Compute the id of a bootstrapped cluster: SHA-1 over its members' ids in order."""
-    return _first_eight(b"".join(member.to_bytes(8, "big") for member in sorted(member_ids)))
+    return _id_from_sha1(b"".join(member.to_bytes(8, "big") for member in sorted(member_ids)))
 
 
-def _first_eight(data: bytes) -> int:
+def _id_from_sha1(data: bytes) -> int:
     return int.from_bytes(hashlib.sha1(data, usedforsecurity=False).digest()[:8], "big")

@@ -1,4 +1,4 @@
-"""The text of the files that land on a node, from the templates.
+"""Render the templates of the files on a node.
 
 Values are escaped here, once: `%` and `$` mean something to systemd, and a value with spaces or quotes
 must stay one argument. Control characters are refused, so a value cannot add a line to a file.
@@ -112,7 +112,7 @@ def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
 
 
 def etcdctl_sh(cluster: ClusterSpec, *, login: bool = False) -> str:
-    """Render the wrapper that a person on the node types. With `login`, it logs in with our password."""
+    """Render the wrapper of etcdctl for people on the node. With `login`, it logs in with our password."""
     paths = cluster.paths
     file = f"{paths.certificates}/{Layout.LOGIN}" if login else ""
     return _render(
@@ -168,7 +168,7 @@ def _distinct(*paths: str | None) -> tuple[str, ...]:
 
 
 @cache
-def _environment() -> jinja2.Environment:
+def _jinja_environment() -> jinja2.Environment:
     import jinja2  # noqa: PLC0415 (slow to load, and tasks that only read render nothing)
 
     return jinja2.Environment(
@@ -183,6 +183,6 @@ def _environment() -> jinja2.Environment:
 
 @lru_cache(maxsize=1024)
 def _render(template: str, /, **values: Hashable) -> str:
-    """Fill in a template, once for the same values: a run plans the same hosts again and again."""
+    """Fill in a template. The result is cached, because a run plans the same hosts again and again."""
     _refuse_control(tuple(values.values()))
-    return _environment().get_template(template).render(values)
+    return _jinja_environment().get_template(template).render(values)

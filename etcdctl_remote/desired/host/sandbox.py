@@ -36,14 +36,13 @@ class Restriction:
     option: str
 
     @property
-    def reads(self) -> bool:
-        """Whether the option makes the path read-only."""
+    def is_read_only(self) -> bool:
         return self.kind == "read-only" or (self.kind == "bound" and self.option == "BindReadOnlyPaths")
 
     def __str__(self) -> str:
         place = f"{self.path.rstrip('/')}/"
-        does = f"makes {place} read-only" if self.reads else f"hides {place} from etcd"
-        return f"the systemd unit {does} ({self.option})"
+        effect = f"makes {place} read-only" if self.is_read_only else f"hides {place} from etcd"
+        return f"the systemd unit {effect} ({self.option})"
 
 
 def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool) -> Restriction | None:
@@ -51,7 +50,7 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
 
     `writes`: etcd must also write to the path; the unit then has a `ReadWritePaths` line for it.
     """
-    enclosing = [rule for rule in _restrictions(options) if _within(path, rule.path)]
+    enclosing = [rule for rule in _restrictions(options) if _is_within(path, rule.path)]
     enclosing.sort(key=lambda rule: len(rule.path))
     for rule in enclosing:
         if rule.kind == "inaccessible":
@@ -60,37 +59,37 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
     if mounts and mounts[-1].kind == "empty":
         return mounts[-1]
     # Of two lines for the same path the stricter one counts, and our `ReadWritePaths` line is for exactly this path.
-    return next((rule for rule in enclosing if writes and rule.path == path and rule.reads), None)
+    return next((rule for rule in enclosing if writes and rule.path == path and rule.is_read_only), None)
 
 
 def hiding_option(path: str, options: Mapping[str, Sequence[str]]) -> str:
-    """Name the option that hides a path in any unit; empty if none does."""
+    """Name the option that hides a path; empty if none does. The unit need not be ours."""
     rule = restriction(path, options, writes=False)
     return rule.option if rule and not rule.option.startswith("Bind") else ""
 
 
 def protecting_option(path: str, options: Mapping[str, Sequence[str]]) -> str:
-    """Name the option that makes a path read-only in any unit, once a write has shown that it is."""
-    if any(_within(path, outer) for outer in _words(options.get("ReadOnlyPaths", ()))):
+    """Name the option that makes a path read-only, after a write to it has failed. The unit need not be ours."""
+    if any(_is_within(path, outer) for outer in _listed_paths(options.get("ReadOnlyPaths", ()))):
         return "ReadOnlyPaths"
-    protected = _SYSTEM.get(_last(options, "ProtectSystem"), ())
-    return "ProtectSystem" if any(_within(path, outer) for outer in protected) else ""
+    protected = _SYSTEM.get(_last_value(options, "ProtectSystem"), ())
+    return "ProtectSystem" if any(_is_within(path, outer) for outer in protected) else ""
 
 
-def _within(path: str, outer: str) -> bool:
+def _is_within(path: str, outer: str) -> bool:
     return f"{path}/".startswith(f"{outer.rstrip('/')}/")
 
 
 def _restrictions(options: Mapping[str, Sequence[str]]) -> Iterator[Restriction]:
-    if _last(options, "PrivateTmp") in (*_TRUE, "disconnected"):
+    if _last_value(options, "PrivateTmp") in (*_TRUE, "disconnected"):
         yield from (Restriction(path, "empty", "PrivateTmp") for path in ("/tmp", "/var/tmp"))  # noqa: S108
-    home = _last(options, "ProtectHome")
+    home = _last_value(options, "ProtectHome")
     if home in (*_TRUE, "tmpfs"):
         yield from (
             Restriction(path, "empty" if home == "tmpfs" else "inaccessible", "ProtectHome") for path in HOMES
         )
     for option, kind in LISTS.items():
-        for word in _words(options.get(option, ())):
+        for word in _listed_paths(options.get(option, ())):
             source, _, rest = word.partition(":")
             destination, _, _ = rest.partition(":")
             if kind == "bound" and destination not in ("", source):
@@ -100,15 +99,15 @@ def _restrictions(options: Mapping[str, Sequence[str]]) -> Iterator[Restriction]
                 yield Restriction(posixpath.normpath(source), kind, option)
 
 
-def _last(options: Mapping[str, Sequence[str]], key: str) -> str:
+def _last_value(options: Mapping[str, Sequence[str]], key: str) -> str:
     lines = options.get(key)
     return lines[-1].strip().lower() if lines else ""
 
 
-def _words(lines: Sequence[str]) -> Iterator[str]:
+def _listed_paths(lines: Sequence[str]) -> Iterator[str]:
     """List the absolute paths in an option's lines, with their suffixes. An empty line resets the list."""
     words: list[str] = []
     for line in lines:
         words = [*words, *line.split()] if line.strip() else []
-    plain = (word.strip("\"'").lstrip("-+") for word in words)
-    yield from (word for word in plain if word.startswith("/"))
+    unquoted = (word.strip("\"'").lstrip("-+") for word in words)
+    yield from (word for word in unquoted if word.startswith("/"))

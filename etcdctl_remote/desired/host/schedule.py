@@ -24,7 +24,7 @@ SHORTEST = timedelta(minutes=5)
 LOSS_DAYS = 30
 """For how long the last backup from before a loss of data is kept, on the hosts and in every backup location."""
 LOSS_FLOOR = 20
-"""From this number of keys on, losing over half counts as a loss of data. With fewer, leases could explain it."""
+"""With at least this many keys, losing over half counts as a loss of data. With fewer, leases could explain it."""
 
 _PROCESS_OPTIONS = (
     "IOSchedulingClass IOSchedulingPriority LimitNOFILE Nice OOMScoreAdjust Restart RestartSec TimeoutStartSec "
@@ -132,7 +132,7 @@ def read(text: str) -> Schedule | None:
 
 
 def calendar(every: timedelta) -> str:
-    """Write an interval as systemd's calendar does: the same instants on every node, whenever it was installed."""
+    """Write an interval as a systemd calendar, so that all nodes fire at the same times, whenever they were installed."""
     if every >= SHORTEST and not HOUR % every:
         times = "*:00" if every == HOUR else f"*:00/{every // timedelta(minutes=1)}"
     elif every >= SHORTEST and not every % HOUR and not DAY % every:

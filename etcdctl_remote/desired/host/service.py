@@ -83,11 +83,11 @@ def resolve(options: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
     for key, value in options.items():
         merged.pop(key, None)
         if value is not None:
-            merged[key] = tuple(_sized(key, line) for line in _lines(value))
+            merged[key] = tuple(_size_in_bytes(key, line) for line in _lines(value))
     return dict(sorted(merged.items()))
 
 
-def _sized(key: str, line: str) -> str:
+def _size_in_bytes(key: str, line: str) -> str:
     """Write a size such as `8GiB` in bytes: systemd knows only units of one capital letter."""
     has_long_unit = key.startswith(("Memory", "Limit")) and re.search("[KMGTkmgt](i?[Bb]|i)$", line)
     return str(read_size(line) or line) if has_long_unit else line

@@ -51,8 +51,6 @@ class FileSpec:
 
 @dataclass(frozen=True)
 class DirSpec:
-    """A directory."""
-
     path: str
     mode: int
     owner: str = "root"

@@ -1,4 +1,4 @@
-"""Recognise an Ansible inventory, in INI or YAML, and spell the command that writes one of ours for its etcd hosts."""
+"""Recognise an Ansible inventory, in INI or YAML, and suggest the command that converts its etcd hosts."""
 
 from __future__ import annotations
 
@@ -16,16 +16,14 @@ from . import init, value_checks
 _SECTION = re.compile(r"\[([\w.-]+)(?::(vars|children))?\]\s*([#;].*)?")
 _RANGE = re.compile(r"\[([0-9]{1,3}):([0-9]{1,3})\]|\[([a-z]):([a-z])\]")
 _HOST = re.compile(r"[\w.:\[\]-]+")
-_MOST_HOSTS = 5000
-"""Hosts that one pattern may stand for."""
+_MAX_HOSTS = 5000
+"""The most hosts that one pattern expands to."""
 
 Variables = dict[str, Any]
 
 
 @dataclass
 class Group:
-    """A group of an Ansible inventory."""
-
     hosts: dict[str, Variables] = field(default_factory=dict)
     variables: Variables = field(default_factory=dict)
     children: list[str] = field(default_factory=list)
@@ -97,11 +95,11 @@ def _add_hosts(group: Group, pattern: str, host_variables: Variables) -> None:
     if port := re.fullmatch(r"((?:[^:]|\[.*\])+):([0-9]+)", pattern[:300]):
         pattern = port[1]
         host_variables = {"ansible_port": port[2], **host_variables}
-    for host in itertools.islice(_expanded(pattern[:300]), _MOST_HOSTS):
+    for host in itertools.islice(_expand_ranges(pattern[:300]), _MAX_HOSTS):
         group.hosts.setdefault(host, {}).update(host_variables)
 
 
-def _expanded(pattern: str) -> Iterator[str]:
+def _expand_ranges(pattern: str) -> Iterator[str]:
     span = _RANGE.search(pattern)
     if span is None:
         yield pattern
@@ -113,14 +111,14 @@ def _expanded(pattern: str) -> Iterator[str]:
     else:
         parts = [chr(code) for code in range(ord(first_letter), ord(last_letter) + 1)]
     for part in parts:
-        yield from _expanded(pattern[: span.start()] + part + pattern[span.end() :])
+        yield from _expand_ranges(pattern[: span.start()] + part + pattern[span.end() :])
 
 
 def _etcd_hosts(groups: dict[str, Group]) -> dict[str, Variables]:
     """Return the hosts of the group `etcd`, or else of groups with that word, or else all, with their variables."""
-    hosts_by_group = {name: _members(groups, name) for name in groups}
+    hosts_by_group = {name: _hosts_in_group(groups, name) for name in groups}
     hosts_by_group["all"] = [host for group in groups.values() for host in group.hosts]
-    chosen = hosts_by_group.get("etcd") or [
+    etcd_hosts = hosts_by_group.get("etcd") or [
         host for name in groups if "etcd" in name.lower() for host in hosts_by_group[name]
     ]
     # A group's variables override those of the groups that contain it, and a host's own override all.
@@ -128,7 +126,7 @@ def _etcd_hosts(groups: dict[str, Group]) -> dict[str, Variables]:
         groups, key=lambda name: (name != "all", -len(hosts_by_group[name]), -len(groups[name].children))
     )
     variables_by_host: dict[str, Variables] = {}
-    for host in list(dict.fromkeys(chosen or hosts_by_group["all"]))[:51]:
+    for host in list(dict.fromkeys(etcd_hosts or hosts_by_group["all"]))[:51]:
         layers = [groups[name].variables for name in order if host in hosts_by_group[name]]
         layers += [group.hosts.get(host, {}) for group in groups.values()]
         variables_by_host[host] = {
@@ -140,7 +138,7 @@ def _etcd_hosts(groups: dict[str, Group]) -> dict[str, Variables]:
     return variables_by_host
 
 
-def _members(groups: dict[str, Group], name: str) -> list[str]:
+def _hosts_in_group(groups: dict[str, Group], name: str) -> list[str]:
     """List the hosts of a group and of all groups below it."""
     names = [name]
     for group_name in names:
@@ -161,10 +159,10 @@ def _unused_names() -> tuple[str, str]:
 
 
 def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
-    """Name the command that writes an inventory for these hosts. Without a `task`, they may or may not have a cluster."""
-    unused, file = _unused_names()
-    cluster = name if value_checks.NAME.fullmatch(name) else unused
-    flags = _flags(hosts)
+    """Name the command that writes an inventory for these hosts. Without a `task`, name both `attach` and `init`."""
+    unused_name, file = _unused_names()
+    cluster = name if value_checks.NAME.fullmatch(name) else unused_name
+    flags = _init_flags(hosts)
     try:
         init.new_inventory(
             cluster, flags["node"], login=init.SshFlags("".join(flags["user"]), ssh=flags["ssh"])
@@ -173,9 +171,9 @@ def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
         flags = {"node": ["n1=10.0.0.11"]}
 
     def command(task: str) -> str:
-        chosen = flags if task == "init" else _as_host_flags(flags)
-        words = (word for flag, values in chosen.items() for value in values for word in (f"--{flag}", value))
-        return f"`{task} --cluster {cluster} {shlex.join(words)} --inventory {file}`"
+        task_flags = flags if task == "init" else _as_host_flags(flags)
+        pairs = (shlex.join((f"--{flag}", value)) for flag, values in task_flags.items() for value in values)
+        return f"`{task} --cluster {cluster} {' '.join(pairs)} --inventory {file}`"
 
     commands = (
         command(task) if task else f"{command('attach')} if they have a cluster, or else {command('init')}"
@@ -196,7 +194,7 @@ def _as_host_flags(flags: dict[str, list[str]]) -> dict[str, list[str]]:
     return {"user": flags.get("user", []), "key": flags.get("key", []), "host": list(targets.values())}
 
 
-def _flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
+def _init_flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
     """Return the values of the flags of `init`. `ip` and `etcd_member_name` are Kubespray's variables."""
     flags: dict[str, list[str]] = {"node": [], "ssh": []}
     for flag, key in (("user", "ansible_user"), ("key", "ansible_private_key_file")):

@@ -91,7 +91,7 @@ def errors(data: object) -> Iterator[InventoryFault]:
     for key in top_level.keys() & ONLY_MANAGED:
         yield InventoryFault((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
     if top_level.get("cluster_id") is None and not mapping(mapping(data, "attach"), "members"):
-        # Before a cluster has formed, only the places that `attach` has found tell its members from another etcd.
+        # A cluster that has not formed has no ID. Then only `attach.members` tells its members from another etcd.
         yield InventoryFault(
             ("managed",),
             "`managed: false` needs `cluster_id`, or `attach.members`; see `help attached`",

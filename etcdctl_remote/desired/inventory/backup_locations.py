@@ -31,7 +31,7 @@ _ENDPOINT = re.compile(r"https?://[^\s/?#@]+/?")
 
 @dataclass(frozen=True)
 class StoreAddress:
-    """An address, taken apart."""
+    """The parts of a backup location's URL."""
 
     kind: str
     host: str

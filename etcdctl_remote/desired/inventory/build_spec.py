@@ -38,7 +38,7 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
     """Build the cluster of the inventory at `path`."""
     version = versions.parse_known(model.version)
     base_dir = path.absolute().parent
-    archive = _local(model.release.archive, base_dir)
+    archive = _optional_path(model.release.archive, base_dir)
     metrics = model.ports.metrics
     nodes = tuple(_node(model, name, base_dir) for name in model.nodes)
     return ClusterSpec(
@@ -78,31 +78,32 @@ def _listen(model: schema.Listen, port: schema.MetricsPort | None) -> ListenSpec
 
 def _pki(model: schema.Pki, cluster: str, base_dir: Path, nodes: tuple[NodeSpec, ...]) -> PkiSpec:
     key = model.ca_key
-    ca_key = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), _local(key.identity, base_dir))
+    identity = _optional_path(key.identity, base_dir)
+    ca_key = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), identity)
     simple_fields = model.model_dump(exclude={"names", "ca_key", "external", "shared"})
     if "key" not in model.model_fields_set:
         simple_fields["key"] = fitting_key(node.settings for node in nodes)
     external = _external(model.external, cluster, base_dir) if model.external else None
-    shared = _shared(model.shared, base_dir) if model.shared else None
+    shared = _shared_store(model.shared, base_dir) if model.shared else None
     return PkiSpec(**simple_fields, names=tuple(model.names), ca_key=ca_key, external=external, shared=shared)
 
 
-def _shared(model: schema.Shared, base_dir: Path) -> SharedSpec:
+def _shared_store(model: schema.Shared, base_dir: Path) -> SharedSpec:
     return SharedSpec(
-        _location(model.at, base_dir), tuple(model.recipients), _anchored(model.identity, base_dir)
+        _location(model.at, base_dir), tuple(model.recipients), _absolute_path(model.identity, base_dir)
     )
 
 
 def _location(text: str, base_dir: Path) -> str:
-    return text if backup_locations.is_address(text) else str(_anchored(text, base_dir))
+    return text if backup_locations.is_address(text) else str(_absolute_path(text, base_dir))
 
 
 def _external(model: schema.External, cluster: str, base_dir: Path) -> ExternalSpec:
     folder = model.folder or (None if model.command else f"certs/{cluster}/requests")
     return ExternalSpec(
-        trust=_anchored(model.trust, base_dir),
-        peer_trust=_local(model.peer_trust, base_dir),
-        folder=_local(folder, base_dir),
+        trust=_absolute_path(model.trust, base_dir),
+        peer_trust=_optional_path(model.peer_trust, base_dir),
+        folder=_optional_path(folder, base_dir),
         command=tuple(model.command or ()),
         peer_command=tuple(model.peer_command or ()),
     )
@@ -112,7 +113,7 @@ def _backup(model: schema.Backup, base_dir: Path) -> BackupSpec:
     return BackupSpec(
         to=tuple(_location(location, base_dir) for location in model.to),
         encrypt=tuple(model.encrypt),
-        identity=_local(model.identity, base_dir),
+        identity=_optional_path(model.identity, base_dir),
         keep=KeepSpec(**model.keep.model_dump()),
         max_age=parse_duration(model.max_age, "max_age"),
     )
@@ -141,7 +142,7 @@ def _client(model: schema.Inventory, name: str, base_dir: Path) -> ClientSpec:
     if client.hosts:
         directory = (client.to or f"{Layout.CLIENTS}/{default}").rstrip("/")
     else:
-        directory = str(_anchored(client.to or f"clients/{default}", base_dir))
+        directory = str(_absolute_path(client.to or f"clients/{default}", base_dir))
     default_prefixes = [PATRONI_PREFIX] if client.kind == "patroni" else []
     return ClientSpec(
         name=name,
@@ -168,21 +169,21 @@ def _client_host(model: schema.Inventory, name: str, host: schema.ClientHost, ba
     )
 
 
-def _ssh(common: schema.Ssh, of_node: schema.Ssh, base_dir: Path) -> SshSpec:
+def _ssh(common: schema.Ssh, overrides: schema.Ssh, base_dir: Path) -> SshSpec:
     """Merge the node's keys over the cluster's. A key that the node sets wins, even if it is empty."""
-    merged = common.model_dump(exclude_unset=True) | of_node.model_dump(exclude_unset=True)
+    merged = common.model_dump(exclude_unset=True) | overrides.model_dump(exclude_unset=True)
     merged["jump"] = tuple(merged.get("jump") or ())
     for key in ("key", "known_hosts"):
-        merged[key] = _local(merged.get(key), base_dir)
+        merged[key] = _optional_path(merged.get(key), base_dir)
     return SshSpec(**merged)
 
 
-def _local(text: str | None, base_dir: Path) -> Path | None:
+def _optional_path(text: str | None, base_dir: Path) -> Path | None:
+    return None if text is None else _absolute_path(text, base_dir)
+
+
+def _absolute_path(text: str, base_dir: Path) -> Path:
     """Expand `~`, and anchor a relative path at the inventory."""
-    return None if text is None else _anchored(text, base_dir)
-
-
-def _anchored(text: str, base_dir: Path) -> Path:
     return Path(os.path.normpath(base_dir / Path(text).expanduser()))
 
 

@@ -15,14 +15,14 @@ from ..host import service
 from ..layout import Layout
 from . import attached, backup_locations, client_checks, pki_checks, value_checks
 from .model import Version
-from .setting_checks import relations, unfit_key
+from .setting_checks import check_key_type, relations
 from .yamltree import InventoryFault, Mistake, Path, Tree, mapping
 
 
 def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
     """List errors and warnings across keys, sections and nodes."""
     data = tree.data
-    errors = [tree.locate(finding) for finding in _errors(data)]
+    errors = [tree.locate(fault) for fault in _errors(data)]
     warnings = []
     complaints = list(_settings(data))
     for complaint in service.check(mapping(data, "service")):
@@ -33,14 +33,14 @@ def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
             warnings.append(mistake)
         else:
             errors.append(mistake)
-    warnings += [tree.locate(finding) for finding in _warnings(data)]
+    warnings += [tree.locate(fault) for fault in _warnings(data)]
     return errors, warnings
 
 
 def _errors(data: object) -> Iterator[InventoryFault]:
     nodes = mapping(data, "nodes")
     for name, node in nodes.items():
-        yield from _one_node(("nodes", name), node)
+        yield from _address_faults(("nodes", name), node)
     yield from _duplicates(nodes)
     yield from _loopback(nodes)
     yield from _ports(mapping(data, "ports"))
@@ -51,7 +51,7 @@ def _errors(data: object) -> Iterator[InventoryFault]:
             key=True,
         )
     yield from _paths(data)
-    yield from _sandboxed(data, refused=True)
+    yield from _sandbox_faults(data, as_errors=True)
     yield from _release(data)
     pki = mapping(data, "pki")
     yield from _lifetimes(pki)
@@ -70,7 +70,7 @@ def _lifetimes(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
         )
 
 
-def _one_node(path: Path, node: object) -> Iterator[InventoryFault]:
+def _address_faults(path: Path, node: object) -> Iterator[InventoryFault]:
     if isinstance(node, Mapping):
         address = node.get("address")
         interface = node.get("interface")
@@ -93,19 +93,19 @@ def _one_node(path: Path, node: object) -> Iterator[InventoryFault]:
 
 def _duplicates(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
     """Find nodes that share a name, an advertised address or an SSH host."""
-    first_users: dict[tuple[str, str], str] = {}
+    owners: dict[tuple[str, str], str] = {}
     for name, node in nodes.items():
-        for kind, value, path in _identities(name, node):
-            first = first_users.setdefault((kind, value.casefold()), name)
-            if first != name:
+        for kind, value, path in _unique_values(name, node):
+            owner = owners.setdefault((kind, value.casefold()), name)
+            if owner != name:
                 yield InventoryFault(
                     path,
-                    f"{kind} {value} is already used by node `{first}`; it must be unique",
+                    f"{kind} {value} is already used by node `{owner}`; it must be unique",
                     key=kind == "name",
                 )
 
 
-def _identities(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
+def _unique_values(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
     path: Path = ("nodes", name)
     yield "name", name, path
     parts = node if isinstance(node, Mapping) else {"address": node}
@@ -204,7 +204,7 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
         merged = resolve(version, common, node_settings)
         for complaint in (
             *relations(merged),
-            *unfit_key(merged, key_type),
+            *check_key_type(merged, key_type),
             *logs.complaints(merged, _directories(data), mapping(data, "service")),
         ):
             path: Path = ("nodes", name, "settings") if complaint.flag in node_settings else ("settings",)
@@ -226,7 +226,7 @@ def _warnings(data: object) -> Iterator[InventoryFault]:
             yield InventoryFault(("version",), advice)
     yield from _exposed_logins(data)
     yield from client_checks.warnings(data)
-    yield from _sandboxed(data, refused=False)
+    yield from _sandbox_faults(data, as_errors=False)
     for flag in ("heartbeat-interval", "election-timeout"):
         written = (
             mapping(node, "settings").get(flag, mapping(data, "settings").get(flag))
@@ -240,8 +240,8 @@ def _warnings(data: object) -> Iterator[InventoryFault]:
         yield InventoryFault(("user",), "etcd does not need root; use a system user such as etcd")
 
 
-def _sandboxed(data: object, *, refused: bool) -> Iterator[InventoryFault]:
-    """Find directories that etcd cannot use in the unit's sandbox. Yield the errors if `refused`, else the warnings.
+def _sandbox_faults(data: object, *, as_errors: bool) -> Iterator[InventoryFault]:
+    """Find directories that etcd cannot use in the unit's sandbox. Yield the errors if `as_errors`, else the warnings.
 
     Some are only warnings because a drop-in on the hosts may allow them. Such a cluster may be running, and must
     still be backed up. `check` and `deploy` look at the drop-ins.
@@ -249,7 +249,7 @@ def _sandboxed(data: object, *, refused: bool) -> Iterator[InventoryFault]:
     for key, path in _directories(data).items():
         text = service.why_hidden(path, mapping(data, "service"), writes=key in ("data", "wal"))
         is_error = path.startswith(("/home/", "/root/", "/tmp/"))  # noqa: S108 (names, not used)
-        if text and is_error == refused:
+        if text and is_error == as_errors:
             if key in mapping(data, "paths"):
                 yield InventoryFault(("paths", key), text)
             else:

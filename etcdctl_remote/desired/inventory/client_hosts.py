@@ -1,4 +1,4 @@
-"""A client's host that is written only by a node's name gets that node's address and login, before the node leaves."""
+"""Keep a client's host reachable when the node of that name is removed: copy the node's address and login to it."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from .yaml_edits import TextEdit, find_entry
 from .yamltree import mapping
 
 
-def without_node(data: Mapping[str, Any], name: str) -> dict[str, object]:
-    """Return the entry that the host `name` needs once it is no node, for each client that needs a new one."""
+def standalone_entries(data: Mapping[str, Any], name: str) -> dict[str, object]:
+    """Return, by client, the new entry for the host `name`, if the old one relies on the node of that name."""
     node = data["nodes"][name]
     keys = node if isinstance(node, dict) else {"address": node}
     address = keys.get("host") or keys["address"]
@@ -27,22 +27,22 @@ def without_node(data: Mapping[str, Any], name: str) -> dict[str, object]:
             continue
         own_keys = mapping(hosts, name)
         if not (own_keys.get("host") or own_keys.get("address")):
-            more_keys = own_keys or login
-            entries[client] = {**more_keys, "address": address} if more_keys else address
+            extra_keys = own_keys or login
+            entries[client] = {**extra_keys, "address": address} if extra_keys else address
     return entries
 
 
-def spelled(name: str, entry: object) -> str:
+def host_as_yaml(name: str, entry: object) -> str:
     """Spell a host with its entry as a map on one line."""
     return yaml.safe_dump({name: entry}, default_flow_style=True, width=math.inf, allow_unicode=True).strip()
 
 
 def text_edits(root: MappingNode, name: str, entries: Mapping[str, object]) -> set[TextEdit]:
-    """Write these entries. Clients that share their `hosts` through an alias share the edit."""
+    """Return the edits that write these entries. Clients that share their `hosts` through an alias share the edit."""
     return {
         edit
         for client, entry in entries.items()
-        for edit in _respelled(_value_at(root, "clients", client, "hosts"), name, spelled(name, entry))
+        for edit in _host_edits(_value_at(root, "clients", client, "hosts"), name, host_as_yaml(name, entry))
     }
 
 
@@ -56,13 +56,13 @@ def _value_at(root: Node, *keys: str) -> Node | None:
     return node
 
 
-def _respelled(hosts: Node | None, name: str, as_map: str) -> Iterator[TextEdit]:
+def _host_edits(hosts: Node | None, name: str, as_map: str) -> Iterator[TextEdit]:
     """Replace a host, which may be a key of a map, an item of a list, or the only value."""
     if entry := find_entry(hosts, name):
         yield TextEdit(entry.start, entry.end, as_map.removeprefix("{").removesuffix("}"))
     elif hosts:
         items = hosts.value if isinstance(hosts, SequenceNode) else [hosts]
-        yield from (yaml_edits.replaced(item, as_map) for item in items if _is_named(item, name))
+        yield from (yaml_edits.replace_node(item, as_map) for item in items if _is_named(item, name))
 
 
 def _is_named(item: Node, name: str) -> bool:

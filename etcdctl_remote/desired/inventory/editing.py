@@ -21,8 +21,8 @@ from yaml.nodes import MappingNode, ScalarNode
 from ... import errors
 from ...local import durable
 from . import client_hosts, reader, value_checks, yaml_edits
-from .encoding import Encoding, decoded
-from .init import quoted
+from .encoding import Encoding, decode_text
+from .init import quote_yaml
 from .model import Version
 from .yaml_edits import MapEntry, TextEdit, find_entry
 
@@ -48,29 +48,29 @@ class Document:
     data: Data
     root: MappingNode
     encoding: Encoding
-    """How the file was saved, and will be."""
+    """The file's encoding, which an edit keeps."""
 
     def top(self, key: str) -> MapEntry | None:
         """Find a top-level key."""
         return find_entry(self.root, key)
 
-    def listed(self, name: str) -> MapEntry | None:
+    def node_entry(self, name: str) -> MapEntry | None:
         """Find a node's entry under `nodes`, which may be a map or a list; None if the node is not written there."""
         nodes = self.top("nodes")
         if nodes is None or _map_of(nodes):
             return find_entry(_map_of(nodes), name)
         for item in yaml_edits.items(self.text, nodes.value):
-            named = find_entry(_map_of(item), "name")  # as in `- {name: n1, ip: …}`
-            short = find_entry(_map_of(item), name)  # as in `- n1: …`
-            if named and named.value.value == name:
+            name_entry = find_entry(_map_of(item), "name")  # as in `- {name: n1, ip: …}`
+            short_entry = find_entry(_map_of(item), name)  # as in `- n1: …`
+            if name_entry and name_entry.value.value == name:
                 return item
-            if short and not named:
-                return replace(short, start=item.start, end=item.end)
+            if short_entry and not name_entry:
+                return replace(short_entry, start=item.start, end=item.end)
         return None
 
     def node(self, name: str) -> MapEntry | None:
-        """Find where a node is written."""
-        return self.listed(name) or self.top("nodes")
+        """Find a node's entry, or else the key `nodes`."""
+        return self.node_entry(name) or self.top("nodes")
 
 
 def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
@@ -91,15 +91,15 @@ def set_version(path: Path, version: Version, *, without: str = "", trial: bool 
     A `trial` writes nothing, and fails where the edit would.
     """
     document = read_document(path)
-    edit = _new_value(document, "version", str(version))
+    edit = _top_level_edit(document, "version", str(version))
     if without in (document.data.get("settings") or {}):
-        edit = _also_without(document, edit, without)
+        edit = _also_remove_setting(document, edit, without)
     elif Version.parse(document.data["version"]) == version:
         return False
     return _write(document, edit, trial=trial)
 
 
-def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
+def _also_remove_setting(document: Document, edit: Edit, setting: str) -> Edit:
     """Extend an edit so that it removes a setting, and also the key `settings` if no other setting is left."""
     is_only_setting = len(document.data["settings"]) == 1
 
@@ -121,16 +121,16 @@ def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
 
 
 def set_cluster_id(path: Path, id: int) -> None:
-    """Write the `cluster_id` of an attached cluster. One that had not formed when it was attached has none yet."""
+    """Write the `cluster_id` of an attached cluster. It is missing if the cluster had not formed when it was attached."""
     document = read_document(path)
-    edit = _new_value(document, "cluster_id", f"{id:x}")
+    edit = _top_level_edit(document, "cluster_id", f"{id:x}")
     if edit.at is None and (managed := document.top("managed")):
-        insertion = yaml_edits.inserted(document.text, document.root, managed, edit.by_hand)
+        insertion = yaml_edits.insert_entry(document.text, document.root, managed, edit.by_hand)
         edit = replace(edit, text_edits=[insertion], at=managed)
     _write(document, edit)
 
 
-def _new_value(document: Document, key: str, value: str) -> Edit:
+def _top_level_edit(document: Document, key: str, value: str) -> Edit:
     def change_data(data: Data) -> None:
         data[key] = value
 
@@ -146,21 +146,21 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
     document = read_document(path)
     if name not in document.data["nodes"]:
         return False
-    for_clients = client_hosts.without_node(document.data, name)
+    client_entries = client_hosts.standalone_entries(document.data, name)
 
     def change_data(data: Data) -> None:
         del data["nodes"][name]
-        for client, host in for_clients.items():
+        for client, host in client_entries.items():
             data["clients"][client]["hosts"][name] = host
 
     nodes = document.top("nodes")
-    entry = document.listed(name)
+    entry = document.node_entry(name)
     text_edits = [yaml_edits.remove_key(document.text, nodes.value, entry)] if nodes and entry else []
-    text_edits += client_hosts.text_edits(document.root, name, for_clients)
+    text_edits += client_hosts.text_edits(document.root, name, client_entries)
     by_hand = [f"`nodes` without `{name}`"]
     by_hand += (
-        f"`{client_hosts.spelled(name, host)}` in `clients.{client}.hosts`"
-        for client, host in for_clients.items()
+        f"`{client_hosts.host_as_yaml(name, host)}` in `clients.{client}.hosts`"
+        for client, host in client_entries.items()
     )
     edit = Edit(change_data, text_edits, document.node(name), ", and ".join(by_hand))
     return _write(document, edit, trial=trial)
@@ -192,15 +192,15 @@ def set_address(
         data["nodes"][name] = new_node
 
     place = document.node(name)
-    names_hint = f" and `names: {yaml_edits.listed(new_names)}`" if new_names else ""
+    names_hint = f" and `names: {yaml_edits.flow_list(new_names)}`" if new_names else ""
     changed_names = new_names if new_names != _names(node) else None
     text_edits = (
         _address_edits(document.text, place, address, changed_names)
         if place and name in document.data["nodes"]
         else []
     )
-    edit = Edit(change_data, text_edits, place, f"`{name}` with the address {quoted(address)}{names_hint}")
-    return _write(document, edit, trial=trial)
+    by_hand = f"`{name}` with the address {quote_yaml(address)}{names_hint}"
+    return _write(document, Edit(change_data, text_edits, place, by_hand), trial=trial)
 
 
 def _address_edits(
@@ -208,9 +208,9 @@ def _address_edits(
 ) -> Sequence[TextEdit]:
     """Edit a node that is a bare address or a map. If `names` is None, the names stay as they are."""
     node_map = _map_of(place)
-    names_text = yaml_edits.listed(names or ())
+    names_text = yaml_edits.flow_list(names or ())
     if node_map is None:
-        new = f"{{address: {quoted(address)}, names: {names_text}}}"
+        new = f"{{address: {quote_yaml(address)}, names: {names_text}}}"
         return (
             [TextEdit(place.value.start_mark.index, place.end, new)]
             if names
@@ -222,14 +222,15 @@ def _address_edits(
     if address_entry is None and find_entry(node_map, "interface") is None:
         address_entry = find_entry(node_map, "host")
         if address_entry:
-            text_edits = [yaml_edits.inserted(text, node_map, address_entry, f"address: {quoted(address)}")]
+            line = f"address: {quote_yaml(address)}"
+            text_edits = [yaml_edits.insert_entry(text, node_map, address_entry, line)]
     if names is None or address_entry is None:
         return text_edits
     if names_entry is None:
-        return [*text_edits, yaml_edits.inserted(text, node_map, address_entry, f"names: {names_text}")]
+        return [*text_edits, yaml_edits.insert_entry(text, node_map, address_entry, f"names: {names_text}")]
     if not names:
         return [*text_edits, yaml_edits.remove_key(text, node_map, names_entry)]
-    return [*text_edits, *yaml_edits.relisted(text, names_entry, names_text)]
+    return [*text_edits, *yaml_edits.replace_list(text, names_entry, names_text)]
 
 
 def rewrite(path: Path, text: str, copy: Path) -> None:
@@ -253,7 +254,6 @@ def line_of(path: Path, name: str) -> str:
 
 
 def _map_of(entry: MapEntry | None) -> MappingNode | None:
-    """Return a key's value if it is a map, or else None."""
     return entry.value if entry and isinstance(entry.value, MappingNode) else None
 
 
@@ -274,7 +274,7 @@ def _address(node: object) -> object:
 def read_document(path: Path) -> Document:
     """Read the file as it is now; UsageError if it is no longer a valid inventory."""
     reader.load(path)
-    text, encoding = decoded(path.read_bytes())
+    text, encoding = decode_text(path.read_bytes())
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     if not isinstance(root, yaml.MappingNode):
         raise errors.UsageError(f"{path} was changed during this run and is no longer a valid inventory")
@@ -300,7 +300,7 @@ def _edit_and_verify(document: Document, edit: Edit) -> str:
     """Return the edited text if it has exactly the intended change; nothing is written."""
     expected_data = copy.deepcopy(document.data)
     edit.change_data(expected_data)
-    text = yaml_edits.applied(document.text, edit.text_edits)
+    text = yaml_edits.apply_edits(document.text, edit.text_edits)
     try:
         reader.parse(text, document.path)
     except errors.UsageError as error:

@@ -40,11 +40,10 @@ class Encoding:
     mark: bytes = b""
 
     def encode(self, text: str) -> bytes:
-        """Encode text in the same way as this file."""
         return self.mark + text.encode(self.name)
 
 
-def decoded(content: bytes) -> tuple[str, Encoding]:
+def decode_text(content: bytes) -> tuple[str, Encoding]:
     """Return the text without its byte order mark, and its encoding; UnicodeDecodeError if it is not text."""
     for mark, name in _MARKS:
         if content.startswith(mark):

@@ -43,8 +43,6 @@ SCHEMA = "http://json-schema.org/draft-07/schema#"
 
 @dataclass(frozen=True)
 class SshFlags:
-    """What the flags say about SSH."""
-
     user: str = ""
     key: str = ""
     ssh: Sequence[str] = ()
@@ -69,18 +67,18 @@ def new_inventory(
         mistakes.append("--cluster is missing; name the cluster with --cluster NAME")
     if login.user:
         _check_flag(value_checks.check_login, login.user, "--user", mistakes)
-    lines = _nodes(pairs, login.ssh, mistakes)
+    lines = _node_lines(pairs, login.ssh, mistakes)
     mistakes += _conflicts(pairs)
     if not nodes:
         mistakes.append("--node is missing; give --node NAME=ADDRESS once for each node")
     if mistakes:
         raise errors.UsageError("\n".join(mistakes), EXAMPLE)
     ssh_keys = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
-    ssh = "".join(f"  {key}: {quoted(text)}\n" for key, text in ssh_keys.items() if text)
+    ssh = "".join(f"  {key}: {quote_yaml(text)}\n" for key, text in ssh_keys.items() if text)
     return TEXT.format(
         count=len(pairs),
         member="member" if len(pairs) == 1 else "members",
-        cluster=quoted(cluster),
+        cluster=quote_yaml(cluster),
         version=release.removeprefix("v"),
         ssh=f"ssh:\n{ssh}" if ssh else NO_USER,
         nodes="\n".join(lines),
@@ -93,7 +91,7 @@ def _conflicts(pairs: Sequence[tuple[str, str]]) -> list[str]:
     names = [name.casefold() for name, _ in pairs]
     addresses = [address for _, address in pairs]
     for kind, values in (("name", names), ("address", addresses)):
-        mistakes += [f"--node: {kind} {value} is given twice" for value in _repeated(values)]
+        mistakes += [f"--node: {kind} {value} is given twice" for value in _duplicates(values)]
     if len(pairs) > 1:
         # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
         mistakes += [
@@ -104,9 +102,9 @@ def _conflicts(pairs: Sequence[tuple[str, str]]) -> list[str]:
     return mistakes
 
 
-def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[str]) -> list[str]:
+def _node_lines(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[str]) -> list[str]:
     """Write a line for each node: its address, or a map if --ssh names it."""
-    values = {name: quoted(address) for name, address in pairs}
+    values = {name: quote_yaml(address) for name, address in pairs}
     for flag_value in ssh:
         name, _, text = flag_value.partition("=")
         if name not in values or not text:
@@ -120,19 +118,19 @@ def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[
             mistakes.append(f"--ssh {flag_value}: {error}")
             continue
         values[name] = _node_map(dict(pairs)[name], target)
-    return [f"  {quoted(name)}: {value}" for name, value in values.items()]
+    return [f"  {quote_yaml(name)}: {value}" for name, value in values.items()]
 
 
 def _node_map(address: str, target: SshTarget) -> str:
     """Write a node with its SSH keys, as a YAML map on one line."""
     ssh_keys = []
     if target.user:
-        ssh_keys.append(f"user: {quoted(target.user)}")
+        ssh_keys.append(f"user: {quote_yaml(target.user)}")
     if target.port:
         ssh_keys.append(f"port: {target.port}")
-    keys = [f"address: {quoted(address)}"]
+    keys = [f"address: {quote_yaml(address)}"]
     if target.host != address:
-        keys.append(f"host: {quoted(target.host)}")
+        keys.append(f"host: {quote_yaml(target.host)}")
     if ssh_keys:
         keys.append("ssh: {" + ", ".join(ssh_keys) + "}")
     return "{" + ", ".join(keys) + "}"
@@ -167,11 +165,11 @@ def _check_flag(check: Any, text: str, where: str, mistakes: list[str]) -> str:
         return text
 
 
-def _repeated(values: Sequence[str]) -> list[str]:
+def _duplicates(values: Sequence[str]) -> list[str]:
     return sorted({value for value in values if values.count(value) > 1})
 
 
-def quoted(text: str) -> str:
+def quote_yaml(text: str) -> str:
     """Quote a word that YAML 1.1 might read as a number, a boolean or a time."""
     plain = text[:1].isalpha() or text.count(".") > 1
     safe = plain and re.fullmatch(r"\w[\w./-]*", text) and isinstance(yaml.safe_load(text), str)

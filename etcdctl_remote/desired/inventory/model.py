@@ -60,7 +60,7 @@ class SshSpec:
     known_hosts: Path | None = None
     host_keys: Literal["strict", "accept-new"] | None = None
     timeout: float = 10.0
-    """Seconds for the TCP connection and the login, each."""
+    """Seconds to wait for the TCP connection, and again for the login."""
 
 
 @dataclass(frozen=True)
@@ -114,7 +114,7 @@ class ReleaseSpec:
     fetched_by_hosts: bool = False
     """Whether each host downloads the archive from `url` itself."""
     system: str = "linux"
-    """The system that the archive is for. Only this computer can have another than Linux."""
+    """The system that the archive is for. Only this computer can have a system other than Linux."""
 
     def __post_init__(self) -> None:
         """Separate the login from the URL."""
@@ -319,7 +319,7 @@ class ClusterSpec:
     """An attached cluster's IDs before and after our restores, as its hosts have recorded them."""
     attach: AttachSpec = AttachSpec()
     ssh: SshSpec = SshSpec()
-    """How a host is reached that the inventory does not list."""
+    """How to reach a host that the inventory does not list."""
 
     @property
     def releases(self) -> str:

@@ -1,4 +1,4 @@
-"""The ways to write `nodes` and a client's `hosts`, brought into one: a map by name, with the key `address`."""
+"""Convert all ways to write `nodes` and a client's `hosts` into one form: a map by name, with the key `address`."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def _convert_list(tree: Tree, section: Path, items: list[Any]) -> dict[str, Any]
 
 
 def _fill_address(tree: Tree, path: Path, node: dict[str, Any]) -> None:
-    """Take `ip` as the address. A node with neither, and no `interface`, is at its `advertise` or its `host`."""
+    """Rename `ip` to `address`. Without either, and without `interface`, the address is `advertise`, or else `host`."""
     if "ip" in node and "address" in node:
         tree.mistakes.append(
             tree.mistake((*path, "ip"), "both `address` and `ip` are set; keep only one", key=True)

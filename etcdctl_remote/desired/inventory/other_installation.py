@@ -1,4 +1,4 @@
-"""Spell the commands for hosts that have the etcd of another installation: mend it, replace it, or adopt it."""
+"""Advice for hosts with an etcd that another tool installed: the commands to repair, replace or adopt it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def advise_attaching(cluster: ClusterSpec) -> str:
 
 
 def advise_replacing(cluster: ClusterSpec) -> str:
-    """Say, as a sentence, how to start again. Only an inventory of ours needs no `init`."""
+    """Say, as a sentence, how to start again. `init` comes first, unless there is an inventory that `deploy` can use."""
     commands = "`deploy --replace`"
     if not (allows(cluster, "deploy") and cluster.source.exists()):
         inventory = new_inventory_path(cluster, "new")
@@ -37,13 +37,13 @@ def advise_replacing(cluster: ClusterSpec) -> str:
     return f"If no key was ever written to it, you can instead start again: run {commands}"
 
 
-def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
-    """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `more`."""
-    return f"`adopt --cluster {cluster.name} {_host_flags(cluster, more)} -i {new_inventory_path(cluster, 'adopted')}`"
+def look_command(cluster: ClusterSpec, others: Iterable[str] = ()) -> str:
+    """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `others`."""
+    return f"`adopt --cluster {cluster.name} {_host_flags(cluster, others)} -i {new_inventory_path(cluster, 'adopted')}`"
 
 
 def new_inventory_path(cluster: ClusterSpec, suffix: str) -> str:
-    """Choose a file that does not exist. That is the cluster's own, if the task has not written it."""
+    """Choose a file that does not exist: the cluster's own inventory if it was not written, or else one with `suffix`."""
     path = cluster.source
     numbers = count(2)
     stem = f"{path.stem}-{suffix}"
@@ -66,8 +66,8 @@ def _targets(cluster: ClusterSpec) -> list[str]:
     return [target.endpoint if target.user == usual_user else str(target) for target in targets]
 
 
-def _host_flags(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
-    hosts = (word for host in (*_targets(cluster), *more) for word in ("--host", host))
+def _host_flags(cluster: ClusterSpec, others: Iterable[str] = ()) -> str:
+    hosts = (word for host in (*_targets(cluster), *others) for word in ("--host", host))
     return shlex.join((*_login_words(cluster), *hosts))
 
 
@@ -76,10 +76,10 @@ def _node_flags(cluster: ClusterSpec) -> str:
     words = _login_words(cluster)
     addresses = [node.address or node.dns_name or node.host for node in cluster.nodes]
     rows = zip(cluster.nodes, addresses, _targets(cluster), strict=True)
-    for number, (node, known, target) in enumerate(rows, 1):
+    for number, (node, known_address, target) in enumerate(rows, 1):
         name = f"n{number}" if node.name == SshTarget.of(node).endpoint else node.name
-        is_forwarded = value_checks.is_loopback(known) or addresses.count(known) > 1
-        address = "ADDRESS" if is_forwarded and len(addresses) > 1 else known
+        is_forwarded = value_checks.is_loopback(known_address) or addresses.count(known_address) > 1
+        address = "ADDRESS" if is_forwarded and len(addresses) > 1 else known_address
         words += ["--node", f"{name}={address}"]
         if target != address:
             words += ["--ssh", f"{name}={target}"]

@@ -34,7 +34,7 @@ PATTERNS = tuple(
 _COMMENT = re.compile(r"(^|\s)#.*")
 
 
-def explained(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
+def replace_symptoms(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
     """Replace the mistakes that a paste error causes with the paste error itself."""
     lines = [_COMMENT.sub("", line) for line in re.split("\r\n|\r|\n", text)]
     by_line = {}

@@ -16,12 +16,12 @@ import pydantic
 
 from ... import errors
 from ...local.installed import page
-from ...values.secret import redacted_quotes
+from ...values.secret import redact_quotes
 from ..etcd import settings
 from ..etcd.owned import OWNED
 from . import checks, node_forms, paste_errors, schema, yamltree
 from .build_spec import cluster_spec
-from .encoding import decoded, read_bounded
+from .encoding import decode_text, read_bounded
 from .model import ClusterSpec, Version
 from .suggest import did_you_mean
 from .yamltree import Mistake, Tree
@@ -47,7 +47,7 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
 
 
 def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> list[str]:
-    """List what would be wrong with an inventory if its `version` were one of these, and it were `without` a setting."""
+    """List the mistakes that an inventory would have at each of these versions, with the setting `without` removed."""
     text = _read_text(path)
     parse(text, path)
     tree = read_tree(text)
@@ -59,12 +59,12 @@ def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> l
         for mistake in mistakes:
             with_version = replace(mistake, text=f"etcd {version}: {mistake.text}")
             first_by_place.setdefault((mistake.line, mistake.column), with_version)
-    return list(_lines(path, first_by_place.values()))
+    return list(_mistake_lines(path, first_by_place.values()))
 
 
 def _read_text(path: Path) -> str:
     try:
-        text, _ = decoded(read_bounded(path, MAX_INVENTORY_BYTES))
+        text, _ = decode_text(read_bounded(path, MAX_INVENTORY_BYTES))
     except FileNotFoundError as error:
         hint = "give its path with -i, or create one with `init --cluster NAME --node NAME=ADDRESS`"
         raise errors.UsageError(f"{path}: inventory file not found", hint) from error
@@ -84,7 +84,7 @@ def _describe_bad_byte(error: UnicodeDecodeError) -> str:
 
 
 def refuse_ansible(path: Path, task: str, name: str) -> None:
-    """Refuse an Ansible inventory as the file that `task` is to write, with the command that was meant."""
+    """Refuse if the file that `task` is to write is an Ansible inventory, and name the command that was meant."""
     from . import ansible  # noqa: PLC0415 (its advice needs the code that writes inventories)
 
     try:
@@ -106,34 +106,34 @@ def parse(text: str, path: Path) -> ClusterSpec:
     if not isinstance(tree.data, dict):
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
-        raise _bad_inventory(path, paste_errors.explained(tree.mistakes, text))
+        raise _bad_inventory(path, paste_errors.replace_symptoms(tree.mistakes, text))
     if number := tree.written.get(("version",)):
         tree.data["version"] = number  # as typed, because advice to put 3.6 in quotes would not help
     model, schema_mistakes = _validate(tree)
     mistakes_across_keys, warnings = checks.mistakes(tree)
     mistakes = tree.mistakes + schema_mistakes + mistakes_across_keys
     if mistakes or model is None:
-        raise _bad_inventory(path, paste_errors.explained(mistakes, text))
-    return cluster_spec(model, path, tuple(_lines(path, warnings)))
+        raise _bad_inventory(path, paste_errors.replace_symptoms(mistakes, text))
+    return cluster_spec(model, path, tuple(_mistake_lines(path, warnings)))
 
 
 def read_tree(text: str) -> Tree:
-    """Read the YAML of an inventory, with `nodes` in its one form."""
+    """Read the YAML of an inventory, and normalise `nodes`."""
     tree = yamltree.parse(text)
     node_forms.normalise(tree)
     return tree
 
 
 def _bad_inventory(path: Path, mistakes: list[Mistake]) -> errors.UsageError:
-    error = errors.BadInventory("\n".join(_lines(path, mistakes)), HINT)
-    error.mistakes = tuple(_printable(redacted_quotes(mistake.text)) for mistake in mistakes)
+    error = errors.BadInventory("\n".join(_mistake_lines(path, mistakes)), HINT)
+    error.mistakes = tuple(_printable(redact_quotes(mistake.text)) for mistake in mistakes)
     return error
 
 
-def _lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:
+def _mistake_lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:
     ordered = sorted(mistakes, key=lambda mistake: (mistake.line, mistake.column))
     return dict.fromkeys(
-        f"{path}:{mistake.line}:{mistake.column}: {_printable(redacted_quotes(mistake.text))}"
+        f"{path}:{mistake.line}:{mistake.column}: {_printable(redact_quotes(mistake.text))}"
         for mistake in ordered
     )
 
@@ -167,7 +167,7 @@ def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
     while loc and loc not in tree.values:
         loc = loc[:-1]
     return tree.mistake(
-        loc, f"{_describe_value(tree, loc)}; expected {_expected(error, tree.written.get(loc, ''))}"
+        loc, f"{_describe_value(tree, loc)}; expected {_describe_expected(error, tree.written.get(loc, ''))}"
     )
 
 
@@ -203,7 +203,7 @@ def _describe_value(tree: Tree, path: tuple[str | int, ...]) -> str:
     return f"{name} is {kinds.get(type(value)) or tree.written.get(path, value)}"
 
 
-def _expected(error: Any, written: str) -> str:
+def _describe_expected(error: Any, written: str) -> str:
     kind = error["type"]
     context = error.get("ctx", {})
     if kind == "string_type":
@@ -254,10 +254,10 @@ def _advise_move(model: type[Any], key: str, loc: tuple[str | int, ...]) -> str:
     sections = [section for section, keys in keys_by_section.items() if key in keys]
     top_level_field = model.model_fields.get(key) if parent else None
     if len(sections) == 1:
-        other = (
+        aside = (
             f" (at the top level, `{key}` is the {top_level_field.description})" if top_level_field else ""
         )
-        return f"move it under `{sections[0]}`{other}"
+        return f"move it under `{sections[0]}`{aside}"
     section, _, inner = re.sub("[-_.]", " ", key, count=1).partition(" ")
     if inner in keys_by_section.get(section, ()):
         return f"write it as `{inner}` under `{section}`"

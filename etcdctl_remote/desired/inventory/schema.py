@@ -58,10 +58,10 @@ from .schema_types import (
     Url,
     User,
     address_as_map,
+    as_on_off,
     port_as_map,
     require_port,
     section,
-    switch,
 )
 
 
@@ -176,10 +176,10 @@ class Tls(Section):
 
     clients: Annotated[
         ClientTls,
-        BeforeValidator(switch, json_schema_input_type=ClientTls | bool),
+        BeforeValidator(as_on_off, json_schema_input_type=ClientTls | bool),
     ] = Field("on", description="both and preferred serve http and https; preferred advertises https")
     peers: Annotated[
-        Literal["off", "on"], BeforeValidator(switch, json_schema_input_type=Literal["off", "on"] | bool)
+        Literal["off", "on"], BeforeValidator(as_on_off, json_schema_input_type=Literal["off", "on"] | bool)
     ] = Field("on", description="whether members use TLS with each other")
 
 

@@ -49,11 +49,10 @@ def section(value: object) -> object:
 
 
 def _as_list(value: object) -> object:
-    """Convert a single string to a list."""
     return [value] if isinstance(value, str) else value
 
 
-def _stripped(value: object) -> object:
+def _strip_text(value: object) -> object:
     """Drop the line end of a folded YAML text."""
     return value.strip() if isinstance(value, str) else value
 
@@ -74,7 +73,7 @@ def _check_duration(text: str) -> str:
     raise ValueError(f"the duration {text} is zero; expected at least 1 and a unit, such as 24h (hours)")
 
 
-def switch(value: object) -> object:
+def as_on_off(value: object) -> object:
     """Convert true and false back to `on` and `off`, which YAML reads as booleans."""
     if not isinstance(value, bool):
         return value
@@ -135,7 +134,7 @@ ClientName = Annotated[
     str, AfterValidator(value_checks.check_client_name), _pattern(value_checks.NAME.pattern)
 ]
 Line = Annotated[str, AfterValidator(value_checks.check_line)]
-CommandLine = Annotated[Line, BeforeValidator(_stripped), Field(min_length=1)]
+CommandLine = Annotated[Line, BeforeValidator(_strip_text), Field(min_length=1)]
 Texts = Annotated[list[Line], BeforeValidator(_as_list, json_schema_input_type=str | list[str])]
 Listener = Annotated[str, AfterValidator(value_checks.check_listener)]
 Listeners = Annotated[list[Listener], AfterValidator(_require_own_address_first)]

@@ -41,15 +41,15 @@ def relations(settings: Mapping[str, str]) -> list[Complaint]:
     if settings.get("auto-compaction-mode") == "revision" and retention and not retention.isdigit():
         text = f"mode revision needs a number of revisions in `auto-compaction-retention`, not {retention}"
         complaints.append(Complaint("auto-compaction-mode", text))
-    return complaints + _cautions(settings)
+    return complaints + _risky_settings(settings)
 
 
 def fitting_key(nodes: Iterable[Mapping[str, str]]) -> str:
     """Return the default of `pki.key`, given each node's settings."""
-    return "rsa-2048" if any(unfit_key(settings, PkiSpec().key) for settings in nodes) else PkiSpec().key
+    return "rsa-2048" if any(check_key_type(settings, PkiSpec().key) for settings in nodes) else PkiSpec().key
 
 
-def unfit_key(settings: Mapping[str, str], key: str) -> list[Complaint]:
+def check_key_type(settings: Mapping[str, str], key: str) -> list[Complaint]:
     """Warn if no cipher suite of TLS 1.2 works with this type of key. Our tasks use TLS 1.3, and would not notice."""
     kinds = {kind for kind in ("rsa", "ecdsa") if f"_{kind}_" in settings.get("cipher-suites", "").lower()}
     if not key or not kinds or key.partition("-")[0] in kinds:
@@ -58,7 +58,7 @@ def unfit_key(settings: Mapping[str, str], key: str) -> list[Complaint]:
     return [Complaint("cipher-suites", text, warning=True)]
 
 
-def _cautions(settings: Mapping[str, str]) -> list[Complaint]:
+def _risky_settings(settings: Mapping[str, str]) -> list[Complaint]:
     risky = {
         "unsafe-no-fsync": ("true", "loses data in a power failure; use it only for disposable clusters"),
         "strict-reconfig-check": ("false", "lets a membership change destroy the quorum"),

@@ -1,4 +1,4 @@
-"""A host as a flag names it: `[USER@]HOST[:PORT]`. Before a port, an IPv6 address stands in brackets."""
+"""A host as a flag names it: `[USER@]HOST[:PORT]`. Before a port, an IPv6 address is in brackets."""
 
 from __future__ import annotations
 

@@ -27,11 +27,11 @@ def summary(cluster: ClusterSpec) -> dict[str, str]:
         "user": cluster.user,
         "auth": "" if cluster.auth is None else str(cluster.auth).lower(),
         "pki.key": cluster.pki.key,
-        "pki.names": _hashed(*cluster.pki.names, *node_names),
+        "pki.names": _hashes(*cluster.pki.names, *node_names),
         **{f"tls.{name}": value for name, value in asdict(cluster.tls).items()},
         **{f"ports.{name}": str(value or "") for name, value in asdict(cluster.ports).items()},
-        **{f"listen.{name}": _hashed(*value) for name, value in asdict(cluster.listen).items()},
-        **{f"service.{name}": _hashed(*value) for name, value in cluster.service.items()},
+        **{f"listen.{name}": _hashes(*value) for name, value in asdict(cluster.listen).items()},
+        **{f"service.{name}": _hashes(*value) for name, value in cluster.service.items()},
         **{f"nodes.{node.name}": "listed" for node in cluster.nodes},
         **{f"clients.{client.name}": _access(client) for client in cluster.clients},
         **{recipient_key(recipient): "listed" for recipient in recipients},
@@ -50,14 +50,14 @@ def recipient_key(recipient: str) -> str:
 def _settings(cluster: ClusterSpec) -> Iterator[tuple[str, str]]:
     for name in {name for node in cluster.nodes for name in node.settings}:
         values = sorted({node.settings[name] for node in cluster.nodes if name in node.settings})
-        yield f"settings.{name}", " ".join(values) if all(map(_PLAIN.fullmatch, values)) else _hashed(*values)
+        yield f"settings.{name}", " ".join(values) if all(map(_PLAIN.fullmatch, values)) else _hashes(*values)
 
 
 def _access(client: ClientSpec) -> str:
     """Hash the client's kind and each of its rights separately, so that a comparison shows added and removed rights."""
     rights = (f"{access} {prefix}" for prefix in client.prefixes for access in {"read", client.access})
-    return _hashed(client.kind, *rights)
+    return _hashes(client.kind, *rights)
 
 
-def _hashed(*texts: str) -> str:
+def _hashes(*texts: str) -> str:
     return " ".join(sorted({HASHED + hashlib.sha256(text.encode()).hexdigest()[:8] for text in texts}))

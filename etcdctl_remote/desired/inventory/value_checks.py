@@ -156,29 +156,24 @@ def check_alternative(text: str) -> str:
 
 
 def check_host_name(text: str) -> str:
-    """Check a DNS name."""
     if not HOST_NAME.fullmatch(text) or len(text) > 253:
         raise ValueError(f"{text!r} is not a host name; expected an IP address or a DNS name, without port")
     return text
 
 
 def check_hop(text: str) -> str:
-    """Check one jump host."""
     return _require_match(HOP, text, "a jump host; expected [user@]host[:port]")
 
 
 def check_interface(text: str) -> str:
-    """Check the name of a network interface."""
     return _require_match(INTERFACE, text, "an interface; expected a name such as eth0 or wg0")
 
 
 def check_user(text: str) -> str:
-    """Check the system user that etcd runs as."""
     return _require_match(USER, text, "a system user; expected lower-case letters, digits, `_`, `-`")
 
 
 def check_login(text: str) -> str:
-    """Check the user that SSH logs in as."""
     if ":" in text:
         raise ValueError("this must not contain a password; expected only the login name")
     return _require_match(LOGIN, text, "a login name; expected letters, digits, `.`, `_`, `-`, `@`")
@@ -217,7 +212,6 @@ def check_log_file(text: str) -> str:
 
 
 def check_sha256(text: str) -> str:
-    """Check a checksum."""
     if not SHA256.fullmatch(text):
         raise ValueError(f"{text!r} is not a SHA-256 checksum; expected 64 hexadecimal digits")
     return text.lower()
@@ -252,7 +246,6 @@ def check_archive(text: str) -> str:
 
 
 def check_local_path(text: str) -> str:
-    """Check a path on this computer."""
     if not text or any(ord(char) < 32 for char in text):
         raise ValueError(f"{text!r} is not a path; expected a file on this computer")
     return text
@@ -280,7 +273,6 @@ def is_host_name(text: str) -> bool:
 
 
 def is_loopback(text: str) -> bool:
-    """Whether this is an address of the loopback interface."""
     return is_ip_address(text) and ipaddress.ip_address(text).is_loopback
 
 
@@ -290,7 +282,6 @@ def is_local(host: str) -> bool:
 
 
 def is_ip_address(text: str) -> bool:
-    """Whether the text is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(text)
     except ValueError:

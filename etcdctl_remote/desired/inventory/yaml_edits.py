@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from yaml.nodes import MappingNode, Node, ScalarNode
 
-from .init import quoted
+from .init import quote_yaml
 
 _COMMA = re.compile(r"[ \t]*,[ \t]*")
 
@@ -36,7 +36,7 @@ class MapEntry:
     end: int
 
 
-def applied(text: str, edits: Iterable[TextEdit]) -> str:
+def apply_edits(text: str, edits: Iterable[TextEdit]) -> str:
     """Return the text after these edits, which must not overlap."""
     for edit in sorted(edits, key=lambda edit: (edit.start, edit.end), reverse=True):
         text = text[: edit.start] + edit.text + text[edit.end :]
@@ -80,14 +80,13 @@ def _end(node: Node) -> int:
 
 
 def replace_value(scalar: ScalarNode, word: str) -> TextEdit:
-    """Replace a scalar, in the quotes it has."""
+    """Replace a scalar, and keep its style of quotes."""
     mark = scalar.style if scalar.style in ("'", '"') else ""
-    new = f"{mark}{word}{mark}" if mark else quoted(word)
+    new = f"{mark}{word}{mark}" if mark else quote_yaml(word)
     return TextEdit(scalar.start_mark.index, scalar.end_mark.index, new)
 
 
-def replaced(node: Node, text: str) -> TextEdit:
-    """Replace a whole value."""
+def replace_node(node: Node, text: str) -> TextEdit:
     return TextEdit(node.start_mark.index, _end(node), text)
 
 
@@ -99,30 +98,29 @@ def remove_key(text: str, node: Node, entry: MapEntry) -> TextEdit:
     return TextEdit(_line_start(text, entry), _line_end(text, entry))
 
 
-def inserted(text: str, node: MappingNode, behind: MapEntry, line: str) -> TextEdit:
+def insert_entry(text: str, node: MappingNode, after: MapEntry, line: str) -> TextEdit:
     """Insert the text of an entry after another entry of a map."""
     if node.flow_style:
-        return TextEdit(behind.end, behind.end, f", {line}")
+        return TextEdit(after.end, after.end, f", {line}")
     newline = "\r\n" if "\r\n" in text else "\n"
-    indent = " " * behind.key.start_mark.column
-    end = _line_end(text, behind)
+    indent = " " * after.key.start_mark.column
+    end = _line_end(text, after)
     separator = "" if text[:end].endswith("\n") else newline
     return TextEdit(end, end, f"{separator}{indent}{line}{newline}")
 
 
-def listed(words: Iterable[str]) -> str:
+def flow_list(words: Iterable[str]) -> str:
     """Spell a list in one line."""
-    return f"[{', '.join(map(quoted, words))}]"
+    return f"[{', '.join(map(quote_yaml, words))}]"
 
 
-def relisted(text: str, entry: MapEntry, line: str) -> list[TextEdit]:
+def replace_list(text: str, entry: MapEntry, line: str) -> list[TextEdit]:
     """Give a key another list, on one line. Return no edit if the old list has comments inside."""
     start = entry.value.start_mark.index
     return [] if "#" in text[start : entry.end] else [TextEdit(start, entry.end, line)]
 
 
 def _line_start(text: str, entry: MapEntry) -> int:
-    """Return where the first line of an entry begins."""
     return text.rfind("\n", 0, entry.start) + 1
 
 

@@ -1,8 +1,8 @@
 """YAML read into plain data, with the line and column of every key and value.
 
 YAML 1.1 has traps that an inventory must not fall into: a repeated key silently wins, 3.10 is
-the number 3.1, 0755 is 493, 12:30 is 750. Here repeated keys are reported, numbers are only
-what looks like a decimal number, and the text as written stays at hand for the message.
+the number 3.1, 0755 is 493, 12:30 is 750. Here repeated keys are reported, only decimal
+numbers are read as numbers, and the text as written is kept for messages.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Tree:
         return self.values.get(path, (1, 1))
 
     def copy_places(self, old: Path, new: Path) -> None:
-        """Let a part of the data be found under another path too."""
+        """Copy the lines, columns and spellings of everything below the path `old` to the path `new`."""
         tables: tuple[dict[Path, Any], ...] = (self.keys, self.values, self.written)
         for table in tables:
             for path, entry in list(table.items()):
@@ -73,12 +73,11 @@ class Tree:
                     table[new + path[len(old) :]] = entry
 
     def mistake(self, path: Path, text: str, *, key: bool = False) -> Mistake:
-        """Build a mistake at this place."""
         return Mistake(*self.at(path, key=key), text)
 
-    def locate(self, finding: InventoryFault) -> Mistake:
-        """Give a finding its line and column."""
-        return self.mistake(finding.path, finding.text, key=finding.key)
+    def locate(self, fault: InventoryFault) -> Mistake:
+        """Give a fault its line and column."""
+        return self.mistake(fault.path, fault.text, key=fault.key)
 
 
 def mapping(data: object, key: str) -> Mapping[str, object]:
@@ -92,7 +91,7 @@ class TooLarge(Exception):
 
 
 def parse(text: str) -> Tree:
-    """Read one YAML document; what is wrong lands in `mistakes`, nothing is raised."""
+    """Read one YAML document; errors are collected in `mistakes`, not raised."""
     tree = Tree()
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
@@ -100,7 +99,7 @@ def parse(text: str) -> Tree:
         root = yaml.compose(text, Loader=loader)
         tree.data = _walk(root, (), tree) if root is not None else None
     except yaml.MarkedYAMLError as error:
-        tree.mistakes.append(_syntax(error, text))
+        tree.mistakes.append(_syntax_mistake(error, text))
     except yaml.YAMLError as error:
         tree.mistakes.append(Mistake(1, 1, f"invalid YAML: {' '.join(str(error).split())}", unread=True))
     except TooLarge as error:
@@ -121,7 +120,7 @@ def _refuse_deep_nesting(events: Any) -> None:
             raise TooLarge(f"nested more than {LIMIT_DEPTH} levels deep; expected an inventory")
 
 
-def _syntax(error: yaml.MarkedYAMLError, text: str) -> Mistake:
+def _syntax_mistake(error: yaml.MarkedYAMLError, text: str) -> Mistake:
     # An unclosed quote is reported at the end of the file, but the mistake is where it starts.
     is_open_quote = "quoted scalar" in (error.context or "")
     mark = (error.context_mark if is_open_quote else error.problem_mark) or error.context_mark
@@ -154,19 +153,19 @@ def _walk(node: Any, path: Path, tree: Tree) -> Any:
         raise TooLarge("the aliases (`*name`) expand to too much data; expected an inventory")
     tree.values[path] = (node.start_mark.line + 1, node.start_mark.column + 1)
     if node.id == "mapping":
-        return _mapping(node, path, tree)
+        return _read_mapping(node, path, tree)
     if node.id == "sequence":
         return [_walk(item, (*path, index), tree) for index, item in enumerate(node.value)]
-    return _scalar(node, path, tree)
+    return _read_scalar(node, path, tree)
 
 
-def _mapping(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
+def _read_mapping(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
     entries: dict[str, Any] = {}
     merged: dict[str, Any] = {}
     for key, value in node.value:
         place = (key.start_mark.line + 1, key.start_mark.column + 1)
         if key.tag == "tag:yaml.org,2002:merge":
-            merged |= _merge(value, path, tree)
+            merged |= _read_merge(value, path, tree)
         elif key.id != "scalar":
             tree.mistakes.append(Mistake(*place, "a list or map is used as a key; expected a word"))
         elif key.value in entries:
@@ -182,7 +181,7 @@ def _mapping(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
     return merged | entries
 
 
-def _merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
+def _read_merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
     """Follow a merge key `<<`: one map or a list of maps, earlier ones winning."""
     sources = node.value if node.id == "sequence" else [node]
     merged: dict[str, Any] = {}
@@ -195,7 +194,7 @@ def _merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
     return merged
 
 
-def _scalar(node: Any, path: Path, tree: Tree) -> Any:
+def _read_scalar(node: Any, path: Path, tree: Tree) -> Any:
     kind = node.tag.rpartition(":")[2]
     text = node.value
     if kind == "str":

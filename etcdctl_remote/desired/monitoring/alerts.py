@@ -3,8 +3,8 @@
 In an expression, `JOB` stands for the members' label and `CLUSTER` for that of our own textfiles (`certs --metrics`,
 `backup.list --metrics`). In a text, `NODE` stands for the member's name.
 
-No planned task may fire a rule. So the `lasting` of a rule about a rate is longer than the rate's window. That of a
-rule about a restart is longer than the time for which Prometheus shows a single sample: a minute, by default.
+No planned task may fire a rule. So a rule's `lasting` (Prometheus' `for`) is longer than the window of its rate. For a
+rule about a restart, it is longer than the time for which Prometheus shows a single sample: a minute, by default.
 """
 
 from __future__ import annotations
@@ -15,8 +15,6 @@ from ..inventory.model import ClusterSpec
 
 
 class Alert(NamedTuple):
-    """One rule."""
-
     name: str
     severity: Literal["warning", "critical"]
     expression: str
@@ -229,12 +227,11 @@ ALERTS = (
 
 
 def job(cluster: ClusterSpec) -> str:
-    """Name the cluster's scrape job."""
     return f"etcd-{cluster.name}"
 
 
 def for_cluster(expression: str, cluster: ClusterSpec) -> str:
-    """Fill in an expression."""
+    """Replace `JOB`, `CLUSTER` and `ELECTION` (the election timeout) in an expression."""
     expression = expression.replace("ELECTION", f"{cluster.election_timeout:g}")
     expression = expression.replace("{CLUSTER}", f'{{cluster="{cluster.name}"}}')
     return expression.replace("{JOB}", f'{{job="{job(cluster)}"}}')
