@@ -42,8 +42,8 @@ def summary(report: CanaryReport, stopped: Collection[str]) -> str:
 
 def document(report: CanaryReport) -> dict[str, object]:
     """Return the canary's JSON. `election_timeouts` is the longest gap, counted in election timeouts."""
-    more = {"election_timeouts": report.timeouts} if report.acknowledged else {}
-    return {"canary": {**asdict(report), **more}}
+    timeouts = {"election_timeouts": report.timeouts} if report.acknowledged else {}
+    return {"canary": {**asdict(report), **timeouts}}
 
 
 def _describe_losses(report: CanaryReport) -> str:

@@ -11,11 +11,11 @@ from ...plan.steps.node import InstallUnit
 _SETTING = re.compile(r'([+-]) *"?(?:--)?([A-Za-z][\w-]*)=(.*?)"?(?: \\)?')
 _INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")
 _DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
-_FOUNDING = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
+_BOOTSTRAP_FLAGS = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 """etcd reads these only when it has no data."""
 MAX_SHOWN_CHANGES = 8
 MAX_VALUE_LENGTH = 60
-"""Of a value with more characters than this, only the added and removed items are shown."""
+"""For a longer value, only the added and removed items are shown."""
 
 
 def changed_lines(diff: str) -> list[str]:
@@ -45,12 +45,11 @@ def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
         if not (file_exists and setting) or any(word in line for word in _INTERNAL):
             continue
         sign, name, value = setting.groups()
-        if name not in _FOUNDING:
+        if name not in _BOOTSTRAP_FLAGS:
             sides = sides_by_name.setdefault(name, {})
             sides[sign] = " ".join(filter(None, (sides.get(sign), value))) or '""'
-    changes = [
-        _change(name, sides) for name, sides in sides_by_name.items() if sides.get("-") != sides.get("+")
-    ]
+    changed = {name: sides for name, sides in sides_by_name.items() if sides.get("-") != sides.get("+")}
+    changes = [_describe_change(name, sides) for name, sides in changed.items()]
     yield from changes[:MAX_SHOWN_CHANGES]
     if len(changes) > MAX_SHOWN_CHANGES:
         yield f"and {len(changes) - MAX_SHOWN_CHANGES} more; --diff shows all"
@@ -60,7 +59,7 @@ def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
         yield "the restart loads a changed file, such as a drop-in"
 
 
-def _change(name: str, sides: dict[str, str]) -> str:
+def _describe_change(name: str, sides: dict[str, str]) -> str:
     before = sides.get("-", "")
     after = sides.get("+", "")
     if max(len(before), len(after)) > MAX_VALUE_LENGTH:

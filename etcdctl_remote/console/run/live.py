@@ -1,8 +1,8 @@
-"""The live display: the stage, one line a node, and what is being waited for.
+"""The live display: the stage, one line for each node, and what the task waits for.
 
 Finished stages scroll away above it as plain lines. If the run ends well the display
 vanishes; if it does not, its last state stays on the screen. This is the only module that
-imports rich, and it is loaded only where a person watches.
+imports rich, and it is loaded only for a terminal.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ FRAMES_PER_SECOND = 10
 """Redraws a second: smooth enough for a spinner, and about 1 % of a core."""
 
 BAR_WIDTH = 14
-"""Cells of a transfer's bar: on 80 columns the step and the figures need the rest."""
+"""Width of the progress bar. On 80 columns, the step and the numbers need the rest."""
 
 SHOW_TIME_AFTER_SECONDS = 2.0
 """Seconds after which a step without a transfer shows its running time."""
@@ -42,8 +42,6 @@ _MARKS = {"idle": ("·", "dim"), "done": ("✓", "green"), "failed": ("✗", "re
 
 @dataclass
 class NodeProgress:
-    """What one node is doing."""
-
     name: str
     state: str = "idle"
     """`idle`, `running`, `done` or `failed`."""
@@ -129,11 +127,11 @@ class Live:
     def leave(self) -> None:
         """Give the terminal to a question; the next stage takes it again."""
         with self._lock:
-            busy = any(node.state == "running" for node in self._nodes.values())
-        self.close(keep_on_screen=busy)
+            is_busy = any(node.state == "running" for node in self._nodes.values())
+        self.close(keep_on_screen=is_busy)
 
     def __call__(self, event: Event) -> None:
-        """Take note of an event; the next frame shows it."""
+        """Record an event; the next frame shows it."""
         if isinstance(event, StageStarted):
             self._finish_stage()
         with self._lock:
@@ -185,7 +183,7 @@ class Live:
             self._reason = ""
             took = self._monotonic() - self._began
         if stage and nodes:
-            line = f"{ansi('✓', 'green')} {_heading(stage)} ({' '.join(nodes)}, {seconds(took)})"
+            line = f"{ansi('✓', 'green')} {_title(stage)} ({' '.join(nodes)}, {seconds(took)})"
             self._print_above(fitted(line, self._console.width))
 
     def _print_above(self, text: str) -> None:
@@ -197,10 +195,9 @@ class Live:
             if self._stage is None:
                 return Text("")
             now = self._monotonic()
-            parts: list[RenderableType] = [
-                Text.assemble((_heading(self._stage), "bold"), (f"  {seconds(now - self._began)}", "dim"))
-            ]
-            parts.append(self._table(now))
+            elapsed = (f"  {seconds(now - self._began)}", "dim")
+            heading = Text.assemble((_title(self._stage), "bold"), elapsed)
+            parts: list[RenderableType] = [heading, self._table(now)]
             if self._reason:
                 parts.append(Text(f"  waiting: {self._reason}", "yellow"))
             return Group(*parts)
@@ -223,7 +220,7 @@ class Live:
         return table
 
 
-def _heading(stage: StageStarted) -> str:
+def _title(stage: StageStarted) -> str:
     count = f"[{stage.number}/{stage.total}] " if stage.total else ""
     return count + one_line(stage.title)
 
@@ -253,5 +250,5 @@ def _figures(node: NodeProgress, now: float) -> Text:
     if node.transferred_at or not node.done:
         prefix = f"{size(node.done)} transferred, working for " if node.transferred_at else "for "
         return Text(f"{prefix}{seconds(now - (node.transferred_at or node.began))}", "dim")
-    whole = f" of {size(node.total)}" if node.total else ""
-    return Text(f"{size(node.done)}{whole}, {size(node.speed(now))}/s", "dim")
+    of_total = f" of {size(node.total)}" if node.total else ""
+    return Text(f"{size(node.done)}{of_total}, {size(node.speed(now))}/s", "dim")

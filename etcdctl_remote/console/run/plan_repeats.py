@@ -1,4 +1,4 @@
-"""Find the stages of a plan that do on one host what an earlier stage does on another."""
+"""Find the stages of a plan that repeat an earlier stage on another host."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ _CERTIFICATE_SET = "[0-9a-f]{16}"
 """The name of the directory with a node's certificates."""
 
 
-def repeats(stages: Sequence[Stage]) -> dict[int, int]:
-    """Map the number of each repeating stage to the number of the first stage that reads the same."""
+def find_repeats(stages: Sequence[Stage]) -> dict[int, int]:
+    """Map the number of each repeating stage to the number of the first stage with the same text."""
     hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
     varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_SET])})\b")
     first_by_text: dict[str, int] = {}

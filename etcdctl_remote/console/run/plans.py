@@ -10,11 +10,11 @@ from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, Step, as_sho
 from ...values.codes import code_of
 from ...values.quantities import counted
 from ..terminal.clean import clean, one_line
-from ..terminal.lines import wrapped
+from ..terminal.lines import wrap_line
 from ..terminal.style import Paint, plain
 from ..views.copies import copies_document, copies_table
 from .diff_words import changed_lines, step_in_words
-from .plan_repeats import repeats
+from .plan_repeats import find_repeats
 
 MAX_SHORT_DIFF_LINES = 12
 """The question shows a diff with up to this many changed lines. For a longer one it shows only the counts."""
@@ -32,7 +32,7 @@ _STYLES = {"+": "green", "-": "red", "@": "cyan"}
 
 @dataclass(frozen=True)
 class PlanView:
-    """A plan to be shown. Without `diffs`, a terminal gets changes in words, and a pipe only the short ones."""
+    """A plan to be shown. Without `diffs`, a terminal gets the changes in words, and a pipe gets only short diffs."""
 
     plan: Plan
     diffs: bool = True
@@ -46,7 +46,7 @@ class PlanView:
         """
         brief = bool(width) and not self.diffs
         stages = [stage for stage in self.plan.stages if stage.steps]
-        repeated = repeats(stages) if brief and len(stages) > MAX_UNFOLDED_STAGES else {}
+        repeated = find_repeats(stages) if brief and len(stages) > MAX_UNFOLDED_STAGES else {}
         folded = bool(repeated) or any(map(self._is_outlined, stages))
         title = paint(one_line(self.plan.title), "bold")
         steps = [*self._stages(stages, repeated, paint, width), summary(self.plan)]
@@ -62,10 +62,10 @@ class PlanView:
         notes = _plain_notes(self.plan)
         if self.explains_confirm and dangers(self.plan):
             notes.append(HOW_TO_CONFIRM)
-        shown = [note for note in notes if not (brief and isinstance(note, Detail))]
-        yield from (paint(f"note: {one_line(note)}", "yellow") for note in shown)
-        if hidden := len(notes) - len(shown):
-            yield paint(f"--diff shows every step, and {counted(hidden, 'more note')}", "dim")
+        visible_notes = [note for note in notes if not (brief and isinstance(note, Detail))]
+        yield from (paint(f"note: {one_line(note)}", "yellow") for note in visible_notes)
+        if hidden_count := len(notes) - len(visible_notes):
+            yield paint(f"--diff shows every step, and {counted(hidden_count, 'more note')}", "dim")
         elif folded:
             yield paint("--diff shows every step", "dim")
 
@@ -95,26 +95,26 @@ class PlanView:
         Steps are equal if their titles are, and also their diffs. Where a diff is not shown, only its number of
         lines counts, so files that differ only in the node's own address share one line.
         """
-        hosts: dict[tuple[str, str, str], list[str]] = {}
+        hosts_by_change: dict[tuple[str, str, str], list[str]] = {}
         for step in stage.steps:
             size, details = self._size_and_details(step, width)
-            hosts.setdefault((one_line(str(step)), size, clean(details)), []).append(step.host)
-        names = {change: " ".join(dict.fromkeys(same_hosts)) for change, same_hosts in hosts.items()}
+            hosts_by_change.setdefault((one_line(str(step)), size, clean(details)), []).append(step.host)
+        names = {change: " ".join(dict.fromkeys(hosts)) for change, hosts in hosts_by_change.items()}
         column = max(map(len, names.values()))
         for (title, size, diff), host_names in names.items():
             description = f"{title}  {paint(size, 'dim')}".rstrip()
             if width and column > width // 3:  # long names get a line of their own
-                yield from wrapped(f"   {paint(host_names, 'cyan')}", width, 3)
-                yield from wrapped(f"     {description}", width, 5)
+                yield from wrap_line(f"   {paint(host_names, 'cyan')}", width, 3)
+                yield from wrap_line(f"     {description}", width, 5)
             else:
                 row = f"   {paint(host_names.ljust(column), 'cyan')}  {description}"
-                yield from wrapped(row, width, column + 5) if width else [row]
+                yield from wrap_line(row, width, column + 5) if width else [row]
             yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
 
     def _size_and_details(self, step: Step, width: int | None) -> tuple[str, str]:
         """Return the counts of changed lines that stand beside a step, and the text that stands below it."""
         if isinstance(step.diff, PlainLines):
-            return "", step.diff if self.diffs else _beginning(step.diff.splitlines())
+            return "", step.diff if self.diffs else _first_lines(step.diff.splitlines())
         size = counts(step.diff)
         if self.diffs:
             return size, step.diff
@@ -124,7 +124,7 @@ class PlanView:
         return size, step.diff if _is_short_edit(step.diff) else ""
 
 
-def _beginning(lines: list[str]) -> str:
+def _first_lines(lines: list[str]) -> str:
     shown = lines[:MAX_LISTED_LINES]
     if len(lines) > MAX_LISTED_LINES:
         shown.append(f"and {len(lines) - MAX_LISTED_LINES} more; --diff shows all")
@@ -134,7 +134,7 @@ def _beginning(lines: list[str]) -> str:
 def losses(plan: Plan) -> list[str]:
     """List what can be lost, each once: first the quorum, and last the plan's own dangers, such as lost writes."""
     severe = [risk.value for risk in risks(plan) if risk.severe]
-    if any(code_of(danger) == "destroys" for danger in plan.dangers):  # which says that the cluster stops
+    if any(code_of(danger) == "destroys" for danger in plan.dangers):  # that danger already names the outage
         severe = [risk for risk in severe if code_of(risk) != "outage"]
     notes = [note for note in plan.notes if isinstance(note, LossNote)]
     standalone = [note for note in notes if note.restates not in dangers(plan)]

@@ -10,7 +10,7 @@ from ...plan.step import Plan, Stage
 
 
 class StageNumbers:
-    """Passes events on, and counts the stages of the shown plan.
+    """A listener that renumbers stages as in the shown plan, and passes all events on.
 
     A task runs its plan in parts, and each part counts from 1. Work that the plan does not list gets no number.
     """
@@ -26,9 +26,9 @@ class StageNumbers:
         self._total = self._not_started.total()
 
     def __call__(self, event: Event) -> None:
-        self._listen(self._numbered(event) if isinstance(event, StageStarted) else event)
+        self._listen(self._with_number(event) if isinstance(event, StageStarted) else event)
 
-    def _numbered(self, stage: StageStarted) -> StageStarted:
+    def _with_number(self, stage: StageStarted) -> StageStarted:
         if not (stage.hosts and self._not_started[_name(stage)]):
             return replace(stage, number=0, total=0)
         self._not_started[_name(stage)] -= 1

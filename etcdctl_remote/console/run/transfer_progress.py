@@ -1,4 +1,4 @@
-"""Show how much of a file has come to this computer, before there is a plan to show."""
+"""Show the progress of a download to this computer that happens outside a plan."""
 
 from __future__ import annotations
 

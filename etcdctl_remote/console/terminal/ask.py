@@ -44,7 +44,7 @@ class TerminalAsker:
                 "this plan needs your confirmation, and there is no terminal; nothing was changed. "
                 f"The risk: {one_line(cost)}"
             )
-        self._leave()
+        self._release_terminal()
         answer = self._answer(f"Type the name of the cluster ({cluster}) to continue: ")
         if answer == cluster:
             return True
@@ -66,15 +66,15 @@ class TerminalAsker:
             text = one_line(question)
             cannot = " Cannot" if text.endswith("?") else ": cannot"
             raise NoTerminal(f"{text}{cannot} ask without a terminal", hint)
-        self._leave()
+        self._release_terminal()
 
-    def _leave(self) -> None:
+    def _release_terminal(self) -> None:
         """Make a live display release the terminal for a question."""
         if self.output.leave:
             self.output.leave()
 
     def _answer(self, prompt: str) -> str:
-        """Read a line; the end of input (Ctrl-D) is an empty one."""
+        """Read a line. The end of input (Ctrl-D) counts as an empty line."""
         try:
             with SIGN_OF_LIFE.hidden(self.output.stderr):
                 self.output.stderr.write(prompt)

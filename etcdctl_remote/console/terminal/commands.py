@@ -1,6 +1,6 @@
-"""Make the commands in a message reach the cluster that the message is about.
+"""Add `-i PATH` to the commands in a message, so that they act on the cluster that the message is about.
 
-Messages write a command in backticks, without an inventory: `restart --node n2`. Typed so, it would act on
+Messages write a command in backticks, without an inventory: `restart --node n2`. Typed as it is, it would act on
 inventory.yaml, which may be another cluster. `Output` passes all that it writes through `Commands.completed`.
 """
 
@@ -29,16 +29,16 @@ class Commands:
 
     def completed(self, text: str) -> str:
         """Add the flag to each command that does not name an inventory itself."""
-        return _COMMAND.sub(self._complete, text) if self.flag else text
+        return _COMMAND.sub(self._with_flag, text) if self.flag else text
 
     def completed_all(self, document: Any) -> Any:
-        """Complete the commands in every text of a JSON document."""
+        """Add the flag to the commands in every string of a JSON document."""
         if isinstance(document, Mapping):
             return {key: self.completed_all(value) for key, value in document.items()}
         if isinstance(document, list | tuple):
             return [self.completed_all(value) for value in document]
         return self.completed(document) if isinstance(document, str) else document
 
-    def _complete(self, command: re.Match[str]) -> str:
+    def _with_flag(self, command: re.Match[str]) -> str:
         needs_flag = self.reads_inventory(command["task"]) and not _INVENTORY.search(command["flags"] or "")
         return f"{command[0][:-1]}{self.flag}`" if needs_flag else command[0]

@@ -14,22 +14,20 @@ from .style import Paint, plain
 
 @dataclass(frozen=True)
 class ProblemView:
-    """A problem to be shown."""
-
     problem: Problem
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
         """Render the message, one line for each host, and the hint."""
-        lines = [f"{paint('error:', 'red')} {_indented(self.problem.message, '  ')}"]
+        lines = [f"{paint('error:', 'red')} {_indent_later_lines(self.problem.message, '  ')}"]
         for host, detail in self.problem.hosts.items():
-            lines.append(f"  {paint(host, 'cyan')}: {_indented(detail, '    ')}")
+            lines.append(f"  {paint(host, 'cyan')}: {_indent_later_lines(detail, '    ')}")
         if self.problem.hint:
-            lines.append(paint(f"  → {_indented(self.problem.hint, '    ')}", "yellow"))
+            lines.append(paint(f"  → {_indent_later_lines(self.problem.hint, '    ')}", "yellow"))
         return "\n".join(lines)
 
 
 def show(output: Output, problem: Problem) -> None:
-    """Write the failure for the person and, with JSON, as the run's document."""
+    """Write the failure to standard error and, with JSON, also as the run's document."""
     output.inform(ProblemView(problem))
     if output.format == "json" and not output.documented:
         with suppress(Failed, SystemExit):  # if this write fails, the error was already shown above
@@ -47,5 +45,5 @@ def document(problem: Problem) -> dict[str, object]:
     }
 
 
-def _indented(text: str, by: str) -> str:
-    return f"\n{by}".join(clean(text).strip().splitlines())
+def _indent_later_lines(text: str, indent: str) -> str:
+    return f"\n{indent}".join(clean(text).strip().splitlines())

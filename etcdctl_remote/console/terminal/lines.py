@@ -35,8 +35,8 @@ def clipped(line: str, width: int) -> str:
     return "".join(parts)
 
 
-def wrapped(line: str, width: int, indent: int) -> list[str]:
-    """Break a line between its words. What follows the first part is indented."""
+def wrap_line(line: str, width: int, indent: int) -> list[str]:
+    """Break a line between its words. The lines after the first are indented."""
     body = line.lstrip(" ")
     lines = [line[: len(line) - len(body)]]
     is_first_word = True
@@ -48,7 +48,7 @@ def wrapped(line: str, width: int, indent: int) -> list[str]:
     return [part.rstrip(" ") for part in lines]
 
 
-def broken_path(path: str, width: int) -> list[str]:
+def wrap_path(path: str, width: int) -> list[str]:
     """Break a path into lines, after a slash unless that leaves a line nearly empty. Later lines are indented."""
     lines = []
     while visible(path) > width:
@@ -65,12 +65,12 @@ def fitted(text: str, width: int | None) -> str:
 
     No line break is added: a line may hold a command, and half of one can do harm when it is pasted.
     """
-    return text if width is None else "\n".join(_padded(line, width) for line in text.split("\n"))
+    return text if width is None else "\n".join(_soft_wrap_line(line, width) for line in text.split("\n"))
 
 
-def _padded(line: str, width: int) -> str:
+def _soft_wrap_line(line: str, width: int) -> str:
     indent = len(line) - len(line.lstrip(" "))
-    *full, last = wrapped(line, width, min(indent + 2, width // 2))
+    *full, last = wrap_line(line, width, min(indent + 2, width // 2))
     if not full:
         return line
     return "".join(part + " " * (-visible(part) % width) for part in full) + last

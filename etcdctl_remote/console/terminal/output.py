@@ -4,7 +4,7 @@ With `-o json` standard output holds exactly one document; all else goes to stan
 Otherwise results go to standard output; progress, notes and warnings to standard error, so
 that a pipe gets what was asked for and nothing else.
 
-A terminal that has shown nothing for some seconds gets a sign of life, whatever the task waits for.
+After some seconds without output, a terminal shows a "sign of life": `running for 5 s`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from ...values.secret import redacted, redacted_all
 from .clean import clean, escaped
 from .commands import Commands
 from .lines import fitted
-from .std_streams import READER_GONE, abandon, describe
+from .std_streams import READER_GONE, describe_write_error, discard_buffer
 from .style import Paint, columns, is_terminal, painter
 
 QUIET_SECONDS = 3.0
@@ -62,8 +62,8 @@ class SignOfLife:
 
     @contextmanager
     def hidden(self, stream: TextIO) -> Iterator[None]:
-        """Keep the sign away while the block uses a stream. A pipe counts too: its reader may write to the terminal."""
-        is_seen = stream.isatty()
+        """Hide the sign while the block uses a stream. A pipe counts too: its reader may write to the terminal."""
+        is_tty = stream.isatty()
         with self._lock:
             self._erase()
             self._writers += 1
@@ -72,7 +72,7 @@ class SignOfLife:
         finally:
             with self._lock:
                 self._writers -= 1
-                if is_seen:
+                if is_tty:
                     self._last_output = time.monotonic()
 
     def _watch(self, stream: TextIO, ended: threading.Event) -> None:
@@ -81,7 +81,7 @@ class SignOfLife:
             with self._lock:
                 now = time.monotonic()
                 is_quiet = not self._writers and now - self._last_output >= QUIET_SECONDS
-                if is_quiet and not ended.is_set() and _is_free(stream):
+                if is_quiet and not ended.is_set() and _may_draw_on(stream):
                     self._drawn_on = stream
                     _write_codes(stream, _DRAW.format(f"running for {now - began:.0f} s"))
 
@@ -95,7 +95,7 @@ SIGN_OF_LIFE = SignOfLife()
 """One for the whole process: a task makes several outputs, but has one terminal."""
 
 
-def _is_free(terminal: TextIO) -> bool:
+def _may_draw_on(terminal: TextIO) -> bool:
     """Whether we run in the foreground, and no pager or password prompt has switched off the terminal's echo."""
     try:
         descriptor = terminal.fileno()
@@ -136,7 +136,7 @@ class Output:
 
     @property
     def terminal(self) -> bool:
-        """Whether a person watches standard error."""
+        """Whether standard error is a terminal."""
         return is_terminal(self.stderr, self.environ)
 
     @property
@@ -159,19 +159,18 @@ class Output:
             self._put(self._results, redacted(line))
 
     def note(self, line: str, style: str = "") -> None:
-        """Write a line for the person who watches."""
+        """Write a line to standard error."""
         self._write(self.stderr, painter(self.stderr, self.environ)(clean(line), style))
 
     def warn(self, line: str) -> None:
-        """Write a warning."""
         self.note(f"warning: {line}", "yellow")
 
     def show(self, content: str | Renderable) -> None:
-        """Render something as part of the result, without a document of its own."""
+        """Write a part of the result that has no JSON document of its own."""
         self._write(self._results, self._render(content, self._results))
 
     def inform(self, content: str | Renderable) -> None:
-        """Render something for the person who watches: a plan before the question."""
+        """Render something on standard error, such as a plan before the question."""
         self._write(self.stderr, self._render(content, self.stderr))
 
     def result(self, content: str | Renderable, document: object) -> None:
@@ -217,11 +216,11 @@ def _write_result(stream: TextIO, text: str) -> None:
     try:
         _write_line(stream, text)
     except BrokenPipeError:
-        abandon(stream)
+        discard_buffer(stream)
         raise SystemExit(READER_GONE) from None
     except OSError as error:
-        abandon(stream)
-        raise Failed(describe(error)) from error
+        discard_buffer(stream)
+        raise Failed(describe_write_error(error)) from error
 
 
 def _write_line(stream: TextIO, text: str) -> None:

@@ -9,7 +9,7 @@ from typing import TextIO
 from ...errors import Failed
 from .clean import clean
 from .output import SIGN_OF_LIFE
-from .std_streams import abandon, describe
+from .std_streams import describe_write_error, discard_buffer
 
 
 def passthrough(stream: TextIO) -> Callable[[bytes], None]:
@@ -18,18 +18,18 @@ def passthrough(stream: TextIO) -> Callable[[bytes], None]:
     Without cleaning, a hostile node or key could retitle the terminal, hide lines, or type into it.
     """
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
-    terminal = stream.isatty()
+    is_tty = stream.isatty()
 
     def write(data: bytes) -> None:
-        shown = clean(decoder.decode(data)).encode(stream.encoding, "replace") if terminal else data
+        safe_data = clean(decoder.decode(data)).encode(stream.encoding, "replace") if is_tty else data
         try:
             with SIGN_OF_LIFE.hidden(stream):
-                stream.buffer.write(shown)
+                stream.buffer.write(safe_data)
                 stream.flush()
         except BrokenPipeError:
             raise
         except OSError as error:
-            abandon(stream)
-            raise Failed(describe(error)) from error
+            discard_buffer(stream)
+            raise Failed(describe_write_error(error)) from error
 
     return write

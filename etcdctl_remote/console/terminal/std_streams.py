@@ -13,12 +13,11 @@ READER_GONE = 141
 """The exit code after SIGPIPE. `status | head -1` needs no error message."""
 
 
-def describe(error: OSError) -> str:
-    """Say why nothing more can be written."""
+def describe_write_error(error: OSError) -> str:
     return f"cannot write to standard output: {error.strerror or error}"
 
 
-def abandon(stream: TextIO) -> None:
+def discard_buffer(stream: TextIO) -> None:
     """Discard what is still buffered, or Python would complain about it at exit."""
     with suppress(OSError, ValueError):
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
@@ -59,11 +58,11 @@ def _flush_notes() -> None:
     try:
         sys.stderr.flush()
     except OSError:
-        abandon(sys.stderr)
+        discard_buffer(sys.stderr)
 
 
 def flush_at_exit() -> None:
-    """Write what is still buffered at the end of a run, or say that it is lost: for `atexit`."""
+    """Flush both streams, and report a write error. This is registered with `atexit`."""
     _flush_notes()
     try:
         sys.stdout.flush()
@@ -71,8 +70,8 @@ def flush_at_exit() -> None:
         _give_up_stdout(error)
 
 
-def hook(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
-    """Report a write error in one line. This is the `sys.excepthook` where Invoke's own program runs the tasks."""
+def excepthook(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
+    """Report a write error in one line. This is `sys.excepthook` when the tasks run under `invoke`."""
     if isinstance(error, OSError) and _is_from_stream(error):
         _give_up_stdout(error)
     else:
@@ -86,8 +85,8 @@ def _is_from_stream(error: OSError) -> bool:
 
 def _give_up_stdout(error: OSError) -> int:
     """Report a write error unless the reader has gone, and return the exit code."""
-    abandon(sys.stdout)
+    discard_buffer(sys.stdout)
     if isinstance(error, BrokenPipeError):
         return READER_GONE
-    note(f"error: {describe(error)}")
+    note(f"error: {describe_write_error(error)}")
     return 1

@@ -1,7 +1,6 @@
 """Colours on a terminal, plain text elsewhere.
 
-Lines and tables need no more than this, so they do without rich and its import; only the
-live display uses it.
+Lines and tables need no more than this, so only the live display has to import rich.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ def ansi(text: str, style: str) -> str:
 
 
 def is_terminal(stream: TextIO, environ: Mapping[str, str]) -> bool:
-    """Whether a person looks at the stream through a terminal that can move its cursor."""
+    """Whether the stream is a terminal that can move its cursor."""
     return stream.isatty() and environ.get("TERM") != "dumb"
 
 

@@ -12,7 +12,7 @@ from functools import cached_property
 from statistics import median_low
 
 from .clean import one_line
-from .lines import broken_path, visible, wrapped
+from .lines import visible, wrap_line, wrap_path
 from .output import Renderable
 from .style import Paint
 
@@ -23,8 +23,6 @@ NARROWEST = 24
 
 @dataclass(frozen=True)
 class Cell:
-    """A text and its style."""
-
     text: str
     style: str = ""
 
@@ -49,9 +47,9 @@ class Table:
         lines = [paint(one_line(line.text), line.style) for line in self.before]
         if columns := list(self._columns()):
             if width and self.paths:
-                columns = self._with_broken_paths(columns, width)
-            lines += _lines(*self._arranged(columns, width), paint, width)
-        lines += [paint(_indented(line.text), line.style) for line in self.after]
+                columns = self._with_wrapped_paths(columns, width)
+            lines += _lines(*self._arrange(columns, width), paint, width)
+        lines += [paint(_indented_line(line.text), line.style) for line in self.after]
         if self.followed_by:
             lines.append(self.followed_by.text(paint, width))
         return "\n".join(lines)
@@ -62,7 +60,7 @@ class Table:
             if any(cell.text for cell in cells):
                 yield _Column(heading, (Cell(one_line(heading.removeprefix(">")), "bold"), *cells))
 
-    def _with_broken_paths(self, columns: list[_Column], width: int) -> list[_Column]:
+    def _with_wrapped_paths(self, columns: list[_Column], width: int) -> list[_Column]:
         """Make room for the paths, and give further rows to each path that still does not fit."""
         for heading in self.optional:
             if not _fits(columns, columns[-1].width, width):
@@ -73,13 +71,13 @@ class Table:
         room = width - sum(column.width + len(GAP) for column in columns if column is not paths)
         cells: dict[_Column, list[Cell]] = {column: [] for column in columns}
         for row, path in enumerate(paths.cells):
-            for number, part in enumerate(broken_path(path.text, max(room, NARROWEST))):
+            for number, part in enumerate(wrap_path(path.text, max(room, NARROWEST))):
                 for column in columns:
                     beside = column.cells[row] if number == 0 else Cell("")
                     cells[column].append(Cell(part, path.style) if column is paths else beside)
         return [_Column(column.heading, tuple(cells[column])) for column in columns]
 
-    def _arranged(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
+    def _arrange(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
         """Return the columns that stand side by side, and those that go below each row."""
         for heading in self.optional:
             last = columns[-1]
@@ -103,8 +101,8 @@ class _Column:
 
     @property
     def usual_width(self) -> int:
-        """The width into which half of the cells can wrap: one long message should not move every "ok" below its row."""
-        heading, *cells = (_narrowest(cell.text) for cell in self.cells)
+        """The median width of the wrapped cells, so that one long message does not move every "ok" below its row."""
+        heading, *cells = (_wrapped_width(cell.text) for cell in self.cells)
         return self.width if self.heading.startswith(">") else max(heading, median_low(filter(None, cells)))
 
     def padded(self, cell: Cell, paint: Paint) -> str:
@@ -113,7 +111,7 @@ class _Column:
         return blank + text if self.heading.startswith(">") else text + blank
 
 
-def _indented(text: str) -> str:
+def _indented_line(text: str) -> str:
     """Fold into one line but keep the indentation, which matters for YAML."""
     return " " * (len(text) - len(text.lstrip(" "))) + one_line(text)
 
@@ -122,42 +120,42 @@ def _cell(cell: Cell | str) -> Cell:
     return Cell(one_line(cell)) if isinstance(cell, str) else Cell(one_line(cell.text), cell.style)
 
 
-def _narrowest(text: str) -> int:
-    return max(map(visible, wrapped(text, NARROWEST, 0)))
+def _wrapped_width(text: str) -> int:
+    return max(map(visible, wrap_line(text, NARROWEST, 0)))
 
 
-def _start_of_last(columns: list[_Column]) -> int:
+def _last_column_offset(columns: list[_Column]) -> int:
     return sum(column.width + len(GAP) for column in columns[:-1])
 
 
 def _fits(columns: list[_Column], last_width: int, width: int | None) -> bool:
     """Whether the columns fit if the last one gets `last_width` cells."""
-    return width is None or _start_of_last(columns) + last_width <= width
+    return width is None or _last_column_offset(columns) + last_width <= width
 
 
 def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int | None) -> Iterator[str]:
     yield from _row(beside, 0, paint, width)
     for row in range(1, len(beside[0].cells)):
         yield from _row(beside, row, paint, width)
-        yield from (_below(column, row, paint) for column in below if column.cells[row].text)
+        yield from (_line_below(column, row, paint) for column in below if column.cells[row].text)
 
 
 def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> Iterator[str]:
     """Wrap the last cell within its column. If the column is too narrow for that, the cell goes below."""
     *leading, last = columns
     cell = last.cells[row]
-    indent = _start_of_last(columns)
+    indent = _last_column_offset(columns)
     start = "".join(column.padded(column.cells[row], paint) + GAP for column in leading)
-    parts = wrapped(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
+    parts = wrap_line(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
     if width and leading and indent + max(map(visible, parts)) > width:
-        yield from (start.rstrip(), _below(last, row, paint))
+        yield from (start.rstrip(), _line_below(last, row, paint))
         return
     for part in parts:
         yield (start + last.padded(Cell(part, cell.style), paint)).rstrip()
         start = " " * indent
 
 
-def _below(column: _Column, row: int, paint: Paint) -> str:
+def _line_below(column: _Column, row: int, paint: Paint) -> str:
     name = column.cells[0].text.lower()
     cell = column.cells[row]
     return GAP + paint(f"{name}: " if name else "", "dim") + paint(cell.text, cell.style)

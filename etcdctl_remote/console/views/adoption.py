@@ -8,7 +8,7 @@ from ..terminal.tables import Cell, Table
 
 
 def survey_table(survey: FoundCluster, *, written: bool) -> Table:
-    """Show one row for each member, then what to know, then what to do."""
+    """Show one row for each member, then the notes, then the next step."""
     cluster = survey.cluster
     rows = tuple(
         (

@@ -9,7 +9,6 @@ HEADINGS = ("NODE", "MEMBER ID", "ALARM", "WHAT TO DO")
 
 
 def alarms_table(alarms: Alarms) -> Table:
-    """Show one row for each alarm."""
     rows = tuple(
         (
             alarm.node or "-",

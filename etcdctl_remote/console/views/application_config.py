@@ -107,7 +107,7 @@ def _patroni(cluster: ClusterSpec, files: TlsFiles, auth: bool | None) -> str:
 
 
 def _tls_files(issuance: Issuance) -> TlsFiles:
-    """Paths of CAs, certificate and key, as far as they are known here."""
+    """Return the paths of the CAs, the certificate and the key, with placeholders for those that are unknown."""
     certificate = issuance.certificate
     name = stem(certificate.name, certificate.kind)
     folder = issuance.bundle.folder if issuance.bundle else Path("/etc/etcd-client")

@@ -1,4 +1,4 @@
-"""How certificates of applications are shown: what was made, where it is, how it is used."""
+"""Show an application's certificate: what was issued, where it is, and how to use it."""
 
 from __future__ import annotations
 
@@ -32,12 +32,10 @@ def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:
 
 
 def issued(cluster: ClusterSpec, issuance: Issuance) -> str:
-    """Say what was issued, where it is, and how it is used."""
     return "\n\n".join([_describe_issued(issuance), *sections(cluster, issuance).values()])
 
 
 def _describe_issued(issuance: Issuance) -> str:
-    """Say what was issued, and where it is."""
     leaf = issuance.certificate.leaf
     usages = " and ".join(leaf.usages)
     lines = [
@@ -53,7 +51,6 @@ def _describe_issued(issuance: Issuance) -> str:
 
 
 def _describe_stored(issuance: Issuance) -> str:
-    """Say where the certificate is stored, and how the application gets it."""
     return (
         f"{issuance.store_entry}\n`certs.export --name {issuance.certificate.name} --out FOLDER` writes the files for the "
         "application, including the CA certificate"

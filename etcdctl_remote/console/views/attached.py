@@ -9,9 +9,10 @@ from ..terminal.tables import Cell, Table
 
 
 def table(attached: AttachResult) -> Table:
-    """Show one row for each host, then what to know, then what to do."""
+    """Show one row for each host, then the notes, then the next step."""
     cluster = attached.cluster
-    rows = tuple(tuple(value or "-" for value in _facts(attached, node).values()) for node in cluster.nodes)
+    members = (_member_fields(attached, node) for node in cluster.nodes)
+    rows = tuple(tuple(value or "-" for value in member.values()) for member in members)
     next_tasks = "`status`" if cluster.cluster_id is None else "`status`, `backup`"
     closing = f"{cluster.source} written. No host was changed. Next: {next_tasks}"
     identity = "no cluster ID yet" if cluster.cluster_id is None else f"cluster {cluster.cluster_id:x}"
@@ -25,19 +26,18 @@ def table(attached: AttachResult) -> Table:
 
 
 def document(attached: AttachResult) -> dict[str, object]:
-    """Return the JSON shape of `attach`."""
     cluster = attached.cluster
     return {
         "inventory": str(cluster.source),
         "cluster": cluster.name,
         "cluster_id": None if cluster.cluster_id is None else f"{cluster.cluster_id:x}",
         "version": str(cluster.version),
-        "members": [_facts(attached, node) for node in cluster.nodes],
+        "members": [_member_fields(attached, node) for node in cluster.nodes],
         "notes": list(attached.notes),
     }
 
 
-def _facts(attached: AttachResult, node: NodeSpec) -> dict[str, str | None]:
+def _member_fields(attached: AttachResult, node: NodeSpec) -> dict[str, str | None]:
     endpoint = SshTarget.of(node).endpoint
     host = attached.state.hosts.get(endpoint)
     member = attached.members.get(endpoint)

@@ -1,4 +1,4 @@
-"""The journal beside the inventory, read back: which runs there were, and what one did."""
+"""`audit`: read the journal beside the inventory, and show the list of runs, or what one run did."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _OUTCOMES = {
 }
 OLDER = "there are older runs: `--last N` lists more of them"
 SHOWN = 20
-"""Runs that are listed unless asked otherwise."""
+"""How many runs are listed by default."""
 _MODE_FLAGS = "undo", "ca"
 """Flags that turn a task into a different operation."""
 UNFINISHED = "unfinished"
@@ -31,7 +31,7 @@ UNFINISHED = "unfinished"
 
 @dataclass(frozen=True)
 class Run:
-    """One run of one task, as its journal entries tell it."""
+    """One run of one task, summed up from its journal entries."""
 
     id: str
     at: str = ""
@@ -48,21 +48,21 @@ class Run:
 
 
 def newest_first(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Run]:
-    """Read runs from journal lines given last line first. Only runs that are not fully read stay in memory."""
-    under_way: dict[str, list[Entry]] = {}
+    """Read runs from the journal's lines in reverse order. Only runs that are not fully read stay in memory."""
+    entries_by_run: dict[str, list[Entry]] = {}
     for entry in entries(lines, tell):
-        under_way.setdefault(entry["run"], []).append(entry)
+        entries_by_run.setdefault(entry["run"], []).append(entry)
         if entry["event"] == "start":
-            yield _run(under_way.pop(entry["run"])[::-1])
+            yield _run(entries_by_run.pop(entry["run"])[::-1])
     # The remaining runs have a damaged first line.
-    yield from (_run(run_entries[::-1]) for run_entries in under_way.values())
+    yield from (_run(run_entries[::-1]) for run_entries in entries_by_run.values())
 
 
 def newest(lines: Iterable[str], last: int | None, tell: Tell = quiet) -> tuple[list[Run], bool]:
     """Return the `last` runs (None: all) without their entries, oldest first; and whether there are older ones."""
-    rest = newest_first(lines, tell)
-    runs = [replace(run, entries=()) for run in islice(rest, last)]
-    return runs[::-1], next(rest, None) is not None
+    all_runs = newest_first(lines, tell)
+    runs = [replace(run, entries=()) for run in islice(all_runs, last)]
+    return runs[::-1], next(all_runs, None) is not None
 
 
 def _run(run_entries: Sequence[Entry]) -> Run:
@@ -96,21 +96,22 @@ def _outcome(end: Entry | None) -> str:
 
 
 def find_run(lines: Iterable[str], id: str) -> Run:
-    """Find a run by its id or a unique prefix of it, in lines given last line first; else raise UsageError."""
+    """Find a run by its id or a unique prefix of it, in the journal's lines in reverse order; else raise UsageError."""
     runs = newest_first(line for line in lines if id in line)
-    hits = list(islice((run for run in runs if run.id.startswith(id)), 2))
-    if len(hits) != 1:
-        how_many = "several runs" if hits else "no run"
+    matches = list(islice((run for run in runs if run.id.startswith(id)), 2))
+    if len(matches) != 1:
+        how_many = "several runs" if matches else "no run"
         raise UsageError(
             f"the journal has {how_many} with the id {id}", "`audit` lists the runs and their ids"
         )
-    return hits[0]
+    return matches[0]
 
 
 def runs_table(runs: Iterable[Run], *, older: bool = False) -> Table:
     """Show one row for each run, the newest last. With `older`, say that there are older runs."""
     rows = tuple(
-        (run.id, _when(run.at), run.who, run.asked, _coloured(run.outcome), str(run.steps)) for run in runs
+        (run.id, _short_time(run.at), run.who, run.asked, _outcome_cell(run.outcome), str(run.steps))
+        for run in runs
     )
     headings = ("RUN", "WHEN", "USER", "TASK", "OUTCOME", ">STEPS")
     after = () if rows else (Cell("no runs yet", "dim"),)
@@ -121,19 +122,18 @@ def runs_table(runs: Iterable[Run], *, older: bool = False) -> Table:
 
 
 def runs_document(runs: Iterable[Run]) -> dict[str, object]:
-    """Return the JSON shape of `audit`."""
     return {"runs": [_summary(run) for run in runs]}
 
 
 def run_document(run: Run) -> dict[str, object]:
     """Return the JSON shape of `audit --run ID`: the summary and every entry."""
-    return {**_summary(run), "entries": [_published(entry) for entry in run.entries]}
+    return {**_summary(run), "entries": [_public_fields(entry) for entry in run.entries]}
 
 
-def _published(fields: Entry) -> Entry:
+def _public_fields(fields: Entry) -> Entry:
     """Leave out the run id, and fields added to the journal after this document's shape was fixed."""
-    shown = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
-    return {**shown, "stages": [*map(_published, shown["stages"])]} if shown.get("stages") else shown
+    public = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
+    return {**public, "stages": [*map(_public_fields, public["stages"])]} if public.get("stages") else public
 
 
 def _summary(run: Run) -> dict[str, object]:
@@ -158,7 +158,7 @@ def run_table(run: Run) -> Table:
 
 
 def _row(entry: Entry) -> tuple[Cell | str, ...]:
-    when = _when(str(entry.get("at", "")))
+    when = _short_time(str(entry.get("at", "")))
     host = str(entry.get("host", ""))
     step = str(entry.get("step", ""))
     match entry.get("event"):
@@ -189,7 +189,7 @@ def _row(entry: Entry) -> tuple[Cell | str, ...]:
             return when, host, f"was seen with writes that the other members lack ({entry.get('decision')})"
         case "end":
             message = f": {entry['message']}" if entry.get("message") else ""
-            return when, "", _coloured(_outcome(entry), message)
+            return when, "", _outcome_cell(_outcome(entry), message)
         case other:
             return when, host, str(other)
 
@@ -209,12 +209,12 @@ def _arguments(entry: Entry) -> str:
     return f" ({', '.join(f'{name}={value}' for name, value in arguments.items())})"
 
 
-def _when(at: str) -> str:
+def _short_time(at: str) -> str:
     """Shorten a UTC time to the second; leave any other as it is."""
     day, _, rest = at.partition("T")
     return f"{day}T{rest[:8]}Z" if rest.endswith(("+00:00", "Z")) else at
 
 
-def _coloured(outcome: str, message: str = "") -> Cell:
+def _outcome_cell(outcome: str, message: str = "") -> Cell:
     style = {"done": "green", UNFINISHED: "yellow"}.get(outcome, "red")
     return Cell(outcome + message, style)

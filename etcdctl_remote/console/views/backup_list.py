@@ -33,24 +33,24 @@ class BackupsView:
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         places = [place for place in self.report.places if place.to_delete or not self.only_to_delete]
-        return "\n\n".join(self._place(place).text(paint, width) for place in places)
+        return "\n\n".join(self._location_table(place).text(paint, width) for place in places)
 
-    def _place(self, place: StoreListing) -> Table:
+    def _location_table(self, place: StoreListing) -> Table:
         listed_at = self.report.taken
         rows: list[tuple[Cell | str, ...]]
         after: tuple[Cell, ...]
         optional: tuple[str, ...] = ()
         if self.only_to_delete:
-            rows = [(*_facts(decision, listed_at), "") for decision in place.verdicts if not decision.reasons]
+            rows = [(*_cells(decision, listed_at), "") for decision in place.verdicts if not decision.reasons]
             after = (Cell(VERSIONED, "yellow"),) if place.versioned else ()
         else:
-            rows = [(*_facts(decision, listed_at), _kept_for(decision)) for decision in place.verdicts]
+            rows = [(*_cells(decision, listed_at), _kept_for(decision)) for decision in place.verdicts]
             after = tuple(_remarks(self.report, place))
             optional = (">SIZE", ">REVISION")
         return Table(HEADINGS, tuple(rows), (Cell(place.url, "bold"),), after, optional)
 
 
-def _facts(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
+def _cells(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
     manifest = decision.manifest
     return (
         manifest.name,
@@ -58,7 +58,7 @@ def _facts(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
         size(manifest.stored_size),
         str(manifest.key_count.revision) if manifest.key_count else "-",
         str(manifest.key_count.keys) if manifest.key_count else "-",
-        _drilled(manifest),
+        _drill_cell(manifest),
     )
 
 
@@ -70,7 +70,7 @@ def _kept_for(decision: Decision) -> Cell:
     return Cell(", ".join(policy or decision.reasons))
 
 
-def _drilled(manifest: Manifest) -> Cell:
+def _drill_cell(manifest: Manifest) -> Cell:
     if manifest.drilled and manifest.fell_from:
         return Cell("yes, but the revision fell", "yellow")
     if manifest.drilled and manifest.agreement and manifest.objection:
@@ -91,7 +91,7 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
         return
     for name, why in place.listing.unknown.items():
         yield Cell(f"not a backup: {name}: {why}", "yellow")
-    yield from _hidden(place)
+    yield from _deleted_backup_remarks(place)
     if place.listing.doubts:
         yield Cell(_describe_doubts(place), "yellow")
     for decision in place.verdicts:
@@ -102,7 +102,7 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
 
 
-def _hidden(place: StoreListing) -> Iterator[Cell]:
+def _deleted_backup_remarks(place: StoreListing) -> Iterator[Cell]:
     """Count the deleted backups that are still stored. Warn if the newest is among them: pruning never deletes it."""
     if not place.hidden:
         return
@@ -118,8 +118,8 @@ def _hidden(place: StoreListing) -> Iterator[Cell]:
 def _describe_doubts(place: StoreListing) -> str:
     """Name the newest backups of unverified origin."""
     names = sorted(place.listing.doubts, reverse=True)
-    more = f" and {len(names) - MAX_NAMED_DOUBTS} more" if len(names) > MAX_NAMED_DOUBTS else ""
-    text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_DOUBTS])}{more}"
+    rest = f" and {len(names) - MAX_NAMED_DOUBTS} more" if len(names) > MAX_NAMED_DOUBTS else ""
+    text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_DOUBTS])}{rest}"
     if not place.unproven:
         return text
     doubt_is_newest = place.drilled and max(place.unproven) > place.drilled.name
@@ -144,7 +144,6 @@ def verdict(report: Listings, place: StoreListing) -> str:
 
 
 def document(report: Listings) -> dict[str, object]:
-    """Return the JSON shape of `backup.list`."""
     return {
         "cluster": report.cluster,
         "at": report.taken.isoformat(),
@@ -189,16 +188,15 @@ def _backup_document(decision: Decision, place: StoreListing) -> dict[str, objec
 
 
 def question(report: Listings) -> str:
-    """Ask before anything is deleted."""
     return f"Delete {_count_backups(_to_delete(report))}?"
 
 
 def pruned(report: Listings, result: PruneResult, *, dry_run: bool) -> tuple[str, dict[str, object]]:
-    """Return what `backup.prune` says in the end, as text and as a document."""
-    gone = _to_delete(report) if dry_run else list(result.deleted)
+    """Return the result of `backup.prune`, as text and as a document."""
+    deleted = _to_delete(report) if dry_run else list(result.deleted)
     versioned = {place.url for place in report.places if place.versioned}
-    freed = [(url, manifest) for url, manifest in gone if url not in versioned]
-    hidden = [(url, manifest) for url, manifest in gone if url in versioned]
+    freed = [(url, manifest) for url, manifest in deleted if url not in versioned]
+    hidden = [(url, manifest) for url, manifest in deleted if url in versioned]
     groups = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
     text = "; ".join(
         f"{_count_backups(backups)} {'would be ' if dry_run else ''}{fate}"
@@ -215,7 +213,7 @@ def pruned(report: Listings, result: PruneResult, *, dry_run: bool) -> tuple[str
                 "size": manifest.stored_size,
                 "still_stored": url in versioned,
             }
-            for url, manifest in gone
+            for url, manifest in deleted
         ],
         "problems": [problem.message for problem in result.problems],
         "problem_codes": [problem.code for problem in result.problems],
@@ -231,5 +229,4 @@ def _count_backups(backups: list[tuple[str, Manifest]]) -> str:
 
 
 def _count_and_size(sizes: list[int]) -> str:
-    """Count backups, and say how large they are."""
     return f"{counted(len(sizes), 'backup')} ({size(sum(sizes))})"

@@ -72,11 +72,11 @@ def verified(verification: Verification) -> Table:
         manifest = backup.manifest
         drill = backup.manifest.drills[-1] if backup.manifest.drills else None
         took = seconds(drill.seconds) if drill and not backup.problem else "-"
-        rows.append((manifest.name, backup.store, size(manifest.size), took, _result(backup)))
+        rows.append((manifest.name, backup.store, size(manifest.size), took, _result_cell(backup)))
     return Table(("BACKUP", "LOCATION", "SIZE", "TOOK", "RESULT"), tuple(rows))
 
 
-def _result(backup: VerifyResult) -> Cell:
+def _result_cell(backup: VerifyResult) -> Cell:
     if backup.problem:
         return Cell(backup.problem, "red")
     if backup.manifest.objection:

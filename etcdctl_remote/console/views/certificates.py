@@ -64,21 +64,21 @@ class CertificatesView:
         authority_table = Table(
             _AUTHORITY_HEADINGS, _authority_rows(authorities, all_nodes), before=notes, optional=_OPTIONAL
         )
-        after = (*([Cell(_LEGEND, "dim")] if width else []), *_fixes(report.rows), *self._closing())
+        after = (*([Cell(_LEGEND, "dim")] if width else []), *_fixes(report.rows), *self._closing_lines())
         leaf_table = Table(_LEAF_HEADINGS, _leaf_rows(leaves), after=after, optional=_OPTIONAL)
         return f"{authority_table.text(paint, width)}\n\n{leaf_table.text(paint, width)}"
 
-    def _closing(self) -> Iterable[Cell]:
+    def _closing_lines(self) -> Iterable[Cell]:
         if self.limit is not None:
-            yield from _failing(self.report, self.limit)
+            yield from _failure_lines(self.report, self.limit)
         if first := self.report.first:
             yield Cell(_first_to_expire(first), _style(first.verdict))
 
 
 def _authority_rows(rows: tuple[Row, ...], all_nodes: frozenset[str]) -> tuple[tuple[Cell | str, ...], ...]:
     """Show one row for each CA that has the same verdict and faults at several places."""
-    shown = []
-    for group in _grouped(rows, _state_key):
+    lines = []
+    for group in _group_rows(rows, _state_key):
         first = group[0]
         nodes = list(dict.fromkeys(row.node for row in group if row.place != LAPTOP))
         where = [LAPTOP] if any(row.place == LAPTOP for row in group) else []
@@ -89,21 +89,20 @@ def _authority_rows(rows: tuple[Row, ...], all_nodes: frozenset[str]) -> tuple[t
         signs = any(row.signs for row in group)
         roles = dict.fromkeys(_CA_ROLES[row.role] for row in group)
         subject = first.leaf.subject if first.leaf else "-"
-        shown.append(
-            (subject, " ".join(roles), ", ".join(where), *_facts(first, "ok, active CA" if signs else "ok"))
-        )
-    return tuple(shown)
+        ok_text = "ok, active CA" if signs else "ok"
+        lines.append((subject, " ".join(roles), ", ".join(where), *_cells(first, ok_text)))
+    return tuple(lines)
 
 
 def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
-    shown: list[tuple[Cell | str, ...]] = []
-    for places in _grouped(rows, _certificate_key):
-        groups = _grouped(places, _state_key)
+    lines: list[tuple[Cell | str, ...]] = []
+    for places in _group_rows(rows, _certificate_key):
+        groups = _group_rows(places, _state_key)
         for group in groups:
             where = [row.place if len(groups) > 1 else row.place.partition(":")[0] for row in group]
             first = group[0]
-            shown.append((first.node, first.role, " ".join(where), *_facts(first, _ok_text(first))))
-    return tuple(shown)
+            lines.append((first.node, first.role, " ".join(where), *_cells(first, _ok_text(first))))
+    return tuple(lines)
 
 
 def _certificate_key(row: Row) -> tuple[str, str, str]:
@@ -112,7 +111,7 @@ def _certificate_key(row: Row) -> tuple[str, str, str]:
 
 
 def _state_key(row: Row) -> tuple[str, Validity, str]:
-    """Return what places must have in common to share one row of a table."""
+    """Group the places of a certificate: those with the same fingerprint, verdict and faults share one table row."""
     return _digest(row), row.verdict, _describe_faults(row)
 
 
@@ -121,14 +120,14 @@ def _ok_text(row: Row) -> str:
     return f"ok, issued by {row.leaf.issuer}" if row.role == APPLICATION and row.leaf else "ok"
 
 
-def _grouped(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row]]:
+def _group_rows(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row]]:
     groups: dict[object, list[Row]] = {}
     for row in rows:
         groups.setdefault(key(row), []).append(row)
     return list(groups.values())
 
 
-def _facts(row: Row, ok_text: str) -> tuple[Cell | str, ...]:
+def _cells(row: Row, ok_text: str) -> tuple[Cell | str, ...]:
     style = _style(row.verdict)
     verdict = _describe_faults(row) if row.faults else ok_text
     if row.leaf is None:
@@ -163,28 +162,28 @@ def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
     """List each fix once, with the certificates it concerns; the most serious first."""
     faults: list[tuple[Flaw, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.fix]
     order = {fault: number for number, fault in enumerate(worst_first(fault for fault, _ in faults))}
-    concerned: dict[str, list[Row]] = {}
+    rows_by_fix: dict[str, list[Row]] = {}
     for fault, row in sorted(faults, key=lambda pair: order[pair[0]]):
-        concerned.setdefault(fault.fix, []).append(row)
-    for fix, fixed_rows in concerned.items():
+        rows_by_fix.setdefault(fault.fix, []).append(row)
+    for fix, fixed_rows in rows_by_fix.items():
         yield Cell(f"→ {_names(fixed_rows)}: {fix}", "yellow")
 
 
 def _names(rows: Iterable[Row]) -> str:
-    """Name certificates shortly: `n1 (server, peer), n2 (client CA)`."""
+    """Name certificates briefly: `n1 (server, peer), n2 (client CA)`."""
     roles: dict[str, dict[str, None]] = {}
     for row in rows:
         roles.setdefault(LAPTOP if row.node == "-" else row.node, {})[row.role] = None
     return ", ".join(f"{node} ({', '.join(node_roles)})" for node, node_roles in roles.items())
 
 
-def _failing(report: CertReport, limit: timedelta) -> Iterable[Cell]:
+def _failure_lines(report: CertReport, limit: timedelta) -> Iterable[Cell]:
     """List the certificates that fail with a fault, then those that only expire too soon, with the fix."""
     faulty: list[Row] = []
     expiring_by_fix: dict[str, list[Row]] = {}
     for row in report.failing(limit):
         if row.verdict in MILD:
-            expiring_by_fix.setdefault(_renewal(report, row, limit), []).append(row)
+            expiring_by_fix.setdefault(_advise_renewal(report, row, limit), []).append(row)
         else:
             faulty.append(row)
     if faulty:
@@ -193,7 +192,7 @@ def _failing(report: CertReport, limit: timedelta) -> Iterable[Cell]:
         yield Cell(f"fails: {_names(rows)}: expires within {duration(limit)}: {fix}", "red")
 
 
-def _renewal(report: CertReport, row: Row, limit: timedelta) -> str:
+def _advise_renewal(report: CertReport, row: Row, limit: timedelta) -> str:
     """Name the command that issues a certificate valid beyond the limit, or say that none can."""
     if row.renew_by:
         return f"`{row.renew_by}`"
@@ -228,15 +227,15 @@ def document(report: CertReport, limit: timedelta | None = None) -> dict[str, ob
         "cluster": report.cluster,
         "taken": report.taken.isoformat(timespec="seconds"),
         "verdict": str(report.verdict),
-        "authorities": [_record(row, limit) for row in report.rows if row.authority],
-        "certificates": [_record(row, limit) for row in report.rows if not row.authority],
-        "first_to_expire": _record(first, limit) if first else None,
+        "authorities": [_row_document(row, limit) for row in report.rows if row.authority],
+        "certificates": [_row_document(row, limit) for row in report.rows if not row.authority],
+        "first_to_expire": _row_document(first, limit) if first else None,
         "notes": list(report.notes),
         "unreachable": dict(report.unreachable),
     }
 
 
-def _record(row: Row, limit: timedelta | None) -> Mapping[str, object]:
+def _row_document(row: Row, limit: timedelta | None) -> Mapping[str, object]:
     leaf = row.leaf
     file = row.file
     failing = None if limit is None else row.failing(limit)

@@ -16,7 +16,7 @@ from ...values.quantities import enumerated
 from ..terminal.clean import one_line
 from ..terminal.commands import Commands
 from ..terminal.style import Paint
-from .findings import Blocks, blocks_of, findings_document, labelled
+from .findings import Blocks, blocks_of, findings_document, labelled_lines
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class NeedsText:
     needs: ClientNeeds
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        return "\n".join(("", paint("a client needs", "bold"), *labelled(self._rows(), paint, width)))
+        return "\n".join(("", paint("a client needs", "bold"), *labelled_lines(self._rows(), paint, width)))
 
     def _rows(self) -> Iterator[tuple[str, str]]:
         members = self.needs.members
@@ -41,7 +41,7 @@ class NeedsText:
 
 
 def _by_member(members: Sequence[MemberDemands], describe: Callable[[MemberDemands], str]) -> str:
-    """Name the members only where they differ."""
+    """Describe the members in one text. They are named only if their descriptions differ."""
     nodes: dict[str, list[str]] = {}
     for member in members:
         nodes.setdefault(describe(member), []).append(member.node)
@@ -97,30 +97,29 @@ def needs_document(needs: ClientNeeds) -> dict[str, object]:
 
 @dataclass(frozen=True)
 class HostText:
-    """Whom a host reaches, each application that works, the findings, and what was not tried."""
+    """The members that a host reaches, each application that works, the findings, and what was not tried."""
 
     report: HostReport
     commands: Commands
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         report = self.report
-        lines = [paint(one_line(line), "green") for line in _passed(report)]
+        lines = [paint(one_line(line), "green") for line in _success_lines(report)]
         if not report.reached:
             lines.insert(0, paint(f"{report.host} reaches no member at its advertised URL", "yellow"))
         if report.findings:
             lines.append(replace(_blocks(report), commands=self.commands).text(paint, width))
         if report.untried:
-            lines += ("", *labelled((("not tried", line) for line in report.untried), paint, width))
+            lines += ("", *labelled_lines((("not tried", line) for line in report.untried), paint, width))
         return "\n".join(lines)
 
 
 def host_document(report: HostReport) -> dict[str, object]:
-    """Return the shape of `check`, with the findings also in parts, as `status` has them."""
+    """Return the JSON shape of `check`, plus the structured `findings` that `status` also has."""
     grades = {Layer.CONNECTION: Grade.FAIL, Layer.WARNING: Grade.WARN}
-    checks = [
-        *(Finding(report.host, "application", Grade.PASS, line) for line in _passed(report)),
-        *(Finding(report.host, "application", grades[each.layer], each.sentence) for each in report.findings),
-    ]
+    checks = [Finding(report.host, "application", Grade.PASS, line) for line in _success_lines(report)]
+    for finding in report.findings:
+        checks.append(Finding(report.host, "application", grades[finding.layer], finding.sentence))
     return {
         **document(checks),
         "findings": findings_document(_blocks(report)),
@@ -132,7 +131,7 @@ def _blocks(report: HostReport) -> Blocks:
     return blocks_of(sorted(report.findings, key=lambda finding: finding.layer))
 
 
-def _passed(report: HostReport) -> Iterator[str]:
+def _success_lines(report: HostReport) -> Iterator[str]:
     if report.reached:
         ports = enumerated(url.port for url in report.reached.values())
         yield f"{report.host} reaches {enumerated(report.reached)} on port {ports}"

@@ -56,7 +56,6 @@ def _advice(comparison: Comparison) -> str | None:
 
 
 def document(comparison: Comparison) -> dict[str, object]:
-    """Return the JSON shape of `compare`."""
     return {
         "cluster": comparison.cluster,
         "ok": comparison.ok,

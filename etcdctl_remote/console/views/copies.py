@@ -12,15 +12,15 @@ from ..terminal.tables import Cell, Table
 
 HEADINGS = ("COPY", "HISTORY", ">REVISION", ">AGE", "CONDITION", "")
 OLDER_SHOWN = 3
-"""How many copies of each history the table has, besides the members."""
+"""How many backups of each history the table lists, besides the members."""
 
 
 def copies_table(ranking: CopyRanking) -> Table:
-    """Show the copies, the best first. Several histories each get a letter, and their own best."""
+    """Show the copies, the best first. If there are several histories, each gets a letter and its own best copy."""
     rows = [
         _row(ranking, history, copy, number)
         for number, history in enumerate(ranking.histories)
-        for copy in _shown(history)
+        for copy in _listed_copies(history)
     ]
     after = []
     if len(ranking.histories) > 1:
@@ -30,7 +30,7 @@ def copies_table(ranking: CopyRanking) -> Table:
     return Table(HEADINGS, tuple(rows), after=tuple(after), optional=(">AGE",))
 
 
-def _shown(history: CopyHistory) -> Iterator[DataCopy]:
+def _listed_copies(history: CopyHistory) -> Iterator[DataCopy]:
     newest = [copy for copy in history.copies if not copy.is_member][:OLDER_SHOWN]
     return (copy for copy in history.copies if copy.is_member or copy in newest)
 

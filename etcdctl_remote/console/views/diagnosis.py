@@ -19,7 +19,7 @@ MAX_SHOWN_EVENTS = 15
 
 @dataclass(frozen=True)
 class DiagnosisView:
-    """The findings as text. The causes stand last, where they cannot scroll away."""
+    """The findings as text. The causes come last, where they cannot scroll away."""
 
     findings: Findings
 

@@ -9,7 +9,7 @@ from ...values.codes import Coded
 
 _KEYS = "address|advertise|attach|auth|clients|names|nodes|paths|pki|ports|service|settings|ssh|tls|version"
 _COMMAND = re.compile(rf"(`(?!(?:{_KEYS})[.`])[a-z][a-z.-]*(?: [^`]*)?`)")
-"""What stands in backticks, unless it is a key of the inventory."""
+"""Matches a text in backticks, unless it is a key of the inventory."""
 _QUOTED = r'`[^`]*`|"[^"]*"|\([^()]*\)'
 _VERB = re.compile(r"(?:^|\s)((?:(?:then|or|and) )?(?:run|see|check)|then|or|and)$", re.I)
 """The words before a command that go into the column of the labels."""
@@ -20,7 +20,7 @@ _PUNCTUATION = " ,.:;"
 
 
 def problem_and_fix(advice: Coded) -> tuple[str, str]:
-    """Split advice. Unless it knows its fix, that begins with the first clause that has a command."""
+    """Split advice in two. If `advice.fix` is not set, the fix begins at the first later clause with a command."""
     if advice.fix:
         return advice[: -len(advice.fix)].rstrip(_PUNCTUATION), advice[-len(advice.fix) :]
     first, *clauses = _split(advice, "[.:;] ")
@@ -36,23 +36,24 @@ def sentences(text: str) -> list[str]:
 
 def _split(text: str, boundary: str) -> list[str]:
     """Cut a text after each boundary that is not inside quotes or brackets."""
-    ends = [found.end() for found in re.finditer(f"{_QUOTED}|({boundary})", text) if found[1]]
+    ends = [match.end() for match in re.finditer(f"{_QUOTED}|({boundary})", text) if match[1]]
     return [text[start:end] for start, end in zip((0, *ends), (*ends, None), strict=True)]
 
 
 def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[tuple[str, str]]:
-    """Yield labels and texts. A command that is among the `advised` is only referred to; the others are added there.
+    """Yield a label and a text for each row. `advised` collects the commands shown so far, which are not repeated.
 
-    The fixes differ only in their node, so the later ones add only their tasks.
+    The fixes differ only in their node, so each fix after the first adds only the commands for its node.
     """
-    first, *others = (list(_rows(fix)) for fix in fixes or [""])
-    commands = [row for rows in others for row in rows if row not in first and _NAMES_NODE.match(row[1])]
-    for number, (label, text) in enumerate((*first, *commands)):
-        yield label or ("" if number else "fix"), _once(text, advised)
+    first_rows, *later_fixes = (list(_fix_rows(fix)) for fix in fixes or [""])
+    new_rows = (row for rows in later_fixes for row in rows if row not in first_rows)
+    commands = [(label, text) for label, text in new_rows if _NAMES_NODE.match(text)]
+    for number, (label, text) in enumerate((*first_rows, *commands)):
+        yield label or ("" if number else "fix"), _abbreviate_repeat(text, advised)
 
 
-def _once(text: str, advised: set[str]) -> str:
-    """Refer to a task that stands above. A shell command is repeated, because it may be meant for another host."""
+def _abbreviate_repeat(text: str, advised: set[str]) -> str:
+    """Shorten a task that was already advised to "(as above)". A shell command stays: it may be for another host."""
     command = _COMMAND.match(text)
     if command is None or text.startswith("`sudo "):
         return text
@@ -62,8 +63,8 @@ def _once(text: str, advised: set[str]) -> str:
     return text
 
 
-def _rows(fix: str) -> Iterator[tuple[str, str]]:
-    """The words after a command stay with it, up to the end of their clause."""
+def _fix_rows(fix: str) -> Iterator[tuple[str, str]]:
+    """Split a fix into rows. The words after a command stay in its row, up to the end of their clause."""
     for sentence in _split(fix, "[.;] "):
         lead, *parts = _COMMAND.split(sentence.rstrip(". ;"))
         for number, (command, after) in enumerate(zip(parts[::2], parts[1::2], strict=True), 1):
@@ -73,7 +74,8 @@ def _rows(fix: str) -> Iterator[tuple[str, str]]:
                 words = words.rstrip(",")
             if words:
                 yield "", words
-            cut = (_END_OF_CLAUSE if 2 * number == len(parts) else _BEFORE_NEXT_COMMAND).search(after)
+            is_last = 2 * number == len(parts)
+            cut = (_END_OF_CLAUSE if is_last else _BEFORE_NEXT_COMMAND).search(after)
             tail, lead = (after[: cut.start()], after[cut.end() :]) if cut else (after, "")
             yield verb[1].lower() if verb else "", f"{command}{tail}"
         if lead:

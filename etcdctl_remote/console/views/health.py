@@ -26,21 +26,20 @@ def health_table(health: HealthReport) -> Table:
 
 
 def _health_line(endpoint: EndpointHealth) -> Cell:
-    asked = f" (asked at {endpoint.asked_at})" if endpoint.asked_at not in ("", endpoint.endpoint) else ""
+    asked_at = f" (asked at {endpoint.asked_at})" if endpoint.asked_at not in ("", endpoint.endpoint) else ""
     if not endpoint.healthy:
         reason = endpoint.error or "no reason given"
         if code_of(endpoint.error) in _DESPITE_ANSWER:
             return Cell(f"{endpoint.endpoint} is unhealthy: {reason}", "red")
-        tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
-        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {reason}{asked}", "red")
+        failure = "failed to commit proposal" if endpoint.asked else "could not be checked"
+        return Cell(f"{endpoint.endpoint} is unhealthy: {failure}: {reason}{asked_at}", "red")
     took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
     return Cell(
-        f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}{asked}", "green"
+        f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}{asked_at}", "green"
     )
 
 
 def health_document(health: HealthReport) -> dict[str, object]:
-    """Return the JSON shape of `health`."""
     keys = ("node", "endpoint", "healthy", "took_ms")
     endpoints = [
         {key: getattr(endpoint, key) for key in keys}

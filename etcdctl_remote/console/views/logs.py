@@ -1,4 +1,4 @@
-"""The journals of several nodes as one, in time order."""
+"""`logs`: merge the journals of several nodes in time order, and show them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ...local.background import start_thread
 from ...observed.member.log_entry import LogEntry
 from ...values.quantities import counted
 from ..terminal.clean import clean, one_line
-from ..terminal.lines import wrapped
+from ..terminal.lines import wrap_line
 from ..terminal.output import Output
 from ..terminal.style import Paint, node_colours, plain
 
@@ -82,7 +82,7 @@ def follow(
     """
     arrived: queue.Queue[_Item] = queue.Queue()
     for node, stream in streams.items():
-        start_thread(f"logs-{node}", _read, node, stream, arrived)
+        start_thread(f"logs-{node}", _read_into_queue, node, stream, arrived)
     running = len(streams)
     windows = 0
     while running:
@@ -98,7 +98,7 @@ def follow(
             tick()
 
 
-def _read(node: str, stream: Iterable[LogLine], arrived: queue.Queue[_Item]) -> None:
+def _read_into_queue(node: str, stream: Iterable[LogLine], arrived: queue.Queue[_Item]) -> None:
     try:
         for entry in stream:
             arrived.put(entry)
@@ -163,7 +163,7 @@ class ReadableLog:
         entry = LogEntry.read(line.message)
         when = datetime.fromtimestamp(line.at / 1e6, UTC)
         self._names.setdefault(str(entry.fields.get("local-member-id")), line.node)
-        key = _identity(entry)
+        key = _repeat_key(entry)
         earlier = self._recent.get(key)
         if earlier and when - earlier.shown < timedelta(minutes=REPEAT_AFTER_MINUTES):
             earlier.repeats.append(line.node)
@@ -189,15 +189,15 @@ class ReadableLog:
             self._output.emit(self._paint(day, "bold"))
         name = self._paint(node.ljust(self._name_width), self._colours.get(node, ""))
         line = f"{self._paint(_time(when), 'dim')} {name} {rest}"
-        self._output.emit("\n".join(wrapped(line, self._output.width or 80, self._name_width + 20)))
+        self._output.emit("\n".join(wrap_line(line, self._output.width or 80, self._name_width + 20)))
 
 
 def _time(when: datetime) -> str:
     return f"{when:%H:%M:%S.%f}"[:-3]
 
 
-def _identity(entry: LogEntry) -> tuple[str, ...]:
-    """What repeats have in common. Fields count in full, although the screen shortens them."""
+def _repeat_key(entry: LogEntry) -> tuple[str, ...]:
+    """Return the key under which repeats of a message are equal. It has the full fields, which the screen shortens."""
     fields = (f"{name}={value}" for name, value in entry.fields.items() if name not in _NOISE)
     return entry.level, entry.text, *(_VARYING.sub(r"\1", text) for text in fields)
 

@@ -1,4 +1,4 @@
-"""Show a page of the manual: rendered and paged on a terminal, as it is in a pipe.
+"""Show a page of the manual: rendered and paged on a terminal, and as plain Markdown in a pipe.
 
 A command is never broken or padded, so that it can be pasted. The terminal wraps one that is too long.
 """
@@ -40,24 +40,24 @@ def show(text: str, topic: str) -> None:
 def rendered(text: str, topic: str, paint: Paint, width: int) -> str:
     """Render the Markdown that the manual uses: code, tables, headings, lists and paragraphs."""
 
-    def block(match: re.Match[str]) -> str:
+    def render_block(match: re.Match[str]) -> str:
         if match["code"] is not None:
             return "\n".join(paint(line, "cyan") for line in textwrap.dedent(match["code"]).splitlines())
         if match["heading"]:
-            return paint(_filled(match["heading"], "", width), "bold")
+            return paint(_fill_paragraph(match["heading"], "", width), "bold")
         if match["table"]:
-            shown = "\n".join(_table(match["table"], topic, width)).rstrip()
+            body = "\n".join(_table(match["table"], topic, width)).rstrip()
         else:
-            shown = _filled(_inline(match["prose"], topic), match["margin"], width)
-        return _SPAN.sub(lambda span: paint(span[0], "cyan"), shown)
+            body = _fill_paragraph(_plain_text(match["prose"], topic), match["margin"], width)
+        return _SPAN.sub(lambda span: paint(span[0], "cyan"), body)
 
-    return _BLOCK.sub(block, re.sub(r"(?ms)^<!--.*?-->\n", "", text))
+    return _BLOCK.sub(render_block, re.sub(r"(?ms)^<!--.*?-->\n", "", text))
 
 
-def _inline(text: str, topic: str) -> str:
+def _plain_text(text: str, topic: str) -> str:
     """Join the lines, drop the stars of emphasis, and turn a link to a page into its `help` command."""
 
-    def plain(match: re.Match[str]) -> str:
+    def replace_markup(match: re.Match[str]) -> str:
         if not match["target"]:
             return match["stressed"] or match[0]
         link = re.fullmatch(r"(?:(?P<page>[\w-]+)\.md)?(?:#-*(?P<anchor>.+))?", match["target"])
@@ -66,10 +66,10 @@ def _inline(text: str, topic: str) -> str:
         words = f"{link['page'] or topic} {link['anchor'] or ''}".strip()
         return f"{match['label']} (`help {words}`)"
 
-    return _MARKUP.sub(plain, re.sub(r"\n *", " ", text.strip()))
+    return _MARKUP.sub(replace_markup, re.sub(r"\n *", " ", text.strip()))
 
 
-def _filled(text: str, margin: str, width: int) -> str:
+def _fill_paragraph(text: str, margin: str, width: int) -> str:
     """Wrap between words. The spaces of a code span are hidden meanwhile, which makes it one word."""
     joined = _SPAN.sub(lambda span: span[0].replace(" ", "\0"), text)
     lines = textwrap.wrap(joined, max(1, width - len(margin)), break_long_words=False, break_on_hyphens=False)
@@ -77,18 +77,18 @@ def _filled(text: str, margin: str, width: int) -> str:
 
 
 def _table(text: str, topic: str, width: int) -> Iterator[str]:
-    """Align a table that fits. In a wider one, the other cells of a row stand below its first."""
+    """Align a table that fits. In a wider one, each row becomes its first cell, with the others listed below it."""
     head, _, *rows = (
-        [_inline(cell.replace(r"\|", "|"), topic) for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
+        [_plain_text(cell.replace(r"\|", "|"), topic) for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
         for line in text.splitlines()
     )
     widths = [max(map(len, column)) for column in zip(head, *rows, strict=False)]
     if sum(widths) + 2 * (len(widths) - 1) <= width:
-        for row in (head, ["-" * wide for wide in widths], *rows):
+        for row in (head, ["-" * column_width for column_width in widths], *rows):
             yield "  ".join(map(str.ljust, row, widths)).rstrip()
         return
     for row in rows:
         for number, (label, cell) in enumerate(zip(head, row, strict=False)):
             if cell:
-                yield _filled(f"{label}: {cell}" if label else cell, "  - " if number else "", width)
+                yield _fill_paragraph(f"{label}: {cell}" if label else cell, "  - " if number else "", width)
         yield ""

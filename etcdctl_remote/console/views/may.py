@@ -17,20 +17,16 @@ def verdict_table(gate: GateAnswer) -> Table:
     rows = tuple(
         (
             member.name,
-            _kind(member),
+            "voter" if member.voter else "learner",
             Cell("yes", "green") if member.counts_for_quorum else Cell("no", "yellow"),
-            _why(member),
+            _why_not_counted(member),
         )
         for member in gate.members
     )
     return Table(HEADINGS, rows, after=tuple(_answer(gate)))
 
 
-def _kind(member: MemberView) -> str:
-    return "voter" if member.voter else "learner"
-
-
-def _why(member: MemberView) -> str:
+def _why_not_counted(member: MemberView) -> str:
     cut = f"no link to {', '.join(sorted(member.cut))}" if member.cut else ""
     return "; ".join(filter(None, (member.why, cut)))
 
@@ -46,7 +42,6 @@ def _answer(gate: GateAnswer) -> list[Cell]:
 
 
 def verdict_document(gate: GateAnswer) -> dict[str, Any]:
-    """Return the JSON shape of `may`."""
     members = [
         {
             "name": member.name,

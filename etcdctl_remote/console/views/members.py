@@ -24,8 +24,8 @@ def members_table(members: Members) -> Table:
     if not members.known:
         caveat = "this list may be out of date" if members.rows else "the member list is unknown"
         after.append(Cell(f"{caveat}: no member responds to a linearizable read; see `status`", "red"))
-    repeated = ("NAME",) if all(row.name in ("", row.node) for row in members.rows) else ()
-    return Table(HEADINGS, tuple(_row(row) for row in members.rows), after=tuple(after), optional=repeated)
+    optional = ("NAME",) if all(row.name in ("", row.node) for row in members.rows) else ()
+    return Table(HEADINGS, tuple(_row(row) for row in members.rows), after=tuple(after), optional=optional)
 
 
 def _row(row: MemberRow) -> tuple[Cell | str, ...]:

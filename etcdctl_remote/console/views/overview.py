@@ -10,7 +10,7 @@ from ...observed.report import Status
 from ...operations.status.overview import Summary
 from ...values.quantities import age
 from ..terminal.clean import one_line
-from ..terminal.lines import visible, wrapped
+from ..terminal.lines import visible, wrap_line
 from ..terminal.style import Paint
 from ..terminal.tables import GAP, NARROWEST, Cell
 from .reports import STATE_COLOURS, days_cell, quota_cell, status_document
@@ -29,7 +29,7 @@ class OverviewRow:
     summary: Summary | None = None
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        """Render. A long path goes above the row, and the advice below it, if there is no room beside it."""
+        """Render the row. If the terminal is too narrow, the path goes above it and the advice below it."""
         name, *cells = _cells(self.summary) if self.summary else [Cell(title, "bold") for title in HEADINGS]
         row = GAP.join(
             paint(one_line(cell.text).ljust(len(heading)), cell.style)
@@ -45,7 +45,7 @@ class OverviewRow:
     def _with_advice(self, row: str, paint: Paint, width: int | None) -> str:
         advice = one_line(_advice(self.summary)) if self.summary else ""
         if advice and width and width - visible(row) < max(NARROWEST, len(advice) + len(GAP)):
-            return "\n".join([row, *(paint(line, "yellow") for line in wrapped(f"  → {advice}", width, 4))])
+            return "\n".join([row, *(paint(line, "yellow") for line in wrap_line(f"  → {advice}", width, 4))])
         return f"{row}{GAP}{paint(advice, 'yellow')}".rstrip()
 
 

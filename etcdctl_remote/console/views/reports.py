@@ -40,7 +40,7 @@ HEADINGS = (
 _ROLE_STYLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
 STATE_COLOURS = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
 MAX_HOST_HEADINGS_WIDTH = 60
-"""Cells that the grid of checks has for the names of hosts."""
+"""The width that the host names may take in the heading of the grid of checks."""
 _MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
 _GRADE_STYLES = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
@@ -49,7 +49,7 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
     """Show one row for each member, then how many more may fail, then what to do. A terminal also gets the endpoints."""
     urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
-    changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
+    last_change = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
     blocks = replace(blocks_of(status.findings), commands=commands or Commands())
     below: Renderable | None = blocks if blocks.blocks else None
     if status.copies:
@@ -57,8 +57,8 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
     return Table(
         HEADINGS,
         _without_unknown_columns([_status_row(row) for row in status.members]),
-        before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
-        after=(*endpoints, *changed, _tolerance(status)),
+        before=(Cell(_state_line(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
+        after=(*endpoints, *last_change, _tolerance(status)),
         followed_by=_links_table(status, below) if status.links else below,
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
@@ -66,8 +66,8 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
 
 def _without_unknown_columns(rows: list[tuple[Cell | str, ...]]) -> tuple[tuple[Cell | str, ...], ...]:
     """Empty the columns in which no member has a value, so that the table leaves them out."""
-    known = [any(cell not in ("-", Cell("-")) for cell in column) for column in zip(*rows, strict=True)]
-    return tuple(tuple(cell if shown else "" for cell, shown in zip(row, known, strict=True)) for row in rows)
+    has_value = [any(cell not in ("-", Cell("-")) for cell in column) for column in zip(*rows, strict=True)]
+    return tuple(tuple(cell if has_value[index] else "" for index, cell in enumerate(row)) for row in rows)
 
 
 def _links_table(status: Status, below: Renderable | None) -> Table:
@@ -87,13 +87,13 @@ def _links_table(status: Status, below: Renderable | None) -> Table:
     return Table(("FROM", *(f"TO {target}" for target in targets)), rows, followed_by=below)
 
 
-def _state(status: Status) -> str:
+def _state_line(status: Status) -> str:
     if status.split:
         return f"{status.cluster} is split: its members no longer form one cluster"
     if status.state == "unknown":
         return f"{status.cluster} cannot be checked: it may be healthy or down"
     if status.tolerates == -1:
-        why = "the members cannot connect to each other" if status.links else _not_starting(status)
+        why = "the members cannot connect to each other" if status.links else _describe_not_starting(status)
         return f"{status.cluster} is down{f': {why}' if why else ''}"
     if status.revision_fell:
         return f"{status.cluster} is {status.state}: its revision has fallen, so data is missing"
@@ -102,35 +102,32 @@ def _state(status: Status) -> str:
     if status.alarms:
         return f"{status.cluster} is {status.state}: writes are refused"
     if status.unhealthy and set(status.unhealthy) == set(status.not_starting):
-        return f"{status.cluster} is {status.state}: {_not_starting(status)}"
-    needs = f": see {', '.join(status.unhealthy)} below" if status.unhealthy else ""
-    return f"{status.cluster} is {status.state}{needs}"
+        return f"{status.cluster} is {status.state}: {_describe_not_starting(status)}"
+    see_below = f": see {', '.join(status.unhealthy)} below" if status.unhealthy else ""
+    return f"{status.cluster} is {status.state}{see_below}"
 
 
-def _not_starting(status: Status) -> str:
+def _describe_not_starting(status: Status) -> str:
     names = status.not_starting
     return f"{enumerated(names)} {'does' if len(names) == 1 else 'do'} not start" if names else ""
 
 
 def _headline(status: Status) -> str:
+    no_leader = "no leader" if status.tolerates == -1 else "no leader seen"
     parts = [
         status.cluster,
         f"cluster id {status.cluster_id:x}" if status.cluster_id is not None else "no cluster id seen",
         f"etcd {status.version}" if status.version else "no version seen",
-        f"leader {status.leader}" if status.leader else _no_leader(status),
+        f"leader {status.leader}" if status.leader else no_leader,
     ]
     return ", ".join(parts)
-
-
-def _no_leader(status: Status) -> str:
-    return "no leader" if status.tolerates == -1 else "no leader seen"
 
 
 def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
     no_alarms = "none" if row.version else "-"
     return (
         row.node or "-",
-        _id(row.id) or "-",
+        _hex_id(row.id) or "-",
         Cell(
             row.role,
             "red" if row.unresponsive or row.role == "unreachable" else _ROLE_STYLES.get(row.role, ""),
@@ -191,7 +188,7 @@ def _number(value: int | None) -> str:
     return "-" if value is None else str(value)
 
 
-def _id(value: int | None) -> str | None:
+def _hex_id(value: int | None) -> str | None:
     return None if value is None else f"{value:x}"
 
 
@@ -205,12 +202,12 @@ def status_document(status: Status) -> dict[str, object]:
     return {
         "cluster": status.cluster,
         "state": status.state,
-        "cluster_id": _id(status.cluster_id),
+        "cluster_id": _hex_id(status.cluster_id),
         "version": status.version,
         "leader": status.leader,
         "tolerates": status.tolerates,
         "members": [
-            {**vars(row), "id": _id(row.id), "alarms": list(row.alarms), **error_fields(row.error)}
+            {**vars(row), "id": _hex_id(row.id), "alarms": list(row.alarms), **error_fields(row.error)}
             for row in status.members
         ],
         "advice": list(status.advice),

@@ -1,4 +1,4 @@
-"""What the nodes' own schedule has done: a table, and its document."""
+"""`backup.schedule --show`: the scheduled backups on each node, as a table and as a document."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ def _ignored_manifests(report: ScheduleReport) -> Iterator[Cell]:
 
 
 def _outdated_scripts(report: ScheduleReport) -> Iterator[Cell]:
-    if old := [node.node for node in report.reports.values() if not node.current]:
+    if outdated := [node.node for node in report.reports.values() if not node.current]:
         yield Cell(
-            f"{', '.join(old)}: the backup script is not from this version of etcdctl-remote, so some backups may be "
+            f"{', '.join(outdated)}: the backup script is not from this version of etcdctl-remote, so some backups may be "
             "skipped; run `backup.schedule` to update it",
             "yellow",
         )
@@ -50,13 +50,13 @@ def _row(node: OnNode) -> tuple[Cell | str, ...]:
     if node.schedule is None:
         return node.node, "", "", "", Cell("none", "yellow"), "no schedule; run `backup.schedule`"
     invalid = f" and {node.invalid} with an invalid manifest" if node.invalid else ""
-    last_run = f"{_stamp(node.last_line_at)} {node.last_line}" if node.last_line else ""
+    last_run = f"{_timestamp(node.last_line_at)} {node.last_line}" if node.last_line else ""
     return (
         node.node,
         f"{len(node.backups)}{invalid}",
         size(sum(backup.size for backup in node.backups)),
-        _stamp(node.backups[-1].taken_at) if node.backups else "-",
-        _stamp(node.next) if node.waits else Cell("its timer is off", "red"),
+        _timestamp(node.backups[-1].taken_at) if node.backups else "-",
+        _timestamp(node.next) if node.waits else Cell("its timer is off", "red"),
         Cell(f"FAILED ({node.result}): {last_run}", "red") if node.failed else last_run,
     )
 
@@ -75,7 +75,7 @@ def _verdict(report: ScheduleReport) -> Cell:
     return Cell(text, "green")
 
 
-def _stamp(at: datetime | None) -> str:
+def _timestamp(at: datetime | None) -> str:
     return f"{at:%Y-%m-%dT%H:%M:%SZ}" if at else "-"
 
 
@@ -94,13 +94,13 @@ def schedule_document(report: ScheduleReport) -> dict[str, object]:
         },
         "newest": report.newest and report.newest.isoformat(),
         "late": report.late,
-        "nodes": [_document(node) for node in report.reports.values()],
+        "nodes": [_node_document(node) for node in report.reports.values()],
         "unreachable": dict(report.unreachable),
         "cron": report.cron,
     }
 
 
-def _document(node: OnNode) -> dict[str, object]:
+def _node_document(node: OnNode) -> dict[str, object]:
     return {
         "node": node.node,
         "scheduled": node.schedule is not None and node.waits,

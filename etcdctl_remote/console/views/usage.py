@@ -33,15 +33,15 @@ class UsageView:
     def text(self, paint: Paint, width: int | None = None) -> str:
         usage = self.usage
         advice = "\n".join(f"→ {line}" for line in _advice(usage, self.wording)) if self.live else ""
-        parts = Table(("PART", ">SIZE", ""), tuple(_parts(usage)), (Cell(self._head, "bold"),))
+        parts = Table(("PART", ">SIZE", ""), tuple(_part_rows(usage)), (Cell(self._head, "bold"),))
         tables = (
             parts,
-            _prefixes(usage.tree),
-            _keys("LARGEST KEYS", usage.largest),
-            _keys("MOST REWRITTEN", usage.rewritten),
+            _prefix_table(usage.tree),
+            _key_table("LARGEST KEYS", usage.largest),
+            _key_table("MOST REWRITTEN", usage.rewritten),
         )
         sections = [table.text(paint, width) for table in tables if table.rows]
-        return "\n\n".join(filter(None, (*sections, _canary(usage), advice)))
+        return "\n\n".join(filter(None, (*sections, _canary_note(usage), advice)))
 
     @property
     def _head(self) -> str:
@@ -49,7 +49,7 @@ class UsageView:
         return f"{self.title}: {size(self.usage.size)}{wal}"
 
 
-def _parts(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
+def _part_rows(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
     parts = {
         "live keys": usage.live,
         "history": usage.history,
@@ -59,11 +59,11 @@ def _parts(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
     return ((name, size(count), _bar(count, 0, usage.size)) for name, count in parts.items())
 
 
-def _canary(usage: Usage) -> str:
+def _canary_note(usage: Usage) -> str:
     """Explain the canary's keys if a table shows this program's prefix. They make up most of a new database."""
-    shown = (usage.tree, *usage.tree.below, *usage.largest, *usage.rewritten)
+    shown_shares = (usage.tree, *usage.tree.below, *usage.largest, *usage.rewritten)
     our_prefix = PREFIX.removesuffix("canary/").encode()
-    if not any(share.size and share.name.startswith(our_prefix) for share in shown):
+    if not any(share.size and share.name.startswith(our_prefix) for share in shown_shares):
         return ""
     return (
         f"{PREFIX} holds the test keys that this program writes during a change, to measure what applications "
@@ -83,17 +83,17 @@ def _advice(usage: Usage, wording: Wording) -> Iterator[str]:
         yield f"write-ahead log: {advise_shrinking(wording)}"
 
 
-def _prefixes(tree: Share) -> Table:
+def _prefix_table(tree: Share) -> Table:
     headings = ("PREFIX", ">KEYS", ">LIVE", ">HISTORY", "")
-    return Table(headings, tuple(_branch(tree, tree, 0)), optional=("",), paths="PREFIX")
+    return Table(headings, tuple(_tree_rows(tree, tree, 0)), optional=("",), paths="PREFIX")
 
 
-def _branch(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:
+def _tree_rows(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:
     """Yield the row of a prefix, the rows of the prefixes below it, and one row for its remaining keys."""
     name = untrusted.key(share.name.removeprefix(above), MAX_NAME_BYTES) or "all"
     yield _row("· " * level + name, share.keys, share.live, share.history, root)
     for child in share.below:
-        yield from _branch(child, root, level + 1, share.name)
+        yield from _tree_rows(child, root, level + 1, share.name)
     keys = share.keys - sum(child.keys for child in share.below)
     live = share.live - sum(child.live for child in share.below)
     history = share.history - sum(child.history for child in share.below)
@@ -111,7 +111,7 @@ def _bar(live: int, history: int, whole: int) -> Cell:
     return Cell("█" * full + "░" * (both - full), "cyan")
 
 
-def _keys(heading: str, keys: Iterable[Share]) -> Table:
+def _key_table(heading: str, keys: Iterable[Share]) -> Table:
     rows = (
         (size(key.live), size(key.history), f"{key.writes:,}", str(key.last), untrusted.key(key.name))
         for key in keys
@@ -125,13 +125,13 @@ def document(usage: Usage) -> dict[str, object]:
     return {
         **{part: getattr(usage, part) for part in ("size", "live", "history", "free", "other", "revision")},
         "wal": usage.wal.size if usage.wal else None,
-        "tree": _share(usage.tree),
-        "largest": list(map(_share, usage.largest)),
-        "rewritten": list(map(_share, usage.rewritten)),
+        "tree": _share_document(usage.tree),
+        "largest": list(map(_share_document, usage.largest)),
+        "rewritten": list(map(_share_document, usage.rewritten)),
     }
 
 
-def _share(share: Share) -> dict[str, object]:
+def _share_document(share: Share) -> dict[str, object]:
     return {
         "name": untrusted.key(share.name, len(share.name)),
         "keys": share.keys,
@@ -139,5 +139,5 @@ def _share(share: Share) -> dict[str, object]:
         "history": share.history,
         "revisions": share.writes,
         "last_revision": share.last or None,
-        "below": list(map(_share, share.below)),
+        "below": list(map(_share_document, share.below)),
     }

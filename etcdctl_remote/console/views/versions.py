@@ -32,14 +32,14 @@ def versions_table(report: Versions, site: PublishedPatches) -> Table:
             Cell(f"{report.cluster}; newest patches in the built-in list of {report.date}: {newest}", "bold"),
         ),
         after=(
-            *_advisories(report),
-            *(offers or _published(site)),
+            *_advisory_lines(report),
+            *(offers or _newer_patch_lines(site)),
             *(Cell(f"→ {line}", "yellow") for line in report.advice),
         ),
     )
 
 
-def _advisories(report: Versions) -> list[Cell]:
+def _advisory_lines(report: Versions) -> list[Cell]:
     """List the advisories that affect the cluster, and the versions that the built-in list does not cover."""
     lines = [
         Cell(
@@ -58,7 +58,7 @@ def _advisories(report: Versions) -> list[Cell]:
     return lines
 
 
-def _published(site: PublishedPatches) -> Iterator[Cell]:
+def _newer_patch_lines(site: PublishedPatches) -> Iterator[Cell]:
     for version in site.newer:
         needs = "" if version.line in versions.minor_versions() else ", and it needs a newer etcdctl-remote"
         yield Cell(
@@ -72,7 +72,6 @@ def _published(site: PublishedPatches) -> Iterator[Cell]:
 
 
 def versions_document(report: Versions, site: PublishedPatches) -> dict[str, object]:
-    """Return the JSON shape of `versions`."""
     return {
         "cluster": report.cluster,
         "wanted": str(report.wanted),

@@ -16,7 +16,7 @@ from ...operations.watch.timeline import STEP, STEPS, MemberNow
 from ...operations.watch.watch import Watch
 from ...values.quantities import age, size
 from ..terminal.clean import one_line
-from ..terminal.lines import clipped, wrapped
+from ..terminal.lines import clipped, wrap_line
 from ..terminal.output import SIGN_OF_LIFE, Output
 from ..terminal.style import Paint, plain
 from ..terminal.tables import Cell, Table
@@ -28,7 +28,7 @@ MIN_GRAPH_POINTS = 5
 """The fewest points that a graph has."""
 BARS = "▁▂▃▄▅▆▇█"
 SLOW_FSYNC = 0.01
-"""Seconds from which an fsync is slower than etcd recommends."""
+"""The longest fsync that etcd recommends, in seconds."""
 _ENTER = "\x1b[?1049h\x1b[?25l"
 _LEAVE = "\x1b[0m\x1b[?25h\x1b[?1049l"
 """The escape sequences that switch to the terminal's second screen and hide the cursor, and that undo both."""
@@ -71,7 +71,7 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     events = reversed(watch.timeline.events)
     lines = [
         paint(f"{watch.cluster} {state}{alarms}", STATE_COLOURS[current.state]) + advice,
-        _facts(watch, paint),
+        _summary_line(watch, paint),
         "",
         *table.splitlines(),
         *(
@@ -85,10 +85,10 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
         paint(f"q quits. Events until {datetime.now().astimezone():%H:%M:%S}:", "dim"),
         *(f"{paint(f'{at.astimezone():%H:%M:%S}', 'dim')}  {one_line(text)}" for at, text in events),
     ]
-    return [part for line in lines for part in wrapped(line, width - 1, 2)]
+    return [part for line in lines for part in wrap_line(line, width - 1, 2)]
 
 
-def _facts(watch: Watch, paint: Paint) -> str:
+def _summary_line(watch: Watch, paint: Paint) -> str:
     versions = sorted({member.status.version for member in watch.timeline.view.members if member.status})
     days = watch.certificate_days
     backups = watch.backups
@@ -96,9 +96,9 @@ def _facts(watch: Watch, paint: Paint) -> str:
     if days is not None:
         parts.append(paint(f"certificates: {days} days left", "red" if days < 30 else ""))
     if backups and backups.age is not None:
-        old = backups.age + (datetime.now(UTC) - backups.taken)
+        backup_age = backups.age + (datetime.now(UTC) - backups.taken)
         late = "" if backups.ok else "; see `backup.list`"
-        parts.append(paint(f"last backup: {age(old)} ago{late}", "yellow" if late else ""))
+        parts.append(paint(f"last backup: {age(backup_age)} ago{late}", "yellow" if late else ""))
     elif backups:
         parts.append(paint("backups cannot be read" if backups.silent else "no tested backup", "yellow"))
     return ", ".join(parts)
@@ -131,10 +131,10 @@ def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:
 
 
 def graph(series: Sequence[float | None], points: int, floor: float) -> str:
-    """Draw the end of a series from 0 to its highest value, but at least to `floor`: noise must not look like a peak."""
-    shown = series[-points:]
-    top = max((floor, *filter(None, shown)))
-    bars = ("·" if value is None else BARS[round(max(0, value) / top * (len(BARS) - 1))] for value in shown)
+    """Draw the last `points` of a series. The scale reaches at least to `floor`, so that noise does not look like a peak."""
+    recent = series[-points:]
+    top = max((floor, *filter(None, recent)))
+    bars = ("·" if value is None else BARS[round(max(0, value) / top * (len(BARS) - 1))] for value in recent)
     return "".join(bars).rjust(points, "·")
 
 
