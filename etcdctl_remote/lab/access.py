@@ -53,7 +53,7 @@ def give_password(lab: Lab) -> str:
 
 
 def write_known_hosts(lab: Lab, keys: Mapping[LabNode, str]) -> None:
-    """Write the keys that the nodes themselves showed, so that strict checking just works."""
+    """Write the nodes' real host keys, so that strict host key checking works."""
     lines = []
     for node, text in keys.items():
         names = ",".join(filter(None, [node.address, node.address6]))
@@ -64,7 +64,6 @@ def write_known_hosts(lab: Lab, keys: Mapping[LabNode, str]) -> None:
 
 
 def write_inventory(lab: Lab, version: str) -> None:
-    """Write the inventory of the whole lab."""
     lab.inventory.write_text(inventory(lab, version), encoding="utf-8")
 
 

@@ -22,7 +22,7 @@ START_SECONDS = 60.0
 
 
 def connect(say: Say = quiet) -> DockerClient:
-    """Give a client of a running engine; installs and starts one where none answers."""
+    """Return a client of a running engine. If none answers, install and start one."""
     client = connect_if_running()
     if client is None:
         start(say)
@@ -33,7 +33,7 @@ def connect(say: Say = quiet) -> DockerClient:
 
 
 def connect_if_running() -> DockerClient | None:
-    """Give a client if an engine answers where the environment says (DOCKER_HOST), else None."""
+    """Return a client if an engine answers (at DOCKER_HOST, if that is set), else None."""
     with contextlib.suppress(DockerException, RequestException):
         client = _client()
         client.ping()
@@ -47,7 +47,7 @@ def _client() -> DockerClient:
 
 
 def start(say: Say = quiet) -> None:
-    """Start the engine and wait until it answers: by systemd where that runs, else by ourselves."""
+    """Start the engine and wait until it answers: through systemd if that runs, or else directly."""
     if os.environ.get("DOCKER_HOST"):
         raise Failed(f"no container engine responds at DOCKER_HOST={os.environ['DOCKER_HOST']}")
     if os.geteuid() != 0:

@@ -1,4 +1,4 @@
-"""Containers that are hosts: how they are made, how they boot, how tests reach into them."""
+"""Containers that act as hosts: create them, wait for their boot, and run commands in them without SSH."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from docker.types import IPAMConfig, IPAMPool, Ulimit
 from ..errors import Failed, TimedOut
 from . import image
 from .engine import connect
-from .machine import open_files
+from .machine import max_open_files
 from .model import LabNode, Shape, each
 from .scripts import script
 
@@ -87,7 +87,7 @@ def _host_config(client: DockerClient, shape: Shape, system: str) -> dict[str, A
     """Return the settings with which a container works as a host, without --privileged."""
     tmpfs = {"/run": "", "/run/lock": "", "/tmp": "exec"}  # noqa: S108 - inside the node
     tmpfs |= {path: f"exec,mode=755,size={size}m" for path, size in shape.disks.items()}
-    open_files_limit = open_files()
+    open_files_limit = max_open_files()
     cgroups: dict[str, Any] = {"cgroupns": "private"} if shape.own_cgroups else _cgroups(client, system)
     config: dict[str, Any] = client.api.create_host_config(
         cap_add=CAPABILITIES,
@@ -163,23 +163,23 @@ def remove_network(network: Network) -> bool:
     return False
 
 
-def _authorized_keys_archive(public: str) -> bytes:
+def _authorized_keys_archive(public_key: str) -> bytes:
     """Pack the public key for the three users into a tar, which is how the engine takes files."""
     packed = io.BytesIO()
     homes = {"root": 0, "home/ops": image.OPS_UID, "home/admin": image.ADMIN_UID}
     with tarfile.open(fileobj=packed, mode="w") as tar:
         for home, uid in homes.items():
             entry = tarfile.TarInfo(f"{home}/.ssh/authorized_keys")
-            entry.size = len(public)
+            entry.size = len(public_key)
             entry.mode = 0o600
             entry.uid = uid
             entry.gid = uid
-            tar.addfile(entry, io.BytesIO(public.encode("ascii")))
+            tar.addfile(entry, io.BytesIO(public_key.encode("ascii")))
     return packed.getvalue()
 
 
 def await_boot(node: LabNode) -> str:
-    """Wait until systemd has come up and sshd listens; gives the public host keys."""
+    """Wait until systemd has come up and sshd listens, and return the public host keys."""
     deadline = time.monotonic() + BOOT_SECONDS
     last_error = ""
     while time.monotonic() < deadline:
@@ -241,7 +241,6 @@ def _run_by_nsenter(node: LabNode, argv: Sequence[str]) -> tuple[str, str, int] 
 
 
 def _run_by_engine(node: LabNode, argv: Sequence[str]) -> tuple[str, str, int]:
-    """Run a command on a node through the container engine."""
     api = connect().api
     try:
         exec_id = api.exec_create(node.container, list(argv))["Id"]
@@ -266,7 +265,7 @@ def _start_and_read(api: APIClient, exec_id: str) -> bytes:
 
 
 def _await_exit_code(api: APIClient, exec_id: str) -> int:
-    """Give the exit code; the engine may close the streams a moment before it knows."""
+    """Return the exit code; the engine may close the streams a moment before it knows."""
     for _ in range(250):
         status: int | None = api.exec_inspect(exec_id)["ExitCode"]
         if status is not None:

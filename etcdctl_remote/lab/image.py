@@ -36,7 +36,7 @@ PACKAGES = (
     "tcsh",
     "netbase",
 )
-ONLY = {
+EXTRA_PACKAGES = {
     "debian13": ("sudo-rs",),
     **dict.fromkeys(UUTILS, ("sudo-rs", "rust-coreutils", "curl", "wget", "strace")),
 }
@@ -46,14 +46,14 @@ ADMIN_UID = 1001
 
 
 def ensure(os_name: str, say: Say = quiet) -> str:
-    """Give the tag of a system's image, making it if it is not there."""
+    """Return the tag of a system's image, making it if it is not there."""
     tag = f"{REPOSITORY}:{os_name}-{recipe_digest(os_name)}"
     client = connect(say)
     try:
         client.images.get(tag)
     except ImageNotFound:
         say(f"building the {os_name} node image (about half a minute, only the first time)")
-        _make(os_name, tag, say)
+        _build(os_name, tag, say)
     return tag
 
 
@@ -67,21 +67,21 @@ def suite_of(os_name: str) -> str:
 
 def recipe_digest(os_name: str) -> str:
     """Return a digest of everything that goes into an image."""
-    recipe = "\n".join([suite_of(os_name), *_packages(os_name), _customise(os_name)])
+    recipe = "\n".join([suite_of(os_name), *_packages(os_name), _setup_script(os_name)])
     return hashlib.sha256(recipe.encode()).hexdigest()[:12]
 
 
 def _packages(os_name: str) -> tuple[str, ...]:
-    return PACKAGES + ONLY.get(os_name, ())
+    return PACKAGES + EXTRA_PACKAGES.get(os_name, ())
 
 
-def _customise(os_name: str) -> str:
+def _setup_script(os_name: str) -> str:
     return script("customise") + (script("uutils") if os_name in UUTILS else "")
 
 
-def _make(os_name: str, tag: str, say: Say) -> None:
+def _build(os_name: str, tag: str, say: Say) -> None:
     with tempfile.TemporaryDirectory(prefix="lab-image-") as work:
-        (Path(work) / "customise.sh").write_text(_customise(os_name), encoding="utf-8")
+        (Path(work) / "customise.sh").write_text(_setup_script(os_name), encoding="utf-8")
         try:
             _bootstrap(os_name, tag, Path(work), say)
         except Failed as error:
@@ -105,8 +105,8 @@ def make_root(
     options += (
         f"--aptopt={line}" for line in sh(["apt-config", "dump", "Acquire::Check-Valid-Until"]).splitlines()
     )
-    inside = ['cp "$0" "$1/customise.sh"', 'chroot "$1" sh /customise.sh', 'rm "$1/customise.sh"']
-    hook = " && ".join(inside).replace("$0", str(customise))
+    hook_commands = ['cp "$0" "$1/customise.sh"', 'chroot "$1" sh /customise.sh', 'rm "$1/customise.sh"']
+    hook = " && ".join(hook_commands).replace("$0", str(customise))
     argv = [mmdebstrap, *options, f"--customize-hook={hook}", suite, str(target)]
     if mirror:
         argv.append(mirror)
@@ -142,5 +142,5 @@ def _build_from_registry(os_name: str, tag: str, work: Path, bootstrap_error: Fa
     try:
         connect().images.build(path=str(work), tag=tag, rm=True)
     except (APIError, BuildError) as error:
-        tried = {"mmdebstrap": bootstrap_error.message, "registry": str(error)}
-        raise Failed("cannot build a node image", "fix one of the two errors above", tried) from error
+        errors = {"mmdebstrap": bootstrap_error.message, "registry": str(error)}
+        raise Failed("cannot build a node image", "fix one of the two errors above", errors) from error

@@ -34,7 +34,7 @@ def sh(
     env: Mapping[str, str] | None = None,
     timeout: float = 900,
 ) -> str:
-    """Run a program to its end and give its standard output; Failed with the end of its stderr."""
+    """Run a program and return its standard output. If it fails, raise Failed with the last lines of its stderr."""
     try:
         process = subprocess.run(  # noqa: S603 - argv, never a shell
             list(argv),
@@ -57,7 +57,7 @@ def sh(
 
 
 def need(program: str, *packages: str, say: Say = quiet) -> str:
-    """Give the path of a program, installing the Debian packages that carry it if it is missing."""
+    """Return the path of a program, after installing these Debian packages if it is missing."""
     search_path = os.pathsep.join([os.environ.get("PATH", ""), "/usr/sbin", "/sbin", "/usr/local/go/bin"])
     path = shutil.which(program, path=search_path)
     if path:
@@ -88,8 +88,8 @@ def debian_mirror() -> str | None:
     """The Debian mirror this machine's own apt uses; None where it has none (Ubuntu, others)."""
     if not shutil.which("apt-get"):
         return None
-    wanted = ["Created-By: Packages", "Origin: Debian", "Label: Debian"]
-    lines = sh(["apt-get", "indextargets", "--format", "$(SITE)", *wanted]).split()
+    filters = ["Created-By: Packages", "Origin: Debian", "Label: Debian"]
+    lines = sh(["apt-get", "indextargets", "--format", "$(SITE)", *filters]).split()
     return lines[0] if lines else None
 
 
@@ -102,7 +102,7 @@ def may_raise_limits() -> bool:
     return True
 
 
-def open_files(wanted: int = 65536) -> int:
+def max_open_files(wanted: int = 65536) -> int:
     """Return how many open files a node may have: `wanted`, or this machine's limit if that is lower."""
     if may_raise_limits():
         return wanted
@@ -110,7 +110,7 @@ def open_files(wanted: int = 65536) -> int:
     return wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
 
 
-def make_room(say: Say = quiet) -> None:
+def raise_inotify_limit(say: Say = quiet) -> None:
     """Raise the kernel's limit on inotify instances, which all containers of this machine share.
 
     Above the limit, a node's systemd exits or hangs at boot. The change lasts until the machine reboots.

@@ -20,7 +20,7 @@ from ..values.quantities import counted
 from . import access, image
 from .engine import connect_if_running
 from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all
-from .machine import Say, make_room, quiet
+from .machine import Say, quiet, raise_inotify_limit
 from .model import Lab, LabNode, Shape, each
 from .scripts import script
 
@@ -45,7 +45,7 @@ def up(
     images = {system: image.ensure(system, say) for system in shape.systems}
     if existing := find(name, state):
         return _reuse(existing, shape, version, say)
-    make_room(say)
+    raise_inotify_limit(say)
     say(f"starting {counted(shape.nodes, f'{shape.os} node')} for lab {name}")
     folder = (state / name).absolute()
     access.make_key(folder)
@@ -75,13 +75,13 @@ def list_labs() -> list[Lab]:
     labs: dict[tuple[str, str], list[Container]] = {}
     for container in client.containers.list(all=True, ignore_removed=True, filters={"label": LABEL}):
         labs.setdefault((container.labels[LABEL], container.labels[STATE]), []).append(container)
-    return [_read(name, containers) for (name, _), containers in sorted(labs.items())]
+    return [_lab_from_containers(name, containers) for (name, _), containers in sorted(labs.items())]
 
 
-def belongs(state: Path, folder: Path) -> bool:
+def belongs_to(state: Path, folder: Path) -> bool:
     """Whether the lab with its files in `state` belongs to this folder.
 
-    A lab whose folder is not visible from here does not, because it may still be in use.
+    A lab whose folder is not visible from here belongs elsewhere, because it may still be in use.
     """
     return state.resolve() == folder
 
@@ -96,12 +96,12 @@ def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
     containers = [
         container
         for container in client.containers.list(all=True, ignore_removed=True, filters={"label": label})
-        if belongs(Path(container.labels[STATE]), folder)
+        if belongs_to(Path(container.labels[STATE]), folder)
     ]
     networks = [
         network
         for network in client.networks.list(filters={"label": label})
-        if belongs(Path(network.attrs["Labels"][STATE]), folder)
+        if belongs_to(Path(network.attrs["Labels"][STATE]), folder)
     ]
     each(containers, _remove)
     unremoved = [network for network in networks if not remove_network(network)]
@@ -184,7 +184,7 @@ def _require_lab(name: str, state: Path) -> Lab:
     return lab
 
 
-def _read(name: str, containers: Sequence[Container]) -> Lab:
+def _lab_from_containers(name: str, containers: Sequence[Container]) -> Lab:
     labels = containers[0].labels
     nodes = sorted(
         (_node(container) for container in containers), key=lambda node: (len(node.name), node.name)

@@ -1,4 +1,4 @@
-"""etcd releases for the lab and the tests, from the first source that gives them.
+"""etcd releases for the lab and the tests, from the first source that has them.
 
 Laid out as the official site does: `v3.6.18/etcd-v3.6.18-linux-amd64.tar.gz` beside
 `v3.6.18/SHA256SUMS`. Kept in the user's cache, outside the checkout, and checked at each use.
@@ -56,7 +56,7 @@ def pattern(dest: Path | None = None) -> str:
 
 
 def ensure(version: str, dest: Path | None = None, say: Say = quiet, machine: str = "") -> Path:
-    """Give the archive of a release, from the cache or the first source that answers.
+    """Return the archive of a release, from the cache or the first source that answers.
 
     `machine` is an architecture by its official name, such as `amd64` or `arm64`. The default is this machine's.
 
@@ -81,7 +81,7 @@ def _lock_folder(folder: Path) -> Iterator[None]:
 
 
 def _is_intact(archive: Path) -> bool:
-    """Whether the archive is there with the sum that SHA256SUMS says."""
+    """Whether the archive exists and matches its checksum in SHA256SUMS."""
     sums = archive.with_name("SHA256SUMS")
     if not archive.is_file() or not sums.is_file():
         return False
@@ -247,13 +247,13 @@ def _pack(name: str, tree: Path, work: Path, origin: str) -> None:
         gzip.GzipFile(fileobj=raw, mode="wb", mtime=0, filename="") as packed,
         tarfile.open(fileobj=packed, mode="w", format=tarfile.GNU_FORMAT) as tar,
     ):
-        _add(tar, top, None, 0o755)
-        _add(tar, f"{top}/README.md", f"# {top}\n\n{origin}\n".encode(), 0o644)
+        _add_to_tar(tar, top, None, 0o755)
+        _add_to_tar(tar, f"{top}/README.md", f"# {top}\n\n{origin}\n".encode(), 0o644)
         for program in sorted(path.name for path in tree.iterdir()):
-            _add(tar, f"{top}/{program}", (tree / program).read_bytes(), 0o755)
+            _add_to_tar(tar, f"{top}/{program}", (tree / program).read_bytes(), 0o755)
 
 
-def _add(tar: tarfile.TarFile, name: str, content: bytes | None, mode: int) -> None:
+def _add_to_tar(tar: tarfile.TarFile, name: str, content: bytes | None, mode: int) -> None:
     entry = tarfile.TarInfo(name)
     entry.mode = mode
     entry.type = tarfile.DIRTYPE if content is None else tarfile.REGTYPE
