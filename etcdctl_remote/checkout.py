@@ -9,8 +9,8 @@ from invoke.exceptions import ParseError
 from invoke.program import Program
 
 from .command_line.rewriting import rewritten
-from .command_line.typos import explained
-from .console.terminal.std_streams import flush_at_exit, hook
+from .command_line.typos import explain_parse_error
+from .console.terminal.std_streams import excepthook, flush_at_exit
 from .tasks.help import print_task, print_tasks
 
 _PARSE_TASKS = Program.parse_tasks
@@ -25,7 +25,7 @@ def patch_invoke() -> None:
     Program.print_help = _print_help  # type: ignore[method-assign,assignment]
     Program.print_task_help = _print_task_help  # type: ignore[method-assign,assignment]
     Program.parse_tasks = _parse_tasks  # type: ignore[method-assign,assignment]
-    sys.excepthook = hook
+    sys.excepthook = excepthook
     atexit.register(flush_at_exit)
 
 
@@ -34,7 +34,7 @@ adopt = patch_invoke
 
 
 def _explain_error(error: ParseError) -> str:
-    return explained(error, "invoke")
+    return explain_parse_error(error, "invoke")
 
 
 def _parse_tasks(program: Program) -> None:

@@ -38,7 +38,7 @@ class EtcdctlRemote(Program):
     """Invoke's program with our help screens, and with exit code 2 for wrong usage."""
 
     debug_before_task = False
-    """Whether `--debug` stood before the task. Invoke is not told."""
+    """Whether `--debug` was typed before the task. `parse_core_args` hides that from Invoke."""
 
     def core_args(self) -> list[Argument]:
         options = [argument for argument in super().core_args() if argument.name in OPTIONS]
@@ -65,7 +65,7 @@ class EtcdctlRemote(Program):
         super().no_tasks_given()
 
     def execute(self) -> None:
-        """Load the check of the whole line only if there is more than one task to misread."""
+        """Run the tasks. The check of the whole line is loaded only for several tasks, or for words after `--`."""
         if self.debug_before_task or self.args.debug.value or os.environ.get("INVOKE_DEBUG"):
             from .command_line.debug import show_debug_log
 
@@ -127,9 +127,9 @@ def _exit_on_wrong_usage() -> Iterator[None]:
     try:
         yield
     except ParseError as error:
-        from .command_line.typos import explained
+        from .command_line.typos import explain_parse_error
 
-        note(explained(error))
+        note(explain_parse_error(error))
         raise SystemExit(2) from error
 
 

@@ -15,15 +15,15 @@ from ..tasks.runner.flags import ShortFlagTask
 Flags = Mapping[str, tuple[str, ...]]
 """The values of each typed flag, by its shortest spelling. A switch has none: `{"-y": (), "--node": ("n1",)}`."""
 
-_WRITERS = ("etcdctl", "init", "attach", "salvage", "monitoring")
+_WRITING_TASKS = ("etcdctl", "init", "attach", "salvage", "monitoring")
 """The tasks that can change something although they have no `-y`."""
-_ONLY_SHOWING = ("-n", "--show", "--schema")
+_READ_ONLY_FLAGS = ("-n", "--show", "--schema")
 """The flags with which a task changes nothing."""
 
 
 @dataclass(frozen=True)
 class TaskFacts:
-    """What a task offers. A task of the user's own `tasks.py` offers nothing that we know."""
+    """A task's flags, and whether it can change anything. Of a task in the user's own `tasks.py`, only the name is known."""
 
     name: str
     summary: str = ""
@@ -41,7 +41,7 @@ class Call:
     @property
     def changes(self) -> bool:
         """Whether running this can change something."""
-        return self.task.writes and not any(flag in self.flags for flag in _ONLY_SHOWING)
+        return self.task.writes and not any(flag in self.flags for flag in _READ_ONLY_FLAGS)
 
     @property
     def inventory(self) -> str:
@@ -71,20 +71,20 @@ def task_of(name: str, tasks: Tasks) -> TaskFacts:
     task = tasks[name]
     if not isinstance(task, ShortFlagTask):
         return TaskFacts(name)
-    flags = frozenset(map(_spelling, task.get_arguments()))
+    flags = frozenset(map(_shortest_spelling, task.get_arguments()))
     summary = (task.__doc__ or "").partition("\n")[0]
-    return TaskFacts(name, summary, flags, writes="-y" in flags or task.name in _WRITERS)
+    return TaskFacts(name, summary, flags, writes="-y" in flags or task.name in _WRITING_TASKS)
 
 
 def call_of(context: ParserContext, tasks: Tasks, words: Collection[str]) -> Call:
     """Describe one parsed task. Invoke forgets whether an alias was typed, so look for it in the typed `words`."""
     name = next((alias for alias in context.aliases if alias in words), str(context.name))
-    typed = (argument for argument in context.args.values() if argument.got_value)
-    flags = {_spelling(argument): _values(argument) for argument in typed}
+    typed_arguments = (argument for argument in context.args.values() if argument.got_value)
+    flags = {_shortest_spelling(argument): _values(argument) for argument in typed_arguments}
     return Call(task_of(name, tasks), flags)
 
 
-def _spelling(argument: Argument) -> str:
+def _shortest_spelling(argument: Argument) -> str:
     """Return the shortest way to type a flag: `-i`, `--from`, `--no-drill`."""
     name = min(argument.names, key=len).strip("_").replace("_", "-")
     if argument.default is True:

@@ -1,6 +1,6 @@
 """Turn the debug log on: our own lines go to standard error, and those of libraries nowhere.
 
-Invoke's `-d` turns on every logger. But paramiko's lines only count channels, and hpack's have etcd's tokens.
+Invoke's `-d` turns on every logger. But paramiko's lines only count channels, and hpack's contain etcd's auth tokens.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def show_debug_log(tasks: Iterable[ParserContext]) -> None:
 
 
 def _silence_libraries() -> None:
-    """Leave only Invoke's own lines on, if it has turned logging on."""
+    """Silence all other loggers, except Invoke's own if Invoke has turned logging on."""
     invoke.util.log.setLevel(invoke.util.log.getEffectiveLevel())
     logging.getLogger().setLevel(logging.CRITICAL)
 

@@ -3,9 +3,8 @@
 Invoke gives each flag to one task, and takes any task's name for a further task. Each rule here finds one such
 misreading and corrects the line, and the next rule judges the corrected line. All of this is pure.
 
-A doubtful line is asked about, not corrected silently. Scripts rely on what a chain of tasks means to Invoke, so only a
-person is asked. A person has a terminal on standard input, and their shell makes the program lead its process group. A
-script's commands share the script's terminal, but also its group.
+A doubtful line is never corrected silently. Scripts rely on what a chain of tasks means to Invoke, so only a person is
+asked; `question.py` tells a person from a script.
 """
 
 from __future__ import annotations
@@ -49,7 +48,7 @@ class Doubt:
 
 
 def judge(typed: Line, surroundings: Surroundings) -> Doubt | None:
-    """Return the doubts about a line. A line that cannot change anything has none."""
+    """Return the doubt about a line; None if there is none, or if the line cannot change anything."""
     if not any(call.changes for call in typed):
         return None
     line = typed
@@ -60,15 +59,15 @@ def judge(typed: Line, surroundings: Surroundings) -> Doubt | None:
             line = doubt.meant
     if not reasons:
         return None
-    # As in all advice, a risky plan must ask for the cluster's name.
+    # Advice never has --confirm, so that a risky plan still asks for the cluster's name.
     return Doubt(tuple(reasons), [call.without_flag("--confirm") for call in line])
 
 
 def _help_with_change(line: Line, surroundings: Surroundings) -> Doubt | None:
     """Find `restart -y help`."""
-    for place, call in enumerate(line):
+    for index, call in enumerate(line):
         if call.task.name == "help" and len(line) > 1:
-            neighbour = line[place + 1] if place + 1 < len(line) else line[place - 1]
+            neighbour = line[index + 1] if index + 1 < len(line) else line[index - 1]
             meant = call if call.flags else call.with_flag("--topic", neighbour.task.name)
             return Doubt(("`help` is a task of its own, and does not keep the others from running",), [meant])
     return None
@@ -76,53 +75,53 @@ def _help_with_change(line: Line, surroundings: Surroundings) -> Doubt | None:
 
 def _split_name(line: Line, surroundings: Surroundings) -> Doubt | None:
     """Find `certs backup`."""
-    for place, (first, second) in enumerate(pairwise(line)):
+    for index, (first, second) in enumerate(pairwise(line)):
         joined = surroundings.find_task(f"{first.task.name}.{second.task.name}")
         if joined and second.changes:
             typed_flags = {**first.flags, **second.flags}
             flags = {flag: values for flag, values in typed_flags.items() if flag in joined.flags}
             reason = f"`{first.task.name} {second.task.name}` is two tasks, and neither is `{joined.name}`"
-            return Doubt((reason,), [*line[:place], Call(joined, flags), *line[place + 2 :]])
+            return Doubt((reason,), [*line[:index], Call(joined, flags), *line[index + 2 :]])
     return None
 
 
 def _act_after_may(line: Line, surroundings: Surroundings) -> Doubt | None:
     """Find `may --node n1 restart`."""
-    for place, (question, act) in enumerate(pairwise(line)):
+    for index, (question, act) in enumerate(pairwise(line)):
         if question.task.name == "may" and act.task.name in _ACTS and act.changes:
-            for_may = {flag: values for flag, values in act.flags.items() if flag in question.task.flags}
-            flags = {"--act": (_ACTS[act.task.name],), **for_may, **question.flags}
+            act_flags = {flag: values for flag, values in act.flags.items() if flag in question.task.flags}
+            flags = {"--act": (_ACTS[act.task.name],), **act_flags, **question.flags}
             reason = f"`{act.task.name}` is not a part of the question `{question.task.name}`, but a task that runs after it"
-            return Doubt((reason,), [*line[:place], Call(question.task, flags), *line[place + 2 :]])
+            return Doubt((reason,), [*line[:index], Call(question.task, flags), *line[index + 2 :]])
     return None
 
 
 def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
     """Find `restart -y deploy -n`. The corrected line leaves out the changes that have no dry run."""
-    dry = [call for call in line if "-n" in call.flags and call.task.writes]
-    real = [call for call in line if call.changes]
-    if dry and real:
-        kept = [call for call in line if "-n" in call.task.flags or not call.changes]
-        meant = [call.with_flag("-n") if call.changes else call for call in kept]
-        return Doubt((f"-n applies only to {_names(dry)}, and not to {_names(real)}",), meant)
+    dry_calls = [call for call in line if "-n" in call.flags and call.task.writes]
+    real_calls = [call for call in line if call.changes]
+    if dry_calls and real_calls:
+        runnable = [call for call in line if "-n" in call.task.flags or not call.changes]
+        meant = [call.with_flag("-n") if call.changes else call for call in runnable]
+        return Doubt((f"-n applies only to {_names(dry_calls)}, and not to {_names(real_calls)}",), meant)
     return None
 
 
 def _partial_inventory(line: Line, surroundings: Surroundings) -> Doubt | None:
     """Find `restart -y health -i staging.yaml`. A task gets the next `-i` of the line, or else the last one."""
     named = [call for call in line if call.inventory and call.inventory not in surroundings.default_spellings]
-    unnamed = [call for call in line if _falls_back(call)]
+    unnamed = [call for call in line if _uses_default_inventory(call)]
     if named and unnamed:
         meant = []
-        for place, call in enumerate(line):
-            nearest = next((later for later in line[place:] if later in named), named[-1])
-            meant.append(call.with_flag("-i", nearest.inventory) if _falls_back(call) else call)
+        for index, call in enumerate(line):
+            nearest = next((later for later in line[index:] if later in named), named[-1])
+            meant.append(call.with_flag("-i", nearest.inventory) if _uses_default_inventory(call) else call)
         reason = f"-i applies only to {_names(named)}; {_names(unnamed)} would use {surroundings.default_inventory}"
         return Doubt((reason,), meant)
     return None
 
 
-def _falls_back(call: Call) -> bool:
+def _uses_default_inventory(call: Call) -> bool:
     return "-i" in call.task.flags and not call.inventory
 
 

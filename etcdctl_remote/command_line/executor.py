@@ -23,22 +23,22 @@ _EXECUTE = Program.execute
 
 
 class WholeLineExecutor(Executor):
-    """Invoke's executor, which drops no word in silence, and runs a doubtful line only after a question or a warning."""
+    """Invoke's executor, but it ignores no typed word, and asks or warns before it runs a doubtful line."""
 
     reads: Sequence[InvokeCall] = ()
     """The line's calls of our tasks that change nothing."""
 
     def execute(self, *tasks: Any) -> dict[Any, Any]:
-        ours = [context for context in tasks if isinstance(self.collection[context.name], ShortFlagTask)]
-        if ours and self.core is not None:
+        our_tasks = [context for context in tasks if isinstance(self.collection[context.name], ShortFlagTask)]
+        if our_tasks and self.core is not None:
             ensure_streams()
-            self.reads = self.normalize(tuple(each for each in ours if not self._call(each).changes))
+            self.reads = self.normalize(tuple(task for task in our_tasks if not self._call(task).changes))
             self._check(self.core, tasks)
         return super().execute(*tasks)
 
     def dedupe(self, calls: list[InvokeCall]) -> list[InvokeCall]:
         """Skip a repeated task as Invoke does, unless it only reads."""
-        return [call for place, call in enumerate(calls) if call in self.reads or call not in calls[:place]]
+        return [call for index, call in enumerate(calls) if call in self.reads or call not in calls[:index]]
 
     def _check(self, core: ParseResult, contexts: Sequence[ParserContext]) -> None:
         refuse_remainder(core, [self._call(context) for context in contexts])
@@ -55,8 +55,8 @@ class WholeLineExecutor(Executor):
         """Return the calls that will run, and warn of each change that `dedupe` will skip."""
         parsed = self.normalize(tuple(contexts))
         line = []
-        for place, call in enumerate(map(self._call, contexts)):
-            if call.changes and self.config.tasks.dedupe and parsed[place] in parsed[:place]:
+        for index, call in enumerate(map(self._call, contexts)):
+            if call.changes and self.config.tasks.dedupe and parsed[index] in parsed[:index]:
                 note(
                     f"warning: `{call.task.name}` is repeated with the same flags, and runs only once; "
                     "to run it again, use a second command line"

@@ -47,11 +47,11 @@ def _effect(call: Call) -> str:
     """Say whether a call changes something, and on which cluster."""
     if "-i" not in call.task.flags:
         return "changes something on this computer" if call.changes else ""
-    cluster = _cluster_in(call.inventory or default_inventory())
+    cluster = _describe_inventory(call.inventory or default_inventory())
     return f"acts on {cluster}" if call.changes else f"only reads {cluster}"
 
 
-def _cluster_in(inventory: str) -> str:
+def _describe_inventory(inventory: str) -> str:
     """Name an inventory and, if it can be read, its cluster. A pipe is left for the task to read."""
     with suppress(Problem, OSError, RuntimeError):
         path = Path(inventory).expanduser()
@@ -67,11 +67,11 @@ def _terminal_of_person() -> Iterator[TextIO | None]:
     A shell that reads from a person makes each command the leader of a process group. A script's commands stay in the
     script's group, although they share its terminal.
     """
-    with ExitStack() as opened:
+    with ExitStack() as cleanup:
         terminal = None
         if sys.stdin.isatty() and os.getpgrp() == os.getpid():
             with suppress(OSError):
-                terminal = sys.stderr if sys.stderr.isatty() else opened.enter_context(_open_terminal())
+                terminal = sys.stderr if sys.stderr.isatty() else cleanup.enter_context(_open_terminal())
         yield terminal
 
 

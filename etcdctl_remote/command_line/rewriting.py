@@ -41,8 +41,8 @@ def rewritten(words: Sequence[str]) -> list[str]:
 def _with_implied_flag(words: list[str], flag: str) -> list[str]:
     """Put `flag` before each word that is neither a flag nor the value of one."""
     return [
-        word if before in (*_EARLY_FLAGS, flag) or word.startswith("-") else f"{flag}={word}"
-        for before, word in pairwise(("", *words))
+        word if previous in (*_EARLY_FLAGS, flag) or word.startswith("-") else f"{flag}={word}"
+        for previous, word in pairwise(("", *words))
     ]
 
 
@@ -51,11 +51,11 @@ def _with_act_flag(words: list[str]) -> list[str]:
 
     After `--node`, the question is complete, and a further word begins the next task.
     """
-    for place, (before, word) in enumerate(pairwise(("", *words))):
+    for index, (previous, word) in enumerate(pairwise(("", *words))):
         if word.partition("=")[0] in ("--act", "--node"):
             break
-        if not word.startswith("-") and before not in _EARLY_FLAGS:
-            return [*words[:place], "--act", *words[place:]]
+        if not word.startswith("-") and previous not in _EARLY_FLAGS:
+            return [*words[:index], "--act", *words[index:]]
     return words
 
 
@@ -65,9 +65,9 @@ def _has_second_task(task: str, rest: Sequence[str]) -> bool:
     In that case a flag before the first task is not moved, because the second would act on another inventory.
     """
     contexts = tasks_up_to(task).to_contexts()
-    chosen = next((context for context in contexts if task in (context.name, *context.aliases)), None)
-    flags = chosen.flags if chosen else {}
+    task_context = next((context for context in contexts if task in (context.name, *context.aliases)), None)
+    flags = task_context.flags if task_context else {}
     return any(
-        word in all_tasks() and not (before in flags and flags[before].takes_value)
-        for before, word in pairwise(("", *rest))
+        word in all_tasks() and not (previous in flags and flags[previous].takes_value)
+        for previous, word in pairwise(("", *rest))
     )

@@ -1,4 +1,4 @@
-"""What a mistyped command line was probably meant to be."""
+"""Explain a command line that Invoke cannot parse, and suggest what was meant."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from ..tasks import all_tasks
 
 _FLAG = re.compile(r"<Argument: (\w+)[^>]*>")
 """How Invoke shows a flag in its messages."""
-_CORE = ("--help", "--list", "--version", "--dry", "--debug")
+_CORE_FLAGS = ("--help", "--list", "--version", "--dry", "--debug")
 _VERBOSE = re.compile("-v+|--verbose(=.*)?")
 _UNKNOWN = re.compile(r"No idea what '([^']+)' is")
 
 
-def explained(error: ParseError, program: str = "etcdctl-remote") -> str:
+def explain_parse_error(error: ParseError, program: str = "etcdctl-remote") -> str:
     """Return Invoke's message, with the closest valid word and where to find the flags."""
     message = _FLAG.sub(lambda flag: f"--{flag[1].strip('_').replace('_', '-')}", Exception.__str__(error))
     task = (error.context.name if error.context else None) or ""
@@ -37,11 +37,11 @@ def _advice(word: str, task: str) -> str | None:
         return "to see each login, script and request, use `--debug`"
     if not task and word in _flags(None):
         return f"put {word} after the task"
-    namesake = f"certs.{task.partition('.')[0]}"
-    if word in _flags(namesake):
-        return f"{word} is a flag of `{namesake}`, which is written with a dot"
-    if meant := _meant(word, task):
-        return f"did you mean `{meant}`?"
+    certs_task = f"certs.{task.partition('.')[0]}"
+    if word in _flags(certs_task):
+        return f"{word} is a flag of `{certs_task}`, which is written with a dot"
+    if suggestion := _nearest_word(word, task):
+        return f"did you mean `{suggestion}`?"
     if task == "etcdctl":
         return "put all arguments for etcdctl in quotes after -c, for example `etcdctl -c 'get KEY'`"
     flag = next((flag for flag in ("--node", "--name") if flag in _flags(task)), None)
@@ -54,10 +54,10 @@ def _flags(task: str | None) -> list[str]:
     return [flag for context in contexts for flag in (*context.flags, *context.flags.aliases)]
 
 
-def _meant(word: str, task: str) -> str | None:
-    """Find the task or the flag that a mistyped word is near to."""
+def _nearest_word(word: str, task: str) -> str | None:
+    """Find the task or the flag that is closest to a mistyped word."""
     if word.startswith("--"):
-        return nearest(word, [*_flags(task), "--debug"] if task else _CORE)
+        return nearest(word, [*_flags(task), "--debug"] if task else _CORE_FLAGS)
     names = [name for task_name, aliases in all_tasks().task_names.items() for name in (task_name, *aliases)]
     if not task:
         return nearest(word, names)
