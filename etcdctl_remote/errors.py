@@ -135,7 +135,7 @@ class Interrupted(Problem):
 
 
 def unwrapped(error: BaseException) -> BaseException:
-    """Return the error, or the interrupt behind it: Python 3.11 wraps one that arrives while a class is made."""
+    """Return the error, or the interrupt behind it: Python 3.11 wraps an interrupt during a class definition."""
     cause = error.__cause__
     return cause if isinstance(error, RuntimeError) and isinstance(cause, KeyboardInterrupt) else error
 
@@ -182,7 +182,6 @@ class CommandFailed(Failed):
         self.stderr = stderr
 
     def with_hint(self, hint: str) -> CommandFailed:
-        """Return the same failure with other advice."""
         return CommandFailed(self.host, self.about, self.exit_status, self.stderr, hint)
 
 
@@ -249,7 +248,6 @@ def split_answers(
 
 
 def set_host(host: str, problem: Problem) -> Problem:
-    """Record the host in the problem, and return the problem."""
     problem.host = host
     return problem
 

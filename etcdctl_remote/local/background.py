@@ -20,7 +20,7 @@ def start_thread(name: str, work: Callable[P, object], /, *args: P.args, **optio
 
 
 def start_in_background(work: Callable[P, T], *args: P.args, **options: P.kwargs) -> Future[T]:
-    """Start a function that waits for the network, to take its result or its error later."""
+    """Run a function that waits for the network in a thread. The future gives its result or its error."""
     future: Future[T] = Future()
 
     def run() -> None:

@@ -1,7 +1,7 @@
 """The lines of `--debug`: each login, script and request, at its start and at its end.
 
 People paste this log into bug reports. So a line only names the work, and never has its arguments, input or output.
-Not even an error's message is shown, because it may quote them. A filter would know only the secrets that we made.
+Not even an error's message is shown, because it may quote them. A filter could hide only the secrets that we created.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _NUMBERS = itertools.count(1)
 
 @dataclass
 class LoggedWork:
-    """A piece of work in the log. The work fills in how it has ended."""
+    """A piece of work in the log. The caller sets `result` to say how it ended."""
 
     result: str = ""
     """Our own words and numbers, such as `HTTP 503`."""

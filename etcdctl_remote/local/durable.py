@@ -56,7 +56,6 @@ def new_file(path: Path | str, mode: int = 0o600, folder: int | None = None) -> 
 
 
 def sync_folder(folder: Path) -> None:
-    """Sync the entries of a directory."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         sync(descriptor)

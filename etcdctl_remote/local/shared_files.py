@@ -20,7 +20,7 @@ from . import durable
 
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY
 LIMIT = 1 << 20
-"""The most bytes that are read of a file. Certificates and keys have some thousands."""
+"""The most bytes that are read from a file. Certificates and keys have a few thousand."""
 _ACL = "system.posix_acl_access"
 """The attribute in which Linux keeps a file's ACL (`setfacl`)."""
 

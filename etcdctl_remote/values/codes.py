@@ -16,7 +16,7 @@ class Coded(str):
 
     code: str
     fix = ""
-    """The end of the sentence that says what to do; empty if it was not told apart."""
+    """The end of the sentence that says what to do; empty unless `with_fix` added it."""
 
     def __new__(cls, code: str, sentence: str) -> Coded:
         """Take the code first, so that a long sentence does not hide it."""
@@ -61,6 +61,5 @@ def quoting(cause: str, sentence: str) -> str:
 
 
 def code_of(sentence: str) -> str | None:
-    """Return the code of a sentence; None if it has no code."""
     code: str | None = getattr(sentence, "code", None)
     return code

@@ -76,7 +76,7 @@ def seconds(count: float) -> str:
 
 
 def age(span: timedelta) -> str:
-    """Write an age as one says it: `45 min`, `26 h`, `12 d`."""
+    """Write an age roughly: `45 min`, `26 h`, `12 d`."""
     minutes = max(0, int(span.total_seconds() // 60))
     if minutes < 120:
         return f"{minutes} min"

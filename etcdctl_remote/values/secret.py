@@ -21,8 +21,6 @@ class Secret:
 
 @dataclass(frozen=True)
 class Login:
-    """A user and a password."""
-
     user: str
     password: Secret
 
@@ -44,7 +42,7 @@ _SIGNED = re.compile(
 """The signature in a URL, for example of cloud storage."""
 _QUOTED = re.compile(r"(['\"][^'\"@:]*(?:://[^'\"@:]*)?):(?!//)[^'\"]*@")
 """A login inside quotes, with or without a scheme. The group is the part before the password."""
-_OPEN = ("sftp", "ssh", "scp")
+_PUBLIC_USER_SCHEMES = ("sftp", "ssh", "scp")
 """Schemes whose user name is not a secret. In other URLs the user may be a token."""
 
 
@@ -55,13 +53,13 @@ def redacted(text: str) -> str:
 
     def hide(match: re.Match[str]) -> str:
         scheme = text[max(0, match.start() - 4) : match.start()].lower()
-        is_public = match["user"] and scheme.endswith(_OPEN)
+        is_public = match["user"] and scheme.endswith(_PUBLIC_USER_SCHEMES)
         return match[0] if is_public else f"://{HIDDEN}@"
 
     return _SIGNED.sub(rf"\1{HIDDEN}", _LOGIN.sub(hide, text))
 
 
-def redacted_quotes(text: str) -> str:
+def redact_quotes(text: str) -> str:
     """Redact a message, including its quoted parts that are not whole URLs: `'user:password@host'`."""
     return _QUOTED.sub(rf"\1:{HIDDEN}@", redacted(text))
 

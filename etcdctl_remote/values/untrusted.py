@@ -18,7 +18,7 @@ LARGEST = (1 << 64) - 1
 SIGNED = (1 << 63) - 1
 """etcd's largest signed number: revisions, key counts, sizes."""
 LINE = 2000
-"""Characters of one line of text that is kept for a person."""
+"""The most characters in a line of text that is shown to a person."""
 
 MEMBER = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:@+-]{0,254}")
 """A member's name that is safe in a unit or a command. etcd itself accepts any text."""
@@ -37,7 +37,7 @@ MOMENT = re.compile(r"[0-9]{1,10}(?:\.[0-9]{1,9})?")
 CONTROL = re.compile("[\x00-\x1f\x7f]")
 """Control characters: they end a line or have a special meaning in systemd, a shell or a terminal."""
 
-_UNSEEN = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u206f\ud800-\udfff\ufeff]+")
+_INVISIBLE = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u206f\ud800-\udfff\ufeff]+")
 """Control characters, line separators, invisible characters, and those that change the writing direction."""
 
 
@@ -107,12 +107,12 @@ def unpacked(data: bytes) -> str:
 
 def line(value: object, most: int = LINE) -> str:
     """Return a text as one line for a person: no control characters, cut to `most` characters."""
-    text = _UNSEEN.sub(" ", str(value)[: 4 * most]).strip()
+    text = _INVISIBLE.sub(" ", str(value)[: 4 * most]).strip()
     return text if len(text) <= most else f"{text[: most - 1]}…"
 
 
 def quotable(value: object, most: int = 200) -> str:
-    """Return a text for a sentence of advice. It has no backticks, which there mark the commands to type."""
+    """Return a text for a sentence of advice. Backticks are replaced, because in advice they mark commands."""
     return line(value, most).replace("`", "'")
 
 
@@ -127,10 +127,10 @@ def key(name: bytes, most: int = 200) -> str:
     is_cut = len(name) > most
     # Unless its input is final, this decoder leaves out a last character that is incomplete.
     text = codecs.getincrementaldecoder("utf-8")("surrogateescape").decode(name[:most], final=not is_cut)
-    return "".join(map(_in_key, text)) + ("…" if is_cut else "")
+    return "".join(map(_escape_character, text)) + ("…" if is_cut else "")
 
 
-def _in_key(character: str) -> str:
+def _escape_character(character: str) -> str:
     if character.isprintable() and character not in " `\\":
         return character
     return "".join(f"\\x{byte:02x}" for byte in character.encode("utf-8", "surrogateescape"))
