@@ -30,7 +30,7 @@ PASSWORD = 'se"cr\\et @:/%41 $x'
 BOTH = pytest.mark.parametrize("program", ["curl", "wget"])
 
 
-def packed() -> bytes:
+def build_archive() -> bytes:
     buffer = io.BytesIO()
     script = b"#!/bin/sh\n"
     with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
@@ -42,20 +42,20 @@ def packed() -> bytes:
     return buffer.getvalue()
 
 
-ARCHIVE = packed()
+ARCHIVE = build_archive()
 
 
 @pytest.fixture
 def mirrors() -> Iterator[list[Mirror]]:
-    found = [Mirror({PATH: ARCHIVE}), Mirror({PATH: ARCHIVE})]
-    with serve(found[0]) as first, serve(found[1]) as second:
-        yield found
+    pair = [Mirror({PATH: ARCHIVE}), Mirror({PATH: ARCHIVE})]
+    with serve(pair[0]) as first, serve(pair[1]) as second:
+        yield pair
         first.shutdown()
         second.shutdown()
 
 
 def host_with(folder: Path, *programs: str) -> LocalHost:
-    """This machine with only these of the two programs. `setpriv` notes the command line of what it runs."""
+    """Return this machine with only the given download programs. A fake `setpriv` logs each command line that it runs."""
     tools = folder / "bin"
     tools.mkdir()
     needed = "cat chmod date df find gzip head mkdir mv rm sha256sum stat sync tar timeout wc flock"
@@ -67,7 +67,7 @@ def host_with(folder: Path, *programs: str) -> LocalHost:
     return LocalHost("n1", path=str(tools), rename=lambda arg: f"{folder}{arg}" if arg[:4] == "/opt" else arg)
 
 
-def installed(folder: Path, host: LocalHost, url: str) -> list[str]:
+def install_release(folder: Path, host: LocalHost, url: str) -> list[str]:
     """Install, and return the remarks."""
     release = ReleaseSpec(url, sha256={NAME: hashlib.sha256(ARCHIVE).hexdigest()}, fetched_by_hosts=True)
     archive = acquire_for_hosts(release, Version(3, 6, 14), "amd64", folder / "cache", lambda line: None)
@@ -89,7 +89,7 @@ def with_login(mirror: Mirror) -> str:
 @BOTH
 def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirrors, program) -> None:
     host = host_with(tmp_path, program)
-    assert installed(tmp_path, host, with_login(mirrors[0])) == []
+    assert install_release(tmp_path, host, with_login(mirrors[0])) == []
     assert mirrors[0].asked == [NAME]
     assert not list((tmp_path / "cache").rglob("*.gz"))
     assert host.asked[0].secret
@@ -102,7 +102,7 @@ def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirr
 @BOTH
 def test_the_login_does_not_follow_a_redirect_to_another_host(tmp_path, mirrors, program) -> None:
     mirrors[0].redirect[PATH] = mirrors[1].url.replace("127.0.0.1", "localhost") + PATH
-    assert installed(tmp_path, host_with(tmp_path, program), with_login(mirrors[0])) == []
+    assert install_release(tmp_path, host_with(tmp_path, program), with_login(mirrors[0])) == []
     assert mirrors[1].logins == [None]
 
 
@@ -121,7 +121,7 @@ def test_a_host_that_cannot_download_gets_an_upload(tmp_path, mirrors, programs,
     vars(mirrors[0]).update(
         {key: value[:] if isinstance(value, list) else value for key, value in fault.items()}
     )
-    (remark,) = installed(tmp_path, host_with(tmp_path, *programs), with_login(mirrors[0]))
+    (remark,) = install_release(tmp_path, host_with(tmp_path, *programs), with_login(mirrors[0]))
     assert remark.startswith(f"cannot download {mirrors[0].url}{PATH}: ")
     assert why in remark.partition(NAME)[2]
     assert "ops" not in remark
@@ -131,7 +131,7 @@ def test_a_host_that_cannot_download_gets_an_upload(tmp_path, mirrors, programs,
 def test_a_forged_archive_is_unpacked_nowhere(tmp_path, mirrors) -> None:
     mirrors[0].files[PATH] = ARCHIVE + b"\0"
     with pytest.raises(Failed, match="wrong checksum"):
-        installed(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
+        install_release(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
 
@@ -141,7 +141,7 @@ def test_a_release_that_nobody_can_download_fails_without_claiming_that_nothing_
 ) -> None:
     mirrors[0].files.clear()
     with pytest.raises(Failed, match=r"the server answered 404 Not Found\n") as caught:
-        installed(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
+        install_release(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
     assert caught.value.exit_code == 1
 
 

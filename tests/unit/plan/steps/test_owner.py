@@ -25,6 +25,7 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.memory_folders import in_memory
 from tests.unit.plan.released_scripts import MOVE_ASIDE
+from tests.unit.plan.steps.stub_hosts import ignore_progress
 
 pytestmark = [
     runs(),
@@ -33,16 +34,12 @@ pytestmark = [
 
 ETCD = 1
 """The UID and GID of `daemon`."""
-WHOSE = Identity("demo", "c1", "a", "n1")
-
-
-def quiet(done: int, total: int) -> None:
-    """Ignore the progress."""
+IDENTITY = Identity("demo", "c1", "a", "n1")
 
 
 @pytest.fixture
 def data(tmp_path: Path) -> Iterator[Path]:
-    """Data of a member, with a file of root's beside it."""
+    """Yield a member's data directory. Afterwards, assert that root's files beside it are unchanged."""
     assert pwd.getpwuid(ETCD).pw_gid == ETCD
     with in_memory(tmp_path) as place:
         place.chmod(0o755)
@@ -51,20 +48,20 @@ def data(tmp_path: Path) -> Iterator[Path]:
         (place / "theirs").mkdir()
         (place / "theirs/secret").write_text("root's")
         (place / "data/member/snap").mkdir(parents=True)
-        give(place / "data")
+        chown_to_etcd(place / "data")
         yield place / "data"
         assert (place / "secret").read_text() == (place / "theirs/secret").read_text() == "root's"
         assert [path.name for path in (place / "theirs").iterdir()] == ["secret"]
 
 
-def give(folder: Path) -> None:
+def chown_to_etcd(folder: Path) -> None:
     """Give a folder and its content to etcd's user, with mode 0700."""
     folder.chmod(0o700)
     for path in (folder, *folder.rglob("*")):
         os.chown(path, ETCD, ETCD, follow_symlinks=False)
 
 
-def mounted(place: Path) -> Any:
+def host_with_mount_points(place: Path) -> Any:
     """Return a host on which every directory counts as a mount point."""
     (place / "bin").mkdir()
     (place / "bin/mountpoint").write_text("#!/bin/sh\n")
@@ -75,34 +72,34 @@ def mounted(place: Path) -> Any:
 def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path) -> None:
     (data / "etcdctl-remote.identity").symlink_to(data.parent / "secret")
     (data / "link").symlink_to(data.parent / "theirs")
-    host = mounted(data.parent)
+    host = host_with_mount_points(data.parent)
     words = (str(data), "", f"{data}/moved-aside.1", "")
     path = f"{data.parent}/bin:{LocalHost.path}"
     subprocess.run(["sh", "-c", MOVE_ASIDE, "sh", *words], check=True, env={"PATH": path})
     assert (data / "moved-aside.1").owner() == "root"
     (data / "member").mkdir()
-    give(data / "member")
+    chown_to_etcd(data / "member")
     for _ in range(2):
-        MoveAside("n1", str(data), "2", WHOSE).run(host, quiet)
+        MoveAside("n1", str(data), "2", IDENTITY).run(host, ignore_progress)
     assert sorted(path.name for path in data.iterdir()) == ["moved-aside.1", "moved-aside.2"]
     assert {path.stat().st_uid for path in data.iterdir()} == {ETCD}
-    assert (data / "moved-aside.2/etcdctl-remote.identity").read_bytes() == WHOSE.encode()
+    assert (data / "moved-aside.2/etcdctl-remote.identity").read_bytes() == IDENTITY.encode()
 
 
 def test_move_aside_fails_if_the_target_is_a_link_to_a_root_directory(data: Path) -> None:
     (data / "moved-aside.2").symlink_to(data.parent / "theirs")
     with pytest.raises(CommandFailed, match="Permission denied"):
-        MoveAside("n1", str(data), "2").run(mounted(data.parent), quiet)
+        MoveAside("n1", str(data), "2").run(host_with_mount_points(data.parent), ignore_progress)
     assert (data / "member/snap").is_dir()
 
 
 def test_remove_deletes_links_but_not_their_targets(data: Path) -> None:
     host: Any = LocalHost("n1")
     (data / "restored").symlink_to(data.parent / "theirs")
-    Remove("n1", "remove", (f"{data}/restored", f"{data.parent}/none/restored")).run(host, quiet)
+    Remove("n1", "remove", (f"{data}/restored", f"{data.parent}/none/restored")).run(host, ignore_progress)
     assert [path.name for path in data.iterdir()] == ["member"]
     (data / "member/link").symlink_to(data.parent / "theirs")
-    DeleteData("n1", "delete", str(data)).run(host, quiet)
+    DeleteData("n1", "delete", str(data)).run(host, ignore_progress)
     assert not data.exists()
 
 
@@ -111,7 +108,7 @@ def test_remove_in_a_users_directory_deletes_only_our_certificates(data: Path) -
         (data / name).mkdir()
         (data / name / "server.key").write_text("root's")
     (data / "0123456789abcdee").symlink_to(data.parent / "theirs")
-    Remove("n1", "remove", (), certificates=str(data)).run(LocalHost("n1"), quiet)  # type: ignore[arg-type]
+    Remove("n1", "remove", (), certificates=str(data)).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
     assert sorted(path.name for path in data.iterdir()) == ["member", "theirs"]
 
 
@@ -121,9 +118,9 @@ def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path)
     for name in ("db.tmp.1\nsecret", "db.tmp.2"):
         (snap / name).write_text("x")
         os.utime(snap / name, (time.time() - 60,) * 2)
-    give(data)
+    chown_to_etcd(data)
     assert database_copies.find_copies(host, str(data)).left == 2  # type: ignore[arg-type]
-    RemoveCopies("n1", str(data), 2).run(host, quiet)  # type: ignore[arg-type]
+    RemoveCopies("n1", str(data), 2).run(host, ignore_progress)  # type: ignore[arg-type]
     assert list(snap.iterdir()) == []
 
 
@@ -148,19 +145,19 @@ def test_root_owned_folders_in_the_data_directory_stay_unless_they_are_named(dat
     (data / "backups").mkdir(mode=0o700)
     (data / "backups/a.db").touch()
     (data / "moved-aside.1/member").mkdir(parents=True)
-    MoveAside("n1", str(data), "2").run(mounted(data.parent), quiet)
+    MoveAside("n1", str(data), "2").run(host_with_mount_points(data.parent), ignore_progress)
     assert sorted(path.name for path in data.iterdir()) == ["backups", "moved-aside.1", "moved-aside.2"]
     assert (data / "backups/a.db").owner() == "root"
     (data / "inner/backups").mkdir(parents=True, mode=0o700)
     (data / "inner/backups/a.db").touch()
     os.chown(data / "inner", ETCD, ETCD)
-    Remove("n1", "delete", (f"{data}/inner", f"{data}/moved-aside.1")).run(LocalHost("n1"), quiet)  # type: ignore[arg-type]
+    Remove("n1", "delete", (f"{data}/inner", f"{data}/moved-aside.1")).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
     assert sorted(path.name for path in data.iterdir()) == ["backups", "moved-aside.2"]
 
 
 def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fsync, "WRITES", 2)  # each one starts three processes
-    host = mounted(data.parent)
+    host = host_with_mount_points(data.parent)
     (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
     (data.parent / "bin/dd").chmod(0o755)
     (data.parent / "bin/stat").write_text(
@@ -177,10 +174,10 @@ def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) 
     link = data.parent / "link"
     (data.parent / "between").symlink_to(f"{data}/")
     link.symlink_to("between")
-    MoveAside("n1", str(link), "2").run(host, quiet)
+    MoveAside("n1", str(link), "2").run(host, ignore_progress)
     assert (link / "moved-aside.2/member/snap").is_dir()
     assert (data / "moved-aside.2").owner() == "daemon"
-    DeleteData("n1", "empty", str(link)).run(host, quiet)
+    DeleteData("n1", "empty", str(link)).run(host, ignore_progress)
     files.write(host, dirs=[DirSpec(str(link), 0o750, "daemon", "daemon")])
     assert (link.is_symlink(), list(data.iterdir()), data.stat().st_mode & 0o777) == (True, [], 0o750)
 
@@ -194,7 +191,7 @@ def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> No
     with pytest.raises(CommandFailed, match="which is not owned by root"):
         files.write(host, dirs=[DirSpec(str(link), 0o700, "daemon", "daemon")])
     with pytest.raises(CommandFailed, match="not a link that only root can change"):
-        DeleteData("n1", "empty", str(link)).run(host, quiet)
+        DeleteData("n1", "empty", str(link)).run(host, ignore_progress)
     with pytest.raises(CommandFailed, match="Permission denied"):
-        MoveAside("n1", str(link), "2", WHOSE).run(host, quiet)
+        MoveAside("n1", str(link), "2", IDENTITY).run(host, ignore_progress)
     assert (data.parent / "theirs").owner() == "root"

@@ -29,6 +29,7 @@ from etcdctl_remote.remote import compression
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
+from tests.unit.plan.steps.stub_hosts import ignore_progress
 
 pytestmark = runs()
 
@@ -36,12 +37,8 @@ BODY = bytes(range(256)) * 4
 SOUND = BODY + hashlib.sha256(BODY).digest()
 
 
-def no_progress(done: int, total: int) -> None:
-    """Ignore the progress."""
-
-
 @dataclass
-class Streaming:
+class StreamingHost:
     """A host that streams pieces."""
 
     pieces: list[bytes]
@@ -59,7 +56,7 @@ class Streaming:
 
 
 @dataclass
-class Breaking(Streaming):
+class BreakingHost(StreamingHost):
     """A host whose stream ends with an exception."""
 
     end: BaseException = field(default_factory=KeyboardInterrupt)
@@ -70,13 +67,13 @@ class Breaking(Streaming):
 
 
 def save(host: Any, into: Path, keep: int = 5) -> None:
-    SaveSnapshot("n1", ("etcdctl",), into, keep).run(host, no_progress)
+    SaveSnapshot("n1", ("etcdctl",), into, keep).run(host, ignore_progress)
 
 
 @pytest.mark.parametrize("size", [1, 31, 32, 33, 100, 5000])
 def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int) -> None:
     into = tmp_path / "snapshots" / "a.db"
-    save(Streaming([SOUND[at : at + size] for at in range(0, len(SOUND), size)]), into)
+    save(StreamingHost([SOUND[at : at + size] for at in range(0, len(SOUND), size)]), into)
     assert into.read_bytes() == SOUND
     assert into.stat().st_mode & 0o777 == 0o600
     assert into.parent.stat().st_mode & 0o777 == 0o700
@@ -87,12 +84,12 @@ def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int)
 def test_damaged_snapshot_fails_and_leaves_no_file(tmp_path: Path, content: bytes) -> None:
     into = tmp_path / "a.db"
     with pytest.raises(Failed, match="bytes received"):
-        save(Streaming([content]), into)
+        save(StreamingHost([content]), into)
     assert not list(tmp_path.glob("a.db*"))
 
 
 @dataclass
-class Endless(Streaming):
+class EndlessHost(StreamingHost):
     """A host that sends endless output. `sent` counts how much was read."""
 
     sent: int = 0
@@ -108,17 +105,17 @@ def test_endless_snapshot_download_stops_at_a_size_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot, "GROWTH", 5 << 20)
-    host: Any = Endless([])
+    host: Any = EndlessHost([])
     step = SaveSnapshot("n1", ("etcdctl",), tmp_path / "a.db", size=10 << 20)
     with pytest.raises(
         Failed, match=r"^n1: save .*: the download exceeded its limit of 25 MiB; nothing was stopped"
     ):
-        step.run(host, no_progress)
+        step.run(host, ignore_progress)
     assert host.sent == 25 << 20
     assert not list(tmp_path.glob("a.db*"))
     monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=20 << 20))
     for db_size in (None, 1 << 40):
-        host = Endless([])
+        host = EndlessHost([])
         with pytest.raises(Failed, match="the download exceeded its limit of 19 MiB") as caught:
             snapshot.receive_snapshot(
                 host, Command("", about="take"), tmp_path / f"{db_size}.db", lambda size: None, db_size
@@ -131,7 +128,7 @@ def test_failed_snapshot_reports_etcds_error(tmp_path: Path) -> None:
     with pytest.raises(
         Failed, match=r"n1: save a snapshot to .*: context deadline exceeded .*; nothing was stopped"
     ):
-        save(Streaming([], 5), tmp_path / "a.db")
+        save(StreamingHost([], 5), tmp_path / "a.db")
 
 
 @runs("releases/save_checked")
@@ -146,19 +143,19 @@ def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
     host: Any = LocalHost("n1", rename=lambda arg: own if arg == Layout.OWN else arg)
     full = SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=10**15)
     with pytest.raises(Failed, match=rf"{own} has \d+ bytes free, and 1200000000000000 are needed"):
-        full.run(host, no_progress)
-    SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=len(SOUND)).run(host, no_progress)
+        full.run(host, ignore_progress)
+    SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=len(SOUND)).run(host, ignore_progress)
     assert (tmp_path / "a.db").read_bytes() == SOUND
     assert list(Path(own).iterdir()) == []
 
 
 @pytest.mark.parametrize("tool", ["etcdutl", "etcdctl"])
 def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> None:
-    looks = 'case "$*" in "snapshot status "*) echo "Error: invalid database" >&2; exit 1 ;; esac\n'
+    failing_status = 'case "$*" in "snapshot status "*) echo "Error: invalid database" >&2; exit 1 ;; esac\n'
     for name in {"etcdctl", tool}:
         script = tmp_path / name
         script.write_text(
-            f"#!/bin/sh\n{looks if name == tool else ''}echo saved; for last; do :; done; echo >$last\n"
+            f"#!/bin/sh\n{failing_status if name == tool else ''}echo saved; for last; do :; done; echo >$last\n"
         )
         script.chmod(0o755)
     step = SaveSnapshot("n1", (str(tmp_path / "etcdctl"),), tmp_path / "a.db")
@@ -166,7 +163,7 @@ def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> Non
     with pytest.raises(
         Failed, match=r"the saved snapshot cannot be read: Error: invalid database .*; nothing was stopped"
     ):
-        step.run(host, no_progress)
+        step.run(host, ignore_progress)
     assert not list(tmp_path.glob("a.db*"))
 
 
@@ -181,15 +178,15 @@ def test_interrupted_download_leaves_no_partial_file(
     killed.write_bytes(BODY)
     mine.write_bytes(BODY)
     with pytest.raises(expected):
-        save(Breaking([BODY], end=end), tmp_path / "b-etcd-3.5.33.db")
+        save(BreakingHost([BODY], end=end), tmp_path / "b-etcd-3.5.33.db")
     assert {path.name for path in tmp_path.iterdir()} == {".gitignore", "mine.part"}
 
 
 def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> None:
     (tmp_path / "mine.db").write_text("mine")
     for name in "abcd":
-        save(Streaming([SOUND]), tmp_path / f"{name}-etcd-3.5.33.db", keep=2)
-    save(Streaming([SOUND]), tmp_path / "e-etcd-3.6.14.db", keep=1)
+        save(StreamingHost([SOUND]), tmp_path / f"{name}-etcd-3.5.33.db", keep=2)
+    save(StreamingHost([SOUND]), tmp_path / "e-etcd-3.6.14.db", keep=1)
     kept = {path.name.partition("-")[0] for path in tmp_path.iterdir()}
     assert kept == {"c", "d", "e", "mine.db", ".gitignore"}
 
@@ -197,7 +194,7 @@ def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> N
 def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monkeypatch):
     old = tmp_path / "a-etcd-3.5.33.db"
     new = tmp_path / "b-etcd-3.5.33.db"
-    save(Streaming([SOUND]), old)
+    save(StreamingHost([SOUND]), old)
     os.utime(old, (0, 0))
     synced = []
 
@@ -205,7 +202,7 @@ def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monk
         synced.append((os.fstat(descriptor).st_ino, old.exists(), new.exists()))
 
     monkeypatch.setattr(durable, "sync", sync)
-    save(Streaming([SOUND]), new, keep=1)
+    save(StreamingHost([SOUND]), new, keep=1)
     assert synced == [(new.stat().st_ino, True, False), (tmp_path.stat().st_ino, True, True)]
     assert not old.exists()
 
@@ -213,7 +210,7 @@ def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monk
 def test_unwritable_snapshot_folder_is_reported_as_a_failure(tmp_path: Path) -> None:
     (tmp_path / "snapshots").write_text("a file")
     with pytest.raises(Failed, match="nothing was stopped"):
-        save(Streaming([SOUND]), tmp_path / "snapshots" / "a.db")
+        save(StreamingHost([SOUND]), tmp_path / "snapshots" / "a.db")
 
 
 def test_trailer_check_of_empty_input_is_not_valid() -> None:
@@ -228,18 +225,18 @@ def test_v2_data_is_refused() -> None:
     with pytest.raises(
         Refused, match=r"n1: etcd 3\.6 would not start .*: detected custom v2 content in WAL records"
     ):
-        step.run(host, no_progress)  # type: ignore[arg-type]
+        step.run(host, ignore_progress)  # type: ignore[arg-type]
     assert host.asked[0].args[-1] == "--wal-dir=/wal/wal"
 
 
 def test_a_program_without_the_v2_check_is_not_taken_for_v2_data():
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd")
     host = CannedHost("n1", {"check for v2": command_result("", "Error: unknown flag: --data-dir\n", 1)})
-    step.run(host, no_progress)
+    step.run(host, ignore_progress)
     assert [command.args[2:4] for command in host.asked] == [("check", "v2store")]
 
 
-def fake(folder: Path, status: str) -> tuple[str, ...]:
+def fake_etcdctl(folder: Path, status: str) -> tuple[str, ...]:
     """Create a fake etcdctl that logs its arguments."""
     program = folder / "etcdctl"
     program.write_text(
@@ -252,7 +249,7 @@ def fake(folder: Path, status: str) -> tuple[str, ...]:
 UNDER_WAY = '[{"Status":{"downgradeInfo":{"enabled":true,"targetVersion":"3.6.0"}}}]'
 
 
-def asked(folder: Path) -> list[str]:
+def logged_calls(folder: Path) -> list[str]:
     return [line.removeprefix("--endpoints=x ") for line in (folder / "asked").read_text().splitlines()]
 
 
@@ -265,15 +262,15 @@ def asked(folder: Path) -> list[str]:
 )
 @runs("releases/enable_downgrade")
 def test_a_downgrade_is_enabled_once(tmp_path: Path, status: str, calls: list[str]) -> None:
-    EnableDowngrade("n1", "3.6", fake(tmp_path, status)).run(LocalHost("n1"), no_progress)  # type: ignore[arg-type]
-    assert asked(tmp_path) == calls
+    EnableDowngrade("n1", "3.6", fake_etcdctl(tmp_path, status)).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
+    assert logged_calls(tmp_path) == calls
 
 
 @pytest.mark.parametrize(("status", "count"), [(UNDER_WAY, 2), ('[{"Status":{}}]', 1)])
 @runs("releases/cancel_downgrade")
 def test_a_downgrade_is_cancelled_if_there_is_one(tmp_path: Path, status: str, count: int) -> None:
-    CancelDowngrade("n1", fake(tmp_path, status)).run(LocalHost("n1"), no_progress)  # type: ignore[arg-type]
-    assert len(asked(tmp_path)) == count
+    CancelDowngrade("n1", fake_etcdctl(tmp_path, status)).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
+    assert len(logged_calls(tmp_path)) == count
 
 
 @runs("releases/await_snapshot")
@@ -284,7 +281,7 @@ def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
     beyond = place / "0000000000000009-00000000000000ff.snap"
     later = Timer(0.3, beyond.touch)
     later.start()
-    AwaitSnapshot("n1", str(tmp_path), 0xFE).run(LocalHost("n1"), no_progress)  # type: ignore[arg-type]
+    AwaitSnapshot("n1", str(tmp_path), 0xFE).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
     assert beyond.exists()
 
 

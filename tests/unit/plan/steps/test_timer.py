@@ -16,8 +16,8 @@ from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 pytestmark = runs()
 
-SYSTEMD = """#!/bin/sh
-# systemctl: a service that takes two looks, and ends so
+FAKE_SYSTEMCTL = """#!/bin/sh
+# systemctl: the service's job runs for two polls, and then ends with the given result
 case $* in
   *Job*) echo >>{calls}; [ "$(wc -l <{calls})" -gt 2 ] || echo 7 ;;
   *Result*) echo {result} ;;
@@ -37,7 +37,7 @@ def test_long_wait_for_a_backup_is_a_read_only_command() -> None:
 @runs("backups/start", "backups/await")
 def test_take_backup_waits_and_reports_the_last_log_line(tmp_path: Any, result: str) -> None:
     for name, text in (
-        ("systemctl", SYSTEMD.format(calls=tmp_path / "calls", result=result)),
+        ("systemctl", FAKE_SYSTEMCTL.format(calls=tmp_path / "calls", result=result)),
         ("journalctl", '#!/bin/sh\n[ "$1" = --sync ] || echo so it is\n'),
     ):
         (tmp_path / name).write_text(text)
@@ -52,8 +52,8 @@ def test_take_backup_waits_and_reports_the_last_log_line(tmp_path: Any, result: 
     assert (tmp_path / "calls").read_text().count("\n") == 3
 
 
-REMOVING = """#!/bin/sh
-# rm: it tells as whom it removes what
+LOGGING_RM = """#!/bin/sh
+# rm: logs the user's ID and the name of each file that it removes
 for each; do [ "$each" = "${each#/}" ] || echo "$(id -u) ${each##*/}" >>%s; done
 exec /bin/rm "$@"
 """
@@ -71,7 +71,7 @@ def test_removal_keeps_backups_and_deletes_leftovers_as_their_owner(tmp_path: Pa
     os.chown(folder, 65534, 65534)
     log.touch()
     log.chmod(0o666)
-    for name, text in (("systemctl", "#!/bin/sh\n"), ("rm", REMOVING % log)):
+    for name, text in (("systemctl", "#!/bin/sh\n"), ("rm", LOGGING_RM % log)):
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
     names = ["demo-20261121T050000Z.db", "demo-20261121T050000Z.db.json", "demo-20261121T060000Z.db.part"]

@@ -34,9 +34,9 @@ Program = Callable[[str], tuple[str, ...]]
 def etcdctl(tmp_path: Path) -> Program:
     """Return a function that creates a fake etcdctl, which logs its arguments and runs the given commands."""
 
-    def make(does: str) -> tuple[str, ...]:
+    def make(commands: str) -> tuple[str, ...]:
         path = tmp_path / "etcdctl"
-        path.write_text(f'#!/bin/sh\necho "$@" >>{tmp_path}/calls\n{does}\n')
+        path.write_text(f'#!/bin/sh\necho "$@" >>{tmp_path}/calls\n{commands}\n')
         path.chmod(0o755)
         return (str(path), "--endpoints=x")
 
@@ -47,11 +47,11 @@ def calls(folder: Path) -> list[str]:
     return [line.removeprefix("--endpoints=x ") for line in (folder / "calls").read_text().splitlines()]
 
 
-HERE: Any = LocalHost("n1")
+LOCAL_HOST: Any = LocalHost("n1")
 
 
 def run(step: Any) -> None:
-    step.run(HERE, lambda done, total: None)
+    step.run(LOCAL_HOST, lambda done, total: None)
 
 
 @runs("data/defrag_room", "data/defrag_room.owner", "etcdctl/change")
@@ -60,12 +60,12 @@ def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: Program, tmp
     log = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
     program = etcdctl(f"{log}; echo 'Failed to defragment etcd member[x] ({denial})' >&2; exit 1")
     with pytest.raises(CommandFailed, match="permission denied") as caught:
-        run(Defragment("n1", program, str(data(tmp_path)), 100, 100, 1.0))
+        run(Defragment("n1", program, str(make_data_dir(tmp_path)), 100, 100, 1.0))
     assert "level" not in caught.value.message
     assert "grant-role etcdctl-n1 root" in caught.value.hint
 
 
-def data(folder: Path) -> Path:
+def make_data_dir(folder: Path) -> Path:
     """A data directory with a database."""
     snap = folder / "data/member/snap"
     snap.mkdir(parents=True)
@@ -73,8 +73,8 @@ def data(folder: Path) -> Path:
     return folder / "data"
 
 
-def copy(place: Path, name: str, size: int, age: float = 60) -> Path:
-    path = place / f"member/snap/db.tmp.{name}"
+def make_copy(data_dir: Path, name: str, size: int, age: float = 60) -> Path:
+    path = data_dir / f"member/snap/db.tmp.{name}"
     path.write_bytes(b"x" * size)
     os.utime(path, (time.time() - age,) * 2)
     return path
@@ -82,36 +82,36 @@ def copy(place: Path, name: str, size: int, age: float = 60) -> Path:
 
 @runs("data/remove_copies", "data/remove_copies.owner")
 def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> None:
-    place = data(tmp_path)
-    old = copy(place, "1", 300)
-    older = copy(place, "22", 40)
-    fresh = copy(place, "333", 5000, age=-3600)
-    open_ = copy(place, "4444", 5000)
+    data_dir = make_data_dir(tmp_path)
+    old = make_copy(data_dir, "1", 300)
+    older = make_copy(data_dir, "22", 40)
+    fresh = make_copy(data_dir, "333", 5000, age=-3600)
+    open_ = make_copy(data_dir, "4444", 5000)
     with open_.open("rb"):
-        found = database_copies.find_copies(HERE, str(place))
-        assert found.left == 340
-        assert found.free > 0
-        run(RemoveCopies("n1", str(place), 340))
+        copies = database_copies.find_copies(LOCAL_HOST, str(data_dir))
+        assert copies.left == 340
+        assert copies.free > 0
+        run(RemoveCopies("n1", str(data_dir), 340))
     assert not old.exists()
     assert not older.exists()
     assert fresh.exists()
     assert open_.exists()
-    assert (place / "member/snap/db").exists()
+    assert (data_dir / "member/snap/db").exists()
 
 
 def test_clean_directory_has_no_leftover_copies(tmp_path: Path) -> None:
-    place = data(tmp_path)
-    assert database_copies.find_copies(HERE, str(place)).left == 0
-    run(RemoveCopies("n1", str(place), 0))
+    data_dir = make_data_dir(tmp_path)
+    assert database_copies.find_copies(LOCAL_HOST, str(data_dir)).left == 0
+    run(RemoveCopies("n1", str(data_dir), 0))
 
 
 def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program) -> None:
-    place = str(data(tmp_path))
-    free = database_copies.find_copies(HERE, place).free
+    data_dir = str(make_data_dir(tmp_path))
+    free = database_copies.find_copies(LOCAL_HOST, data_dir).free
     with pytest.raises(Refused, match="the member was not defragmented"):
-        run(Defragment("n1", etcdctl("exit 0"), place, 2 * free, 2 * free, 1.0))
+        run(Defragment("n1", etcdctl("exit 0"), data_dir, 2 * free, 2 * free, 1.0))
     assert not (tmp_path / "calls").exists()
-    run(Defragment("n1", etcdctl("exit 0"), place, 100, 100, 1.0))
+    run(Defragment("n1", etcdctl("exit 0"), data_dir, 100, 100, 1.0))
     assert calls(tmp_path) == ["--command-timeout=3600s defrag"]
 
 
@@ -120,13 +120,13 @@ def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
     tmp_path: Path, etcdctl: Program
 ) -> None:
     """The sync comes after etcd's rename, and only if the step asks for it."""
-    place = data(tmp_path)
-    run(Defragment("n1", etcdctl("exit 0"), str(place), 100, 100, 1.0, sync=True))
-    takes_it_away = etcdctl(f"mv {place}/member/snap {place}/away")
-    run(Defragment("n1", takes_it_away, str(place), 100, 100, 1.0))
-    (place / "away").rename(place / "member/snap")
+    data_dir = make_data_dir(tmp_path)
+    run(Defragment("n1", etcdctl("exit 0"), str(data_dir), 100, 100, 1.0, sync=True))
+    moving_etcdctl = etcdctl(f"mv {data_dir}/member/snap {data_dir}/away")
+    run(Defragment("n1", moving_etcdctl, str(data_dir), 100, 100, 1.0))
+    (data_dir / "away").rename(data_dir / "member/snap")
     with pytest.raises(CommandFailed, match=r"(?s)sync the directory.*member/snap"):
-        run(Defragment("n1", takes_it_away, str(place), 100, 100, 1.0, sync=True))
+        run(Defragment("n1", moving_etcdctl, str(data_dir), 100, 100, 1.0, sync=True))
 
 
 def test_defrag_needs_room_for_the_copy_and_one_wal_segment() -> None:
@@ -136,22 +136,22 @@ def test_defrag_needs_room_for_the_copy_and_one_wal_segment() -> None:
         step.refuse_full(database_copies.DatabaseCopies(LOG + 99, 400))
 
 
-GONE = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2; exit 1"
+ALREADY_COMPACTED = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2; exit 1"
 
 
-@pytest.mark.parametrize("does", ["exit 0", GONE])
+@pytest.mark.parametrize("commands", ["exit 0", ALREADY_COMPACTED])
 @runs("etcdctl/compact")
-def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: Program, does: str) -> None:
-    run(Compact("n1", etcdctl(does), 42))
+def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: Program, commands: str) -> None:
+    run(Compact("n1", etcdctl(commands), 42))
     assert calls(tmp_path) == ["--command-timeout=3600s compaction --physical 42"]
 
 
 def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: Program) -> None:
-    does = (
+    commands = (
         """echo '{"level":"warn","error":"x"}' >&2; echo 'Error: etcdserver: corrupt cluster' >&2; exit 1"""
     )
     with pytest.raises(CommandFailed, match=r"exit 1: etcdserver: corrupt cluster") as caught:
-        run(Compact("n1", etcdctl(does), 42))
+        run(Compact("n1", etcdctl(commands), 42))
     assert "level" not in str(caught.value)
 
 
@@ -173,9 +173,9 @@ def test_alarms_are_disarmed(
 
 @runs("etcdctl/disarm")
 def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(tmp_path: Path, etcdctl: Program) -> None:
-    result = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
+    program = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
     with pytest.raises(Refused, match="CORRUPT was raised in the meantime; no alarm was disarmed"):
-        run(DisarmAlarms("n1", result))
+        run(DisarmAlarms("n1", program))
     assert calls(tmp_path) == ["alarm list"]
 
 

@@ -1,0 +1,110 @@
+"""Restores where some files belong to root: data that root wrote, links, and what the first release left."""
+
+from __future__ import annotations
+
+import os
+import shutil
+
+import pytest
+
+from etcdctl_remote.remote.host import Command
+from tests.shells import runs
+from tests.unit.plan.released_scripts import PREPARE, SWAP
+from tests.unit.plan.steps.restore_disks import ETCD, FIRST_STAMP, LATER_STAMP, RESTORED, Disks, MakeDisks
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
+
+
+def test_root_owned_data_can_be_swapped_and_put_back(make_disks: MakeDisks) -> None:
+    """etcd was once started by hand as root. The swap must not fail on that once all members are stopped."""
+    disks = make_disks()
+    disks.create_member("before")
+    before = disks.member_files()
+    disks.prepare()
+    for path in (disks.data / "member", disks.data / "member/snap", disks.data / "member/snap/db", disks.wal):
+        os.chown(path, 0, 0)
+        path.chmod(0o700 if path.is_dir() else 0o600)
+    disks.swap()
+    assert disks.member_files().items() >= RESTORED.items()
+    disks.undo()
+    assert disks.member_files() == before
+
+
+@runs(
+    "restore/prepare",
+    "restore/prepare.owner",
+    "restore/swap",
+    "restore/swap_out.owner",
+    "restore/swap_in.owner",
+)
+def test_undo_succeeds_on_a_host_that_lost_its_data_directory(make_disks: MakeDisks) -> None:
+    disks = make_disks()
+    disks.create_member("before")
+    disks.restore()
+    shutil.rmtree(disks.data)
+    disks.undo()
+    assert not disks.data.exists()
+
+
+def run_released_script(disks: Disks, script: str, *values: str, backup: bytes = b"") -> None:
+    """Run a script of the first release, which did everything as root."""
+    disks.host.run(Command(script, values), backup)
+
+
+def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
+    places = disks.places(f"{FIRST_STAMP}-unused")
+    return (
+        places.data,
+        places.wal,
+        places.config,
+        f"moved-aside.{places.old_data_stamp}",
+        f"moved-aside.{places.superseded_stamp}",
+        "member of the backup",
+    )
+
+
+@runs("restore/put_back", "restore/put_back_out.owner", "restore/put_back_in.owner")
+def test_restore_made_by_the_first_release_can_be_undone(make_disks: MakeDisks) -> None:
+    """That release kept the old data in directories and files that belong to root."""
+    disks = make_disks()
+    disks.create_member("before")
+    before = disks.member_files()
+    log = str(disks.log) if disks.apart else ""
+    words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
+    run_released_script(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
+    run_released_script(disks, SWAP, *released_swap_arguments(disks))
+    kept = disks.data / f"moved-aside.{FIRST_STAMP}"
+    assert (kept.owner(), (kept / "whole").owner()) == ("root", "root")
+    assert disks.member_files().items() >= RESTORED.items()
+    disks.undo()
+    assert disks.member_files() == before
+
+
+@pytest.mark.parametrize("at", [1, 2])
+def test_interrupted_restore_of_the_first_release_is_finished(make_disks: MakeDisks, at: int) -> None:
+    disks = make_disks()
+    disks.create_member("before")
+    before = disks.member_files()
+    log = str(disks.log) if disks.apart else ""
+    words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
+    run_released_script(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
+    swap = (SWAP, *released_swap_arguments(disks))
+    assert disks.kill_at(at, "after", lambda: run_released_script(disks, *swap))
+    disks.restore(f"{LATER_STAMP}-unused")
+    assert disks.member_files().items() >= RESTORED.items()
+    disks.undo()
+    assert disks.member_files() == before
+
+
+def test_restore_does_not_chown_link_targets_or_unrelated_directories(make_disks: MakeDisks) -> None:
+    disks = make_disks()
+    disks.create_member("before")
+    theirs = disks.place / "theirs"
+    (theirs / "etcdctl-remote.restored.new").mkdir(parents=True)
+    (theirs / "etcdctl-remote.restored.new/notes").write_text("mine")
+    for name in ("moved-aside.1", "moved-aside.2", "etcdctl-remote.restored.new"):
+        (disks.data / name).symlink_to(theirs / "etcdctl-remote.restored.new")
+    (disks.data / "mine").mkdir()
+    disks.restore()
+    assert {path.owner() for path in (theirs, *theirs.rglob("*"), disks.data / "mine")} == {"root"}
+    assert (theirs / "etcdctl-remote.restored.new/notes").read_text() == "mine"
