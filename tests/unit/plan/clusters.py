@@ -1,4 +1,4 @@
-"""Observations of clusters in any state, for tests of what is decided from them."""
+"""Build observations of clusters in any state, for tests of the decisions that depend on them."""
 
 from __future__ import annotations
 
@@ -14,35 +14,35 @@ CLUSTER = 0xC1
 
 @dataclass(frozen=True)
 class Voter:
-    """One member of the list, and what its host shows of it."""
+    """One entry of the member list, and the member's state on its host."""
 
     alive: bool = True
     started: bool = True
     """A member that never started has no name and cannot be alive."""
     learner: bool = False
     host: bool = True
-    """Whether the inventory has its host: without, it is a ghost in the list."""
+    """Whether the member's host is in the inventory."""
     cluster: int = CLUSTER
     applied: int = 100
     digest: str = "new"
 
 
 def observed(members: Sequence[Voter], leader: int = 0) -> ClusterState:
-    """Observe them: a live member serves only if a majority of all voters lives, and all know what is committed."""
+    """Return the cluster's state. Members serve only if a majority of all voters is alive. All know the committed index."""
     voters = [member for member in members if not member.learner]
     living = sum(voter.alive and voter.started for voter in voters)
-    listed = tuple(_listed(number, member) for number, member in enumerate(members, 1))
-    found = listed if living >= quorum(len(voters)) else None
+    listed = tuple(_member_entry(number, member) for number, member in enumerate(members, 1))
+    member_list = listed if living >= quorum(len(voters)) else None
     committed = max((voter.applied for voter in voters if voter.alive), default=0)
     hosts = {
-        f"n{number}": _host(number, member, found, leader + 1, committed)
+        f"n{number}": _host(number, member, member_list, leader + 1, committed)
         for number, member in enumerate(members, 1)
         if member.host
     }
     return ClusterState(hosts)
 
 
-def _listed(number: int, member: Voter) -> Member:
+def _member_entry(number: int, member: Voter) -> Member:
     started = member.started
     client = (f"https://10.0.0.{number}:2379",) if started else ()
     peer = (f"https://10.0.0.{number}:2380",)
@@ -63,7 +63,7 @@ def _host(
     return HostState(node, unit=unit, data=Data.MEMBER, endpoint=endpoint, members=listed)
 
 
-def lost(now: ClusterState, node: str, why: str = "timed out") -> ClusterState:
-    """The same, but one host gave no observation."""
-    hosts = {name: host for name, host in now.hosts.items() if name != node}
-    return replace(now, hosts=hosts, unreachable={**now.unreachable, node: why})
+def lost(state: ClusterState, node: str, why: str = "timed out") -> ClusterState:
+    """Return the state with one host unreachable."""
+    hosts = {name: host for name, host in state.hosts.items() if name != node}
+    return replace(state, hosts=hosts, unreachable={**state.unreachable, node: why})

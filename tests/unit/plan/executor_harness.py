@@ -18,8 +18,8 @@ from tests.unit.plan.clusters import Voter, observed
 Work = Callable[[str, Progress], None]
 
 
-def nothing(host: str, progress: Progress) -> None:
-    """Do nothing."""
+def do_nothing(host: str, progress: Progress) -> None:
+    pass
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class FunctionStep:
 
     host: str
     title: str
-    work: Work = nothing
+    work: Work = do_nothing
     diff: str = ""
     said: str | None = None
 
@@ -50,7 +50,7 @@ class NamedHost:
 
 @dataclass
 class FakeClock:
-    """A clock that moves when somebody sleeps, or is told to."""
+    """A clock that advances only by `sleep`, or when a test sets `now`."""
 
     now: float = 1000.0
 
@@ -76,25 +76,25 @@ class ExecutorHarness:
     members: Callable[[ClusterState], ClusterState | None] = lambda seen: None
     """Returns the result of an observation that asks only the members."""
 
-    def refresh(self, seen):
-        now = self.members(seen)
-        return now and replace(now, taken_at=self.time.now)
+    def refresh(self, previous):
+        state = self.members(previous)
+        return state and replace(state, taken_at=self.time.now)
 
     def observe(self, dials: Collection[str] = ()) -> ClusterState:
         self.observations += 1
         self.dialled.append(tuple(dials))
         began = self.time.now
         self.time.now += self.takes
-        now = self.state(self.observations)
+        state = self.state(self.observations)
         hosts = {
             name: replace(
                 host, read_at=self.time.now, wire=Wire(Served(), Served()) if name in dials else None
             )
-            for name, host in now.hosts.items()
+            for name, host in state.hosts.items()
         }
-        return replace(now, hosts=hosts, taken_at=began)
+        return replace(state, hosts=hosts, taken_at=began)
 
-    def explain(self, now: ClusterState, reason: str) -> Problem:
+    def explain(self, state: ClusterState, reason: str) -> Problem:
         self.explained.append(reason)
         return TimedOut(f"explained: {reason}")
 
@@ -118,7 +118,7 @@ class ExecutorHarness:
         )
         executor.execute(Plan("plan", stages), seen)
 
-    def of(self, host: str) -> list[str]:
+    def step_events(self, host: str) -> list[str]:
         """List the events of one host's steps, in order."""
         kinds = {StepStarted: "start", StepDone: "done", StepFailed: "failed"}
         return [
@@ -128,9 +128,9 @@ class ExecutorHarness:
         ]
 
 
-def broken(host: str, progress: Progress) -> None:
+def fail_with_full_disk(host: str, progress: Progress) -> None:
     raise CommandFailed(host, "write", 28, "disk full")
 
 
-OPEN: Gate = lambda now: None  # noqa: E731
-CLOSED: Gate = lambda now: "not now"  # noqa: E731
+OPEN: Gate = lambda state: None  # noqa: E731
+CLOSED: Gate = lambda state: "not now"  # noqa: E731

@@ -1,6 +1,6 @@
-"""An independent model of the rules of the gate; the gate and its mutants are compared with it.
+"""An independent model of the gate's rules. The gate and its mutants are compared with this model.
 
-Every function takes the modules it judges, as one, so that a changed copy of it can be tried as well.
+Functions take the gate's modules as one argument, `gate`, so that they can also test a mutant.
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ KINDS: dict[str, dict[str, Any]] = {
     "unstarted learner": {"voter": False, "live": False, "started": False},
     "ghost learner": {"voter": False, "live": False, "known": False},
 }
-"""What a listed member can be; links are tried apart."""
+"""The states of a listed member, as fields of `MemberView`. Broken links are tested separately."""
 AWAY = ("stop", "restart", "defragment")
 
 
 @dataclass(frozen=True)
 class Case:
-    """One act on one member of a cluster, or on several at one time."""
+    """One act on one member of a cluster, or on several members at once."""
 
     act: str
     targets: tuple[int, ...]
@@ -49,11 +49,10 @@ class Case:
         """The cluster as the gate sees it."""
         return _view(gate, self.kinds, self.cuts)
 
-    def asked(self, gate: Gate) -> Any:
-        """The gate's verdict."""
+    def verdict(self, gate: Gate) -> Any:
         return gate.judge(gate.Act(self.act), [f"n{target}" for target in self.targets], self.view(gate))
 
-    # -- told once more -------------------------------------------------------------------
+    # -- the model's counts ---------------------------------------------------------------
 
     def voters(self) -> tuple[int, ...]:
         return _voters(self.kinds)
@@ -61,16 +60,19 @@ class Case:
     def live(self) -> tuple[int, ...]:
         return _live(self.kinds)
 
-    def counted(self, among: Collection[int]) -> int:
-        """How many steady ones of these reach one of them; a learner that is promoted is well, or it would not be."""
+    def linked_voters(self, among: Collection[int]) -> int:
+        """Return the most steady members in `among` that one of them reaches, including itself.
+
+        A learner counts as steady, because only a healthy learner is promoted.
+        """
         steady = [n for n in among if self.kinds[n] == "steady" or "learner" in self.kinds[n]]
         return max(
             (sum(frozenset({a, b}) not in self.cuts for b in steady) for a in steady),
             default=0,
         )
 
-    def after(self) -> tuple[list[int], int]:
-        """The voters that are left to serve, and how many of them the list has then."""
+    def voters_afterwards(self) -> tuple[list[int], int]:
+        """Return the voters that can still serve after the act, and the number of voters in the member list then."""
         voters = self.voters()
         others = [number for number in voters if number not in self.targets]
         if self.act == "remove":
@@ -115,34 +117,34 @@ def expected_verdict(case: Case) -> str:
         return "outage" if live else "yes"
     if not live:
         return "yes" if case.act in ("stop", "restart") else "no"
-    takes = case.act in (*AWAY, "remove") and any(
+    takes_a_voter = case.act in (*AWAY, "remove") and any(
         target in live or case.kinds[target] == "silent" for target in case.targets
     )
-    if case.act in AWAY and not takes:
+    if case.act in AWAY and not takes_a_voter:
         return "yes"
-    if any(forbidden(case, target) for target in case.targets):
+    if any(is_forbidden(case, target) for target in case.targets):
         return "no"
-    left, listed = case.after()
-    count = case.counted(left)
-    if count > majority(listed) or (count == majority(listed) and not takes):
+    left, listed = case.voters_afterwards()
+    count = case.linked_voters(left)
+    if count > majority(listed) or (count == majority(listed) and not takes_a_voter):
         return "yes"
-    rest = all(case.kinds[number] == "steady" for number in voters if number not in case.targets)
-    passing = case.act in ("restart", "defragment")
+    others_steady = all(case.kinds[number] == "steady" for number in voters if number not in case.targets)
+    temporary = case.act in ("restart", "defragment")
     if count == majority(listed):
-        return "spare" if passing and rest else "thin"
-    if passing and rest and len(voters) <= 2:
+        return "spare" if temporary and others_steady else "thin"
+    if temporary and others_steady and len(voters) <= 2:
         return "outage"
     return "no"
 
 
 def targets_all_hosts(case: Case) -> bool:
-    """Whether every host is meant; and for a restart every voter, wherever it is."""
+    """Whether every host is a target. A restart must also cover the voters that are not in the inventory."""
     spared = [kind for number, kind in enumerate(case.kinds) if number not in case.targets]
     return all(kind == "ghost learner" or (kind == "ghost" and case.act == "stop") for kind in spared)
 
 
-def forbidden(case: Case, target: int) -> bool:
-    """What no count allows."""
+def is_forbidden(case: Case, target: int) -> bool:
+    """Whether the act is refused however many voters are healthy."""
     kind = case.kinds[target]
     others = case.kinds[:target] + case.kinds[target + 1 :]
     if "corrupt" in others or (case.act != "remove" and kind == "leaving"):
@@ -169,24 +171,24 @@ ACTS = ("stop", "restart", "remove", "promote", "defragment", "move-leader")
 
 
 LEARNERS = 4
-"""Up to so many members any of them learns. Beyond, beside the one that is meant, one that is well or none: none of
-them has a vote, and etcd takes one at a time (`max-learners`)."""
+"""In clusters up to this size, any member may be a learner. Larger ones have at most one learner besides the target, and
+it is healthy. That is enough, because learners have no vote and etcd accepts one at a time (`max-learners`)."""
 
 
 def cases(size: int) -> Iterator[Case]:
-    """Every combination of kinds, every act, on one of each kind."""
+    """Yield every combination of kinds, with every act on one member of each kind."""
     for members in itertools.combinations_with_replacement(KINDS, size):
         learners = [kind for kind in members if "learner" in kind]
         for target in sorted({members.index(kind) for kind in members}):
-            beside = learners.copy()
-            if members[target] in beside:
-                beside.remove(members[target])
-            if size <= LEARNERS or beside in ([], ["learner"]):
+            other_learners = learners.copy()
+            if members[target] in other_learners:
+                other_learners.remove(members[target])
+            if size <= LEARNERS or other_learners in ([], ["learner"]):
                 yield from (Case(act, (target,), members) for act in ACTS)
 
 
 def multi_member_cases(size: int) -> Iterator[Case]:
-    """Every combination of kinds, and what can be done to two or three of them at one time."""
+    """Yield every combination of kinds, with the acts that can target two or three members at once."""
     for members in itertools.combinations_with_replacement(KINDS, size):
         for count in range(2, min(size, 3) + 1):
             for targets in itertools.combinations(range(size), count):
@@ -204,30 +206,30 @@ def cut_link_cases(size: int, kinds: tuple[str, ...] = ("steady",)) -> Iterator[
                     yield Case(act, (target,), members, frozenset(cuts))
 
 
-def agrees(gate: Gate, tried: Iterator[Case]) -> int:
-    """Hold the gate against what is written, case by case; return how many acts were allowed."""
+def agrees(gate: Gate, all_cases: Iterator[Case]) -> int:
+    """Assert that the gate agrees with the model in each case. Return how many acts it allowed."""
     allowed = 0
-    for case in tried:
-        found = case.asked(gate)
-        assert actual_verdict(found) == expected_verdict(case), (case, found)
-        keeps_the_quorum(case, found)
-        allowed += not found.refusals
+    for case in all_cases:
+        verdict = case.verdict(gate)
+        assert actual_verdict(verdict) == expected_verdict(case), (case, verdict)
+        assert_quorum_is_kept(case, verdict)
+        allowed += not verdict.refusals
     return allowed
 
 
-def keeps_the_quorum(case: Case, found: Any) -> None:
-    """By counting the living alone: what may be done leaves a quorum of all that are listed.
+def assert_quorum_is_kept(case: Case, verdict: Any) -> None:
+    """Assert that an allowed act leaves a quorum of all listed voters, by counting only the live members.
 
-    Exactly a quorum where there were more is left only by what has a risk to be taken, and less
-    than one only by what says that the cluster stops answering, or takes nobody who answers.
+    An act that uses up the last spare voter must report a risk. An act that leaves less than a quorum must report
+    an outage, unless it takes away no live member.
     """
     live = case.live()
-    answer = actual_verdict(found)
+    answer = actual_verdict(verdict)
     if answer == "no":
         return
-    left, listed = case.after()
+    left, listed = case.voters_afterwards()
     if live and len(live) < majority(len(case.voters())) and case.act in AWAY:
-        # Somebody answered a read, so some of the silent ones vote: whoever is taken may be one of them.
+        # A member answered a read, so some silent members still vote. A silent target may be one of them.
         assert answer == "outage" or all(case.kinds[target] != "silent" for target in case.targets), case
     alive = [n for n in left if n in live or (case.act == "promote" and n in case.targets)]
     if len(alive) < majority(listed):

@@ -1,4 +1,4 @@
-"""Changed copies of a module, one change each: a test that is worth something notices every one."""
+"""Mutants are copies of a module with one small change each. Good tests detect every mutant."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ SOURCES = {
     for name in ("observed.health", "plan.quorum_view", "plan.quorum_gate")
 }
 CODES = {name: compile(source.read_text("utf-8"), f"<{name}>", "exec") for name, source in SOURCES.items()}
-COMPARED: dict[type[ast.cmpop], type[ast.cmpop]] = {
+SWAPPED_COMPARISONS: dict[type[ast.cmpop], type[ast.cmpop]] = {
     ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt, ast.Eq: ast.NotEq, ast.NotEq: ast.Eq,
     ast.Is: ast.IsNot, ast.IsNot: ast.Is, ast.In: ast.NotIn, ast.NotIn: ast.In,
 }  # fmt: skip
-COUNTED: dict[type[ast.operator], type[ast.operator]] = {
+SWAPPED_OPERATORS: dict[type[ast.operator], type[ast.operator]] = {
     ast.Add: ast.Sub,
     ast.Sub: ast.Add,
     ast.BitOr: ast.BitAnd,
@@ -30,19 +30,20 @@ COUNTED: dict[type[ast.operator], type[ast.operator]] = {
 
 
 def mutants(path: Path, spared: Collection[str] = ()) -> Iterator[tuple[str, types.CodeType]]:
-    """Yield every change, and the code that has it: what is compared, joined, negated, counted, said or left out.
+    """Yield the description and the code of each mutant.
 
-    The classes named in `spared` stay as they are.
+    A mutant changes an operator, a condition or a constant, or leaves out a `yield`, an operand, a filter or an element.
+    The classes named in `spared` are not changed.
     """
     tree = ast.parse(path.read_text("utf-8"))
     for place in _places(tree, spared):
-        for part in (None,) * _changes(place) + tuple(range(len(_parts(place)))):
+        for part in (None,) * _is_changeable(place) + tuple(range(len(_parts(place)))):
             before = {
                 name: value[:] if isinstance(value, list) else value for name, value in vars(place).items()
             }
-            said = _change(place) if part is None else _drop(place, part)
+            description = _change(place) if part is None else _drop(place, part)
             ast.fix_missing_locations(place)
-            yield f"line {_line(place)}: {said}", compile(tree, f"<{path.stem}>", "exec")
+            yield f"line {_line(place)}: {description}", compile(tree, f"<{path.stem}>", "exec")
             vars(place).update(before)
 
 
@@ -51,19 +52,23 @@ def _line(node: ast.AST) -> int:
 
 
 def _places(tree: ast.Module, spared: Collection[str]) -> list[ast.AST]:
-    """Find what can be changed; types and decorators decide nothing when it runs."""
-    still = {id(each) for node in ast.walk(tree) for part in _still(node) for each in ast.walk(part)}
-    still |= {
-        id(each) for node in tree.body if getattr(node, "name", "") in spared for each in ast.walk(node)
+    """Find the nodes that can be mutated. Types and decorators are skipped, because they decide nothing at run time."""
+    excluded = {
+        id(child) for node in ast.walk(tree) for part in _excluded_parts(node) for child in ast.walk(part)
     }
-    return [node for node in ast.walk(tree) if id(node) not in still and (_changes(node) or _parts(node))]
+    excluded |= {
+        id(child) for node in tree.body if getattr(node, "name", "") in spared for child in ast.walk(node)
+    }
+    return [
+        node for node in ast.walk(tree) if id(node) not in excluded and (_is_changeable(node) or _parts(node))
+    ]
 
 
-def _still(node: ast.AST) -> list[ast.AST]:
+def _excluded_parts(node: ast.AST) -> list[ast.AST]:
     match node:
         case ast.FunctionDef():
-            given = [argument.annotation for argument in node.args.args]
-            return [part for part in (*node.decorator_list, node.returns, *given) if part]
+            annotations_of_arguments = [argument.annotation for argument in node.args.args]
+            return [part for part in (*node.decorator_list, node.returns, *annotations_of_arguments) if part]
         case ast.ClassDef():
             return list(node.decorator_list)
         case ast.Subscript(ast.Name("Literal")):
@@ -77,16 +82,16 @@ def _still(node: ast.AST) -> list[ast.AST]:
 
 
 def module(codes: Mapping[str, types.CodeType], package: str) -> types.ModuleType:
-    """Make modules of code as if they stood in their package, later ones of earlier ones; all their names in one."""
-    whole = types.ModuleType(package)
+    """Run the codes as modules of the package, so that later ones import earlier ones. Return one module with all names."""
+    merged = types.ModuleType(package)
     with pytest.MonkeyPatch.context() as patch:
         for name, code in codes.items():
-            made = types.ModuleType(f"{package}.{name}")
-            made.__package__ = made.__name__.rpartition(".")[0]
-            patch.setitem(sys.modules, made.__name__, made)
-            exec(code, made.__dict__)  # noqa: S102 (our own module, changed by one word)
-            vars(whole).update(vars(made))
-    return whole
+            submodule = types.ModuleType(f"{package}.{name}")
+            submodule.__package__ = submodule.__name__.rpartition(".")[0]
+            patch.setitem(sys.modules, submodule.__name__, submodule)
+            exec(code, submodule.__dict__)  # noqa: S102 (our own module, changed by one word)
+            vars(merged).update(vars(submodule))
+    return merged
 
 
 def _parts(node: ast.AST) -> list[ast.expr]:
@@ -104,22 +109,22 @@ def _parts(node: ast.AST) -> list[ast.expr]:
 
 def _drop(node: ast.AST, number: int) -> str:
     parts = _parts(node)
-    said = f"without: {ast.unparse(parts[number])}"
-    if isinstance(node, ast.BoolOp):  # the operand that decides nothing
+    description = f"without: {ast.unparse(parts[number])}"
+    if isinstance(node, ast.BoolOp):  # replace the operand with the neutral value
         parts[number] = ast.Constant(isinstance(node.op, ast.And))
     else:
         del parts[number]
-    return said
+    return description
 
 
-def _changes(node: ast.AST) -> bool:
+def _is_changeable(node: ast.AST) -> bool:
     match node:
         case ast.Constant(value=bool() | int() | float()) | ast.BoolOp() | ast.If() | ast.IfExp():
             return True
         case ast.Compare(ops=[only]):
-            return type(only) in COMPARED
+            return type(only) in SWAPPED_COMPARISONS
         case ast.BinOp(op=operator):
-            return type(operator) in COUNTED
+            return type(operator) in SWAPPED_OPERATORS
         case ast.UnaryOp(op=ast.Not()) | ast.Expr(value=ast.Yield() | ast.YieldFrom()):
             return True
         case _:
@@ -135,7 +140,7 @@ def _change(node: ast.AST) -> str:
             node.value = value + 1
             return f"{value} → {value + 1}"
         case ast.Compare(ops=[only]):
-            node.ops = [COMPARED[type(only)]()]
+            node.ops = [SWAPPED_COMPARISONS[type(only)]()]
         case ast.BoolOp():
             node.op = ast.Or() if isinstance(node.op, ast.And) else ast.And()
         case ast.If() | ast.IfExp():
@@ -145,11 +150,11 @@ def _change(node: ast.AST) -> str:
             node.op = ast.Not()
             node.operand = ast.UnaryOp(ast.Not(), node.operand)
         case ast.BinOp(op=operator):
-            node.op = COUNTED[type(operator)]()
+            node.op = SWAPPED_OPERATORS[type(operator)]()
         case ast.Expr():
-            said = ast.unparse(node)
+            statement = ast.unparse(node)
             node.value = ast.Constant(None)
-            return f"without: {said}"
+            return f"without: {statement}"
     return ast.unparse(node)
 
 

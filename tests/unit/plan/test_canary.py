@@ -29,7 +29,7 @@ def tally(clock: Clock) -> Tally:
     return Tally(("n1", "n2"), clock)
 
 
-def end(tally: Tally) -> CanaryReport:
+def final_report(tally: Tally) -> CanaryReport:
     return tally.report(0, 1.0, "")
 
 
@@ -38,8 +38,8 @@ def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Ta
         clock.now = at
         tally.record_failed_write()
         tally.count_write()
-    found = end(tally)
-    assert (found.acknowledged, found.longest_gap, found.timeouts) == (5, 1.3, 2)
+    report = final_report(tally)
+    assert (report.acknowledged, report.longest_gap, report.timeouts) == (5, 1.3, 2)
 
 
 def test_wait_for_the_first_write_counts_as_a_gap(clock: Clock, tally: Tally) -> None:
@@ -47,29 +47,29 @@ def test_wait_for_the_first_write_counts_as_a_gap(clock: Clock, tally: Tally) ->
     clock.now = 102.5
     tally.start_clock()
     tally.count_write()
-    assert end(tally).longest_gap == 2.5
+    assert final_report(tally).longest_gap == 2.5
 
 
 def test_open_gap_counts_only_after_a_failed_write(clock: Clock, tally: Tally) -> None:
     tally.count_write()
     clock.now = 105.0
-    assert end(tally).longest_gap == 0.0
+    assert final_report(tally).longest_gap == 0.0
     tally.record_failed_write()
-    assert end(tally).longest_gap == 5.0
+    assert final_report(tally).longest_gap == 5.0
 
 
 def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, tally: Tally) -> None:
     tally.record_answer("n1", 2, 7)
     clock.now = 103.0
     tally.record_answer("n1", 2, 7)
-    assert end(tally).stops == {"n1": 0.0, "n2": None}
+    assert final_report(tally).stops == {"n1": 0.0, "n2": None}
     clock.now = 104.0
     tally.record_silence("n1")
     clock.now = 105.5
-    assert end(tally).stops["n1"] == 2.5
+    assert final_report(tally).stops["n1"] == 2.5
     tally.record_answer("n1", 2, 7)
     clock.now = 110.0
-    assert end(tally).stops["n1"] == 2.5
+    assert final_report(tally).stops["n1"] == 2.5
 
 
 def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally) -> None:
@@ -77,7 +77,7 @@ def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally
     tally.record_silence("n1")
     clock.now = 109.0
     tally.record_lost_connection("n1")
-    assert end(tally).stops["n1"] is None
+    assert final_report(tally).stops["n1"] is None
 
 
 def test_downtime_across_a_reboot_is_counted(clock, tally):
@@ -87,15 +87,15 @@ def test_downtime_across_a_reboot_is_counted(clock, tally):
     tally.record_lost_connection("n1")
     clock.now += 40
     tally.record_answer("n1", 2, 7)
-    assert end(tally).stops["n1"] == 40
+    assert final_report(tally).stops["n1"] == 40
 
 
 def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
     for node, term, leader in (("n1", 2, 7), ("n2", 2, 7), ("n1", 3, 8), ("n2", 2, 7), ("n2", 4, 0)):
         tally.record_answer(node, term, leader)
-    assert end(tally).leader_changes == 1
+    assert final_report(tally).leader_changes == 1
 
 
 def test_report_without_observations_is_all_zeros(tally: Tally) -> None:
-    found = tally.report(None, 1.0, "why")
-    assert (found.acknowledged, found.leader_changes, found.longest_gap, found.why) == (0, 0, 0.0, "why")
+    report = tally.report(None, 1.0, "why")
+    assert (report.acknowledged, report.leader_changes, report.longest_gap, report.why) == (0, 0, 0.0, "why")

@@ -28,43 +28,45 @@ KINDS = (
 
 
 def states(voters: int) -> Iterator[tuple[Voter, ...]]:
-    """Every cluster of so many voters, in every order."""
+    """Yield every cluster with this number of voters, in every order."""
     return itertools.product(KINDS, repeat=voters)
 
 
 def test_no_quorum_gate_needs_every_host_to_be_observed() -> None:
     """The hosts that were not observed may form the quorum."""
-    now = observed([Voter(alive=False)] * 3)
-    assert conditions.no_quorum(now) is None
-    assert conditions.no_quorum(lost(now, "n2")) == "n2: timed out"
+    state = observed([Voter(alive=False)] * 3)
+    assert conditions.no_quorum(state) is None
+    assert conditions.no_quorum(lost(state, "n2")) == "n2: timed out"
 
 
 def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
     """A learner answers no linearizable read, so following a leader is all that can be waited for."""
-    now = observed([Voter()] * 3)
-    endpoint = now.hosts["n3"].endpoint
+    state = observed([Voter()] * 3)
+    endpoint = state.hosts["n3"].endpoint
     assert endpoint
     for leader, why in ((endpoint.leader, None), (0, "n3: etcdserver: rpc not supported for learner")):
         learner = replace(
-            now.hosts["n3"],
+            state.hosts["n3"],
             endpoint=replace(endpoint, learner=True, leader=leader),
             members=None,
             members_error="etcdserver: rpc not supported for learner",
         )
-        assert conditions.all_serve(["n1", "n3"])(replace(now, hosts={**now.hosts, "n3": learner})) == why
+        assert conditions.all_serve(["n1", "n3"])(replace(state, hosts={**state.hosts, "n3": learner})) == why
 
 
 def test_removal_waits_until_members_have_been_up_long_enough() -> None:
     """etcd refuses a removal within five seconds of a start. Members that are down or report no age are not waited for."""
-    now = observed([Voter(), Voter(), Voter(alive=False)])
+    state = observed([Voter(), Voter(), Voter(alive=False)])
 
-    def aged(**ages: float | None) -> ClusterState:
-        units = {name: replace(host.unit, age=ages.get(name)) for name, host in now.hosts.items()}
-        return replace(now, hosts={name: replace(now.hosts[name], unit=unit) for name, unit in units.items()})
+    def with_ages(**ages: float | None) -> ClusterState:
+        units = {name: replace(host.unit, age=ages.get(name)) for name, host in state.hosts.items()}
+        return replace(
+            state, hosts={name: replace(state.hosts[name], unit=unit) for name, unit in units.items()}
+        )
 
-    assert conditions.up_long_enough(aged(n1=60.0, n2=conditions.MIN_UPTIME, n3=1.0)) is None
-    assert conditions.up_long_enough(aged(n1=60.0)) is None
-    reason = conditions.up_long_enough(aged(n1=2.0, n2=4.5, n3=1.0))
+    assert conditions.up_long_enough(with_ages(n1=60.0, n2=conditions.MIN_UPTIME, n3=1.0)) is None
+    assert conditions.up_long_enough(with_ages(n1=60.0)) is None
+    reason = conditions.up_long_enough(with_ages(n1=2.0, n2=4.5, n3=1.0))
     assert isinstance(reason, Transient)
     assert reason.startswith("n1 started 2 s ago, n2 started 4 s ago: ")
     assert reason.seconds == conditions.MIN_UPTIME - 2
@@ -76,18 +78,20 @@ def test_removal_waits_until_members_have_been_up_long_enough() -> None:
 @pytest.mark.parametrize("size", range(1, 5))
 def test_all_serve_holds_only_if_every_named_node_serves(size: int) -> None:
     for members in states(size):
-        now = observed(members)
+        state = observed(members)
         names = [f"n{number}" for number in range(1, size + 1)]
-        reason = conditions.all_serve(names)(now)
-        silent = [name for name in names if name not in now.hosts or not now.hosts[name].health.serves_reads]
+        reason = conditions.all_serve(names)(state)
+        silent = [
+            name for name in names if name not in state.hosts or not state.hosts[name].health.serves_reads
+        ]
         assert (reason is None) == (not silent)
         assert all(f"{name}: " in (reason or "") for name in silent)
 
 
 def test_all_serve_fails_if_members_are_in_different_clusters() -> None:
-    now = observed([Voter(), Voter(), Voter(cluster=0xC2)])
+    state = observed([Voter(), Voter(), Voter(cluster=0xC2)])
     assert (
-        conditions.all_serve(["n1", "n2", "n3"])(now)
+        conditions.all_serve(["n1", "n2", "n3"])(state)
         == "more than one cluster responds: c1 on n1 n2, c2 on n3"
     )
 
@@ -121,7 +125,7 @@ def test_why_silent_gives_the_connection_error_of_an_unreachable_host() -> None:
 # -- caught_up and restarted -----------------------------------------------------------------
 
 
-def outdated(unit: UnitState) -> bool:
+def is_outdated(unit: UnitState) -> bool:
     """Whether a process was started before the change."""
     return unit.digest != "new"
 
@@ -138,26 +142,30 @@ def outdated(unit: UnitState) -> bool:
 def test_caught_up_measures_lag_against_the_committed_index(
     applied: tuple[int, ...], late: str | None
 ) -> None:
-    now = observed([Voter(applied=index) for index in applied])
-    assert conditions.caught_up(["n2", "n3"])(now) == late
-    end = now.hosts["n1"].endpoint
-    assert end
-    odd = replace(now.hosts["n1"], endpoint=replace(end, raft_applied=1 << 62, raft_index=1 << 62))
-    assert conditions.caught_up(["n2", "n3"])(replace(now, hosts={**now.hosts, "n1": odd})) == late
+    state = observed([Voter(applied=index) for index in applied])
+    assert conditions.caught_up(["n2", "n3"])(state) == late
+    endpoint = state.hosts["n1"].endpoint
+    assert endpoint
+    exaggerated = replace(
+        state.hosts["n1"], endpoint=replace(endpoint, raft_applied=1 << 62, raft_index=1 << 62)
+    )
+    assert (
+        conditions.caught_up(["n2", "n3"])(replace(state, hosts={**state.hosts, "n1": exaggerated})) == late
+    )
 
 
 def test_caught_up_fails_for_a_member_that_does_not_serve() -> None:
-    now = observed([Voter(), Voter(), Voter(alive=False)])
-    assert conditions.caught_up(["n3"])(now) == "n3: etcd is failed (failed, exit-code)"
-    assert conditions.caught_up(["n1"])(lost(now, "n1")) == "n1: timed out"
+    state = observed([Voter(), Voter(), Voter(alive=False)])
+    assert conditions.caught_up(["n3"])(state) == "n3: etcd is failed (failed, exit-code)"
+    assert conditions.caught_up(["n1"])(lost(state, "n1")) == "n1: timed out"
 
 
 def test_caught_up_holds_only_within_the_allowed_lag() -> None:
     for applied in itertools.product((0, 10, 11), repeat=3):
-        now = observed([Voter(applied=index) for index in applied])
+        state = observed([Voter(applied=index) for index in applied])
         for number, index in enumerate(applied, 1):
             behind = max(applied) - index
-            assert (conditions.caught_up([f"n{number}"], lag=10)(now) is None) == (behind <= 10)
+            assert (conditions.caught_up([f"n{number}"], lag=10)(state) is None) == (behind <= 10)
 
 
 @pytest.mark.parametrize("alive", [True, False])
@@ -165,18 +173,18 @@ def test_caught_up_holds_only_within_the_allowed_lag() -> None:
 @pytest.mark.parametrize("applied", [100, 9000])
 def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest: str, applied: int) -> None:
     others = Voter(applied=applied)
-    now = observed([Voter(alive=alive, digest=digest), others, others])
-    holds = conditions.restarted("n1", outdated)(now) is None
+    state = observed([Voter(alive=alive, digest=digest), others, others])
+    holds = conditions.restarted("n1", is_outdated)(state) is None
     assert holds == (alive and digest == "new" and applied == 100)
 
 
 def test_restarted_says_what_is_missing() -> None:
     old = observed([Voter(digest="old"), Voter(), Voter()])
-    gate = conditions.restarted("n1", outdated)
+    gate = conditions.restarted("n1", is_outdated)
     assert gate(old) == "n1: the old process has not exited yet"
     between = replace(old.hosts["n1"], unit=UnitState("inactive", "dead", result="success"), endpoint=None)
-    said = "n1: the old process has exited, and the new one has not started yet (etcd is inactive)"
-    assert gate(replace(old, hosts={**old.hosts, "n1": between})) == said
+    reason = "n1: the old process has exited, and the new one has not started yet (etcd is inactive)"
+    assert gate(replace(old, hosts={**old.hosts, "n1": between})) == reason
     failed = replace(between, unit=UnitState("failed", "failed", result="exit-code"))
     assert gate(replace(old, hosts={**old.hosts, "n1": failed})) == "n1: etcd is failed (failed, exit-code)"
     bare = replace(old.hosts["n1"], unit=UnitState("active", pid=7))
@@ -197,24 +205,24 @@ GOOD = Wire(Served(SERVER[0], True), Served(PEER[0], True), frozenset((2, 3)))
 """What n1 of three shows when all is well."""
 
 
-def dialled(wire: Wire | None, *voters: Voter) -> ClusterState:
-    """Return the state of three voters, or of these, with this result of new connections to n1."""
-    now = observed(voters or [Voter()] * 3)
-    return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], wire=wire)})
+def state_with_wire(wire: Wire | None, *voters: Voter) -> ClusterState:
+    """Return the state of `voters`, by default three healthy ones. `wire` is the result of new connections to n1."""
+    state = observed(voters or [Voter()] * 3)
+    return replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], wire=wire)})
 
 
-def shown(wire: Wire | None) -> str | None:
-    return conditions.shows("n1", SERVER[1], PEER[1])(dialled(wire))
+def shows_refusal(wire: Wire | None) -> str | None:
+    return conditions.shows("n1", SERVER[1], PEER[1])(state_with_wire(wire))
 
 
 def test_shows_holds_if_both_ports_serve_the_new_certificates() -> None:
-    assert shown(GOOD) is None
+    assert shows_refusal(GOOD) is None
 
 
 def test_shows_fails_if_the_ports_were_not_checked() -> None:
-    assert shown(None) == "n1: its ports were not checked"
+    assert shows_refusal(None) == "n1: its ports were not checked"
     gate = conditions.shows("n1", SERVER[1], PEER[1])
-    assert gate(lost(dialled(GOOD), "n1")) == "n1: timed out"
+    assert gate(lost(state_with_wire(GOOD), "n1")) == "n1: timed out"
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
@@ -233,12 +241,13 @@ def test_shows_names_the_port_with_a_missing_or_wrong_certificate(
     port: str, served: Served, reason: str
 ) -> None:
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
-    assert shown(wire) == f"n1: {reason.format(port)}"
+    assert shows_refusal(wire) == f"n1: {reason.format(port)}"
 
 
 def test_shows_fails_if_the_client_port_serves_the_peer_certificate() -> None:
     assert (
-        shown(replace(GOOD, client=GOOD.peer)) == "n1: its client port still serves a different certificate"
+        shows_refusal(replace(GOOD, client=GOOD.peer))
+        == "n1: its client port still serves a different certificate"
     )
 
 
@@ -246,44 +255,48 @@ def test_shows_fails_if_the_client_port_serves_the_peer_certificate() -> None:
 def test_shows_fails_if_a_port_rejects_the_nodes_own_certificate(port: str) -> None:
     served = Served((SERVER if port == "client" else PEER)[0], False, "tls alert unknown ca")
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
-    assert shown(wire) == f"n1: its {port} port rejects this node's own certificate: tls alert unknown ca"
+    assert (
+        shows_refusal(wire)
+        == f"n1: its {port} port rejects this node's own certificate: tls alert unknown ca"
+    )
 
 
 def test_shows_and_linked_fail_if_a_peer_link_is_missing() -> None:
-    """It stays healthy while it has one link of two."""
+    """The member still looks healthy with only one of its two links."""
     cut = replace(GOOD, links=frozenset((3,)))
-    assert shown(cut) == "n1: it has no link to n2 (etcd_network_active_peers)"
-    assert conditions.linked("n1")(dialled(cut)) == shown(cut)
+    assert shows_refusal(cut) == "n1: it has no link to n2 (etcd_network_active_peers)"
+    assert conditions.linked("n1")(state_with_wire(cut)) == shows_refusal(cut)
     alone = replace(GOOD, links=frozenset())
     assert (
-        conditions.linked("n1")(dialled(alone)) == "n1: it has no link to n2, n3 (etcd_network_active_peers)"
+        conditions.linked("n1")(state_with_wire(alone))
+        == "n1: it has no link to n2, n3 (etcd_network_active_peers)"
     )
 
 
 def test_linked_ignores_links_to_members_that_are_down() -> None:
     cut = replace(GOOD, links=frozenset((2,)))
-    assert conditions.linked("n1")(dialled(cut, Voter(), Voter(), Voter(alive=False))) is None
+    assert conditions.linked("n1")(state_with_wire(cut, Voter(), Voter(), Voter(alive=False))) is None
 
 
 @pytest.mark.parametrize("wire", [None, replace(GOOD, links=None)])
 def test_linked_holds_if_the_links_are_unknown(wire: Wire | None) -> None:
     """Metrics may be off, or on another port. A gate must not wait for data that never comes."""
-    assert conditions.linked("n1")(dialled(wire)) is None
-    assert conditions.linked("n9")(dialled(wire)) is None
+    assert conditions.linked("n1")(state_with_wire(wire)) is None
+    assert conditions.linked("n9")(state_with_wire(wire)) is None
 
 
 def test_every_stops_at_the_first_closed_gate() -> None:
-    now = observed([Voter()] * 3)
-    asked = []
+    state = observed([Voter()] * 3)
+    evaluated = []
 
     def gate(reason: str | None) -> Gate:
         def ask(_: ClusterState) -> str | None:
-            asked.append(reason)
+            evaluated.append(reason)
             return reason
 
         return ask
 
-    assert conditions.all_gates()(now) is None
-    assert conditions.all_gates(gate(None), gate(None))(now) is None
-    assert conditions.all_gates(gate(None), gate("first"), gate("second"))(now) == "first"
-    assert asked == [None, None, None, "first"]
+    assert conditions.all_gates()(state) is None
+    assert conditions.all_gates(gate(None), gate(None))(state) is None
+    assert conditions.all_gates(gate(None), gate("first"), gate("second"))(state) == "first"
+    assert evaluated == [None, None, None, "first"]

@@ -61,7 +61,7 @@ def test_member_is_disturbed_only_as_often_as_was_shown():
     assert refused.value.hosts == {"n1": "restart etcd (once more)"}
 
 
-def test_announced_kind_allows_no_other():
+def test_announced_kind_of_step_does_not_admit_other_kinds():
     with pytest.raises(Refused) as refused:
         ConfirmedPlan(plan(), (StartEtcd,)).admit(plan(StartEtcd("n1"), RestartEtcd("n2")))
     assert list(refused.value.hosts) == ["n2"]
@@ -74,6 +74,6 @@ def test_severe_risk_is_taken_only_if_it_was_shown(shown):
     assert set(risks(admitted)) == {Risk.SPARE, *shown}
 
 
-def test_turn_that_was_planned_while_a_member_was_slow_keeps_the_routine_risk_that_was_shown():
+def test_replanned_restart_without_risks_keeps_the_confirmed_routine_risk():
     confirmed = ConfirmedPlan(plan(RestartEtcd("n1"), accepted=(Risk.SPARE, Risk.THIN)))
     assert risks(confirmed.admit(plan(RestartEtcd("n1")))) == (Risk.SPARE,)

@@ -22,9 +22,9 @@ HARMLESS = {
     "AwaitSnapshot": "reads",
     "BeginRecord": "copies into a directory of its own",
     "CopyRelease": "into a directory of its own",
-    "RestorePrograms": "a process that runs goes on with the program that it has",
-    "UnpackPackage": "a process that runs goes on with the program that it has",
-    "CancelDowngrade": "tells etcd which binaries it is to take; nobody restarts for it",
+    "RestorePrograms": "a running process keeps its old program",
+    "UnpackPackage": "a running process keeps its old program",
+    "CancelDowngrade": "tells etcd which version to accept; no member restarts",
     "AddEntries": "changes no key",
     "EndRecord": "planned after all members are given back",
     "RetireUnit": "its etcd is stopped, and no member of ours",
@@ -33,47 +33,47 @@ HARMLESS = {
     "SecureReleases": "the running etcd writes nothing there",
     "CheckV2Store": "reads",
     "Compact": "history only; members serve meanwhile",
-    "CreateUser": "of the host's, before there is an etcd",
+    "CreateUser": "creates a system user before etcd is installed",
     "DisarmAlarms": "lets writes in again",
-    "EnableDowngrade": "tells etcd which binaries it is to take; nobody restarts for it",
-    "ForgetUnit": "a process that runs goes on without its unit file",
-    "ForgetTimer": "of backups: the timer's own service ends, and etcd's runs on",
+    "EnableDowngrade": "tells etcd which version to accept; no member restarts",
+    "ForgetUnit": "a running process does not need its unit file",
+    "ForgetTimer": "ends only the backup timer's service",
     "InstallRelease": "into a directory of its own",
-    "InstallTimer": "of backups: what it starts reads",
-    "InstallUnit": "systemd reads it; what runs, runs on",
+    "InstallTimer": "the backups that it starts only read",
+    "InstallUnit": "systemd reads the unit, but restarts nothing",
     "JoinAsLearner": "a learner has no vote, so the quorum stays what it was",
     "AddLearner": "the same",
     "ReceiveData": "runs a learner, beside the data",
-    "UseReceivedData": "looks itself that no etcd has the data",
+    "UseReceivedData": "checks that no etcd has the data open",
     "RewriteMembers": "says what every member knows already",
-    "LoadUnit": "systemd reads it; what runs, runs on",
-    "DeleteData": "planned behind the stop of who has the data only",
-    "MoveAside": "planned behind the stop of who has the data only",
-    "MoveBack": "looks itself that no etcd runs",
-    "RunCommand": "planned behind the stop of the host's member only",
+    "LoadUnit": "systemd reads the unit, but restarts nothing",
+    "DeleteData": "planned only after the stop of the host's member",
+    "MoveAside": "planned only after the stop of the host's member",
+    "MoveBack": "checks that no etcd runs",
+    "RunCommand": "planned only after the stop of the host's member",
     "WriteKeys": "writes as a client does",
     "PrepareData": "beside the data, which nobody touches",
     "ProveWrites": "writes nothing",
-    "PutBack": "looks itself that no etcd has the data",
+    "PutBack": "checks that no etcd has the data open",
     "TrialStart": "in a unit, a directory and on ports of its own",
     "TryNextStart": "in a unit, a directory and a network of its own",
-    "ReplaceOldUnit": "planned behind the stop of the host's member only",
+    "ReplaceOldUnit": "planned only after the stop of the host's member",
     "RemoveCopies": "of files that no process has open",
-    "Remove": "planned behind the stop of who has the files only",
+    "Remove": "planned only after the stop of the member that uses the files",
     "SaveSnapshot": "reads",
-    "SetAside": "looks itself that no etcd has the data",
+    "SetAside": "checks that no etcd has the data open",
     "StartEtcd": "restarts only what systemd is about to start again: there is no process",
     "StartApiServer": "is about a client",
     "StopApiServer": "is about a client",
-    "SwapData": "looks itself that no etcd has the data",
-    "TakeBackup": "reads, behind all else that the host has to do",
+    "SwapData": "checks that no etcd has the data open",
+    "TakeBackup": "only reads, at a low priority",
     "EditSnapshot": "starts a temporary etcd, in its own directory and on sockets there",
     "SnapshotFromData": "starts a copy, in its own directory and on sockets there",
     "ChangeAuth": "changes users and roles, which no member needs",
     "Reload": "is about a client",
     "WriteClientFiles": "is about a client",
     "WriteFolder": "is about a client",
-    "WriteFiles": "what runs has read them",
+    "WriteFiles": "a running etcd has already read them",
 }
 """The steps that need no gate, each with the reason why it is harmless."""
 
@@ -82,7 +82,7 @@ ELSEWHERE = {
     "RewriteMembers": "tells the members the addresses that they have",
     "TrialStart": "stops the unit of its own trial",
     "TryNextStart": "stops the unit of its own trial",
-    "units.stop_or_kill": "the command of StopEtcd where other data takes the place of its own",
+    "units.stop_or_kill": "the command of StopEtcd if the member's data will be replaced",
     "units.restart": "the command of RestartEtcd",
     "units.stop": "the command of StopEtcd",
     "Unit": "it gives StopEtcd its command",
@@ -111,21 +111,21 @@ DISTURBS = re.compile(
 
 def step_classes() -> dict[str, type[Any]]:
     """Find every class that has the attributes of a step."""
-    found = {}
+    classes = {}
     for module in pkgutil.walk_packages(plan.__path__, f"{plan.__name__}."):
-        for name, each in vars(importlib.import_module(module.name)).items():
-            names = {f.name for f in fields(each)} if isinstance(each, type) and is_dataclass(each) else set()
-            if {"host", "diff"} <= names and hasattr(each, "run"):
-                found[name] = each
-    return found
+        for name, kind in vars(importlib.import_module(module.name)).items():
+            names = {f.name for f in fields(kind)} if isinstance(kind, type) and is_dataclass(kind) else set()
+            if {"host", "diff"} <= names and hasattr(kind, "run"):
+                classes[name] = kind
+    return classes
 
 
-def disturbing() -> set[str]:
+def gated_step_names() -> set[str]:
     """Return the names of the step classes that the executor runs only behind a gate."""
-    return {name for name, each in step_classes().items() if disturbance(_made(each))}
+    return {name for name, kind in step_classes().items() if disturbance(_dummy_step(kind))}
 
 
-def _made(kind: type[Any]) -> Any:
+def _dummy_step(kind: type[Any]) -> Any:
     needed = [field.name for field in fields(kind) if field.default is field.default_factory is MISSING]
     return kind(**dict.fromkeys(needed, "n1"))
 
@@ -133,15 +133,15 @@ def _made(kind: type[Any]) -> Any:
 def test_every_step_is_gated_or_known_to_be_harmless() -> None:
     """A new kind of step must be classified as one or the other."""
     classes = step_classes()
-    assert disturbing() | set(HARMLESS) == set(classes)
-    assert not disturbing() & set(HARMLESS)
+    assert gated_step_names() | set(HARMLESS) == set(classes)
+    assert not gated_step_names() & set(HARMLESS)
 
 
 def test_only_gated_steps_contain_disruptive_commands() -> None:
     root = Path(etcdctl_remote.__path__[0])
     sources = [path for path in root.rglob("*.py") if "lab" not in path.relative_to(root).parts]
-    found = {name for path in sources for name in _disturbers(path)}
-    assert found == disturbing() | set(ELSEWHERE)
+    disturbers = {name for path in sources for name in _disturbers(path)}
+    assert disturbers == gated_step_names() | set(ELSEWHERE)
 
 
 def _disturbers(path: Path) -> Iterator[str]:
@@ -151,9 +151,9 @@ def _disturbers(path: Path) -> Iterator[str]:
         return
     lines = [_with_scripts(line) for line in source.splitlines()]
     entries = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in tree_of(source).body]
-    held = [name for node, text in entries for name in _constants(node) if DISTURBS.search(text)]
+    command_constants = [name for node, text in entries for name in _constants(node) if DISTURBS.search(text)]
     for node, text in entries:
-        uses = DISTURBS.search(text) or any(re.search(rf"\b{name}\b", text) for name in held)
+        uses = DISTURBS.search(text) or any(re.search(rf"\b{name}\b", text) for name in command_constants)
         if uses and not _constants(node):
             name = getattr(node, "name", text)
             yield f"units.{name}" if path.name == "units.py" else name
@@ -161,7 +161,7 @@ def _disturbers(path: Path) -> Iterator[str]:
 
 def _with_scripts(line: str) -> str:
     """Replace each `scripts.load(…)` with the script's text."""
-    return re.sub(r'scripts\.load\("([^"]+)"\)', lambda found: scripts.load(found[1]), line)
+    return re.sub(r'scripts\.load\("([^"]+)"\)', lambda match: scripts.load(match[1]), line)
 
 
 def _constants(node: ast.stmt) -> list[str]:

@@ -29,7 +29,7 @@ from tests.unit.plan.executor_harness import (
     FakeClock,
     FunctionStep,
     NamedHost,
-    broken,
+    fail_with_full_disk,
 )
 from tests.unit.program import finish, start_script
 from tests.waiting import PATIENCE
@@ -41,11 +41,11 @@ def test_each_hosts_steps_are_reported_in_order() -> None:
     harness = ExecutorHarness()
     steps = [FunctionStep(host, f"step {number}") for number in range(3) for host in ("n1", "n2")]
     harness.run(Stage("first", tuple(steps)), Stage("second", (FunctionStep("n1", "last"),)))
-    assert harness.of("n1") == [
+    assert harness.step_events("n1") == [
         "start step 0", "done step 0", "start step 1", "done step 1", "start step 2", "done step 2",
         "start last", "done last",
     ]  # fmt: skip
-    assert harness.of("n2") == harness.of("n1")[:6]
+    assert harness.step_events("n2") == harness.step_events("n1")[:6]
     stages = [event for event in harness.events if isinstance(event, StageStarted)]
     assert stages == [StageStarted(1, 2, "first", ("n1", "n2")), StageStarted(2, 2, "second", ("n1",))]
     assert harness.events[0] == stages[0]
@@ -61,7 +61,7 @@ def test_hosts_run_a_stage_in_parallel() -> None:
     )
     harness = ExecutorHarness()
     harness.run(Stage("all", steps))
-    assert all(harness.of(name) == ["start meet", "done meet"] for name in ("n1", "n2", "n3"))
+    assert all(harness.step_events(name) == ["start meet", "done meet"] for name in ("n1", "n2", "n3"))
 
 
 def void(_: object) -> None:
@@ -83,7 +83,7 @@ def test_step_durations_are_reported() -> None:
 def test_step_message_is_reported_and_the_next_step_runs() -> None:
     harness = ExecutorHarness()
     harness.run(Stage("both", (FunctionStep("n1", "first", said="not quite"), FunctionStep("n1", "second"))))
-    assert harness.of("n1") == ["start first", "done first", "start second", "done second"]
+    assert harness.step_events("n1") == ["start first", "done first", "start second", "done second"]
     assert [event for event in harness.events if isinstance(event, Said)] == [Said("n1", "not quite")]
 
 
@@ -107,7 +107,7 @@ def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
     harness = ExecutorHarness()
     slow = threading.Event()
     first = (
-        FunctionStep("n1", "write", broken),
+        FunctionStep("n1", "write", fail_with_full_disk),
         FunctionStep("n1", "never"),
         FunctionStep("n2", "write", lambda host, progress: void(slow.wait(0.05))),
         FunctionStep("n2", "enable"),
@@ -115,16 +115,16 @@ def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
     )
     with pytest.raises(CommandFailed, match="n1: write: exit 28: disk full"):
         harness.run(Stage("install", first), Stage("start", (FunctionStep("n2", "start"),)))
-    assert harness.of("n1") == ["start write", "failed write"]
+    assert harness.step_events("n1") == ["start write", "failed write"]
     (failed,) = (event for event in harness.events if isinstance(event, StepFailed))
     assert (failed.host, failed.error) == ("n1", "write: exit 28: disk full"), "a host is named once"
-    assert harness.of("n2") == ["start write", "done write", "start enable", "done enable"]
-    assert harness.of("n3") == ["start write", "done write"]
+    assert harness.step_events("n2") == ["start write", "done write", "start enable", "done enable"]
+    assert harness.step_events("n3") == ["start write", "done write"]
     assert [event.title for event in harness.events if isinstance(event, StageStarted)] == ["install"]
 
 
 def test_every_failure_is_kept() -> None:
-    def gone(host: str, progress: Progress) -> None:
+    def lose_connection(host: str, progress: Progress) -> None:
         raise Unreachable(f"{host}: no route")
 
     harness = ExecutorHarness()
@@ -133,8 +133,8 @@ def test_every_failure_is_kept() -> None:
             Stage(
                 "install",
                 (
-                    FunctionStep("n1", "write", broken),
-                    FunctionStep("n2", "write", gone),
+                    FunctionStep("n1", "write", fail_with_full_disk),
+                    FunctionStep("n2", "write", lose_connection),
                     FunctionStep("n3", "write"),
                 ),
             )
@@ -155,7 +155,7 @@ def test_step_on_an_unconnected_host_fails_before_the_stage_starts() -> None:
     harness = ExecutorHarness()
     with pytest.raises(Failed, match="not connected to n4"):
         harness.run(Stage("install", (FunctionStep("n1", "write"), FunctionStep("n4", "write"))))
-    assert harness.of("n1") == []
+    assert harness.step_events("n1") == []
 
 
 # -- interrupts ------------------------------------------------------------------------------
@@ -163,17 +163,17 @@ def test_step_on_an_unconnected_host_fails_before_the_stage_starts() -> None:
 
 @pytest.mark.parametrize("where", ["observe", "tell", "sleep"])
 def test_an_interrupt_passes_through(where: str) -> None:
-    def interrupted(*_: object) -> Any:
+    def interrupt(*_: object) -> Any:
         raise KeyboardInterrupt
 
     time = FakeClock()
     state = observed([Voter()])
     executor = Executor(
         Fleet({"n1": NamedHost("n1")}),  # type: ignore[dict-item]
-        interrupted if where == "observe" else lambda dials: state,
-        interrupted if where == "tell" else lambda event: None,
+        interrupt if where == "observe" else lambda dials: state,
+        interrupt if where == "tell" else lambda event: None,
         clock=time,
-        sleep=interrupted if where == "sleep" else time.sleep,
+        sleep=interrupt if where == "sleep" else time.sleep,
     )
     with pytest.raises(KeyboardInterrupt):
         executor.execute(Plan("p", (Stage("start", (FunctionStep("n1", "s"),), until=CLOSED),)))
@@ -224,5 +224,5 @@ threading.Condition._release_save = release_and_interrupt
 
 
 def test_ctrl_c_at_the_start_of_a_wait_is_still_an_interrupt() -> None:
-    done = finish(start_script(INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK + INTERRUPTED))
-    assert (done.returncode, done.stderr) == (130, "")
+    process = finish(start_script(INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK + INTERRUPTED))
+    assert (process.returncode, process.stderr) == (130, "")

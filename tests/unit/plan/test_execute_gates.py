@@ -1,4 +1,4 @@
-"""A stage's gates: what opens it, what ends it, how long each is polled, and how fresh its observation must be."""
+"""The gates before and after a stage: when they open, how long each is polled, and how fresh its observation must be."""
 
 from __future__ import annotations
 
@@ -38,17 +38,17 @@ def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
         )
     assert caught.value.message == "second: not now"
     assert "continues from here" in caught.value.hint
-    assert harness.of("n1") == ["start a", "done a"]
+    assert harness.step_events("n1") == ["start a", "done a"]
 
 
 def test_an_open_gate_is_asked_once() -> None:
     harness = ExecutorHarness()
-    seen: list[float] = []
-    gate: Gate = lambda now: seen.append(now.taken_at)  # noqa: E731
+    judged_at: list[float] = []
+    gate: Gate = lambda state: judged_at.append(state.taken_at)  # noqa: E731
     before = FunctionStep("n1", "a", lambda host, progress: harness.time.sleep(50))
     harness.run(Stage("first", (before,)), Stage("second", (FunctionStep("n1", "b"),), gate=gate))
-    assert seen == [1050.0]
-    assert harness.of("n1")[-1] == "done b"
+    assert judged_at == [1050.0]
+    assert harness.step_events("n1")[-1] == "done b"
 
 
 @pytest.mark.parametrize("takes", [FRESH + 0.01, 60.0])
@@ -56,7 +56,7 @@ def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
     harness = ExecutorHarness(takes=takes)
     with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
         harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
-    assert harness.of("n1") == []
+    assert harness.step_events("n1") == []
     assert harness.observations >= ATTEMPTS
     assert (
         TRANSIENT
@@ -68,12 +68,12 @@ def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
 def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
     harness = ExecutorHarness(takes=FRESH + 0.5)
 
-    def gate(now: ClusterState) -> None:
+    def gate(state: ClusterState) -> None:
         harness.takes = FRESH / 2 if harness.observations == 10 else harness.takes
 
     harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=gate))
     assert harness.observations == 11
-    assert harness.of("n1") == ["start restart", "done restart"]
+    assert harness.step_events("n1") == ["start restart", "done restart"]
 
 
 def test_an_observation_of_two_seconds_is_fresh() -> None:
@@ -83,19 +83,19 @@ def test_an_observation_of_two_seconds_is_fresh() -> None:
 
 
 @dataclass(frozen=True)
-class Asked(Permit):
+class RecordingPermit(Permit):
     """A permit with scripted answers, which records the time of each observation that it judged."""
 
     seen: list[float] = field(default_factory=list)
     no: frozenset[float] = frozenset()
 
-    def __call__(self, now: ClusterState) -> str | None:
-        self.seen.append(now.taken_at)
-        return "not now" if now.taken_at in self.no else None
+    def __call__(self, state: ClusterState) -> str | None:
+        self.seen.append(state.taken_at)
+        return "not now" if state.taken_at in self.no else None
 
 
 @pytest.mark.parametrize(
-    ("takes", "no", "seen", "observations"),
+    ("takes", "no", "judged_at", "observations"),
     [
         (0.9, frozenset(), [1000.0], 1),
         (1.1, frozenset(), [1001.1], 2),
@@ -103,66 +103,68 @@ class Asked(Permit):
     ],
 )
 def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
-    takes: float, no: frozenset[float], seen: list[float], observations: int
+    takes: float, no: frozenset[float], judged_at: list[float], observations: int
 ) -> None:
     harness = ExecutorHarness(takes=takes)
-    gate = Asked((), no=no)
+    gate = RecordingPermit((), no=no)
     harness.run(
         Stage("first", (FunctionStep("n1", "a"),), until=OPEN),
         Stage("second", (FunctionStep("n2", "b"),), gate=gate),
     )
-    assert gate.seen == seen
+    assert gate.seen == judged_at
     assert harness.observations == observations
-    assert harness.of("n2") == ["start b", "done b"]
+    assert harness.step_events("n2") == ["start b", "done b"]
 
 
 def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
     harness = ExecutorHarness()
     ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, dials=("n1",))
-    harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=Asked(())))
+    harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=RecordingPermit(())))
     assert harness.dialled == [("n1", "n2", "n3")]
     harness.dialled.clear()
     harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
     assert harness.dialled == [("n1",)]
 
 
-@pytest.mark.parametrize(("takes", "until", "looks"), [(0.4, OPEN, 2), (1.1, OPEN, 3), (0.4, None, 2)])
-def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(takes, until, looks) -> None:
+@pytest.mark.parametrize(("takes", "until", "observations"), [(0.4, OPEN, 2), (1.1, OPEN, 3), (0.4, None, 2)])
+def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(
+    takes, until, observations
+) -> None:
     harness = ExecutorHarness(takes=takes)
     first = Stage("first", (FunctionStep("n1", "a"),), gate=OPEN, until=until)
     harness.run(first, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
-    assert harness.observations == looks
+    assert harness.observations == observations
 
 
-@pytest.mark.parametrize(("disturbing", "looks"), [(False, 1), (True, 2)])
-def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: bool, looks: int) -> None:
+@pytest.mark.parametrize(("disturbing", "observations"), [(False, 1), (True, 2)])
+def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: bool, observations: int) -> None:
     harness = ExecutorHarness(takes=0.4)
-    gate = Asked(())
+    gate = RecordingPermit(())
     stages = (
         Stage("first", (FunctionStep("n1", "a"),), gate=gate),
         Stage("second", (FunctionStep("n1", "b"),), gate=gate),
     )
     harness.run(*stages, disturbs=lambda step: disturbing)
-    assert harness.observations == looks
-    assert harness.of("n1") == ["start a", "done a", "start b", "done b"]
+    assert harness.observations == observations
+    assert harness.step_events("n1") == ["start a", "done a", "start b", "done b"]
 
 
 @pytest.mark.parametrize(
-    ("dials", "later", "looks"),
+    ("dials", "later", "observations"),
     [(("n1", "n2", "n3"), 0.5, 0), (("n1", "n2", "n3"), 1.1, 1), (("n1", "n2"), 0.5, 1)],
 )
 def test_fresh_planning_observation_is_reused_by_the_first_gate(
-    dials: Sequence[str], later: float, looks: int
+    dials: Sequence[str], later: float, observations: int
 ) -> None:
     harness = ExecutorHarness()
-    now = harness.observe(dials)
+    state = harness.observe(dials)
     harness.time.sleep(later)
-    harness.run(Stage("restart", (FunctionStep("n1", "a"),), gate=Asked(())), seen=now)
-    assert harness.observations == 1 + looks
+    harness.run(Stage("restart", (FunctionStep("n1", "a"),), gate=RecordingPermit(())), seen=state)
+    assert harness.observations == 1 + observations
 
 
 @dataclass(frozen=True)
-class Moves(MoveLeader):
+class RecordingMoveLeader(MoveLeader):
     """A step that records each host on which it runs."""
 
     asked: list[str] = field(default_factory=list)
@@ -171,19 +173,19 @@ class Moves(MoveLeader):
         self.asked.append(self.host)
 
 
-@pytest.mark.parametrize(("leader", "stops", "asked"), [(0, True, 0), (1, True, 1), (0, False, 1)])
+@pytest.mark.parametrize(("leader", "stops", "runs"), [(0, True, 0), (1, True, 1), (0, False, 1)])
 def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
-    leader: int, stops: bool, asked: int
+    leader: int, stops: bool, runs: int
 ) -> None:
     harness = ExecutorHarness(state=lambda number: observed([Voter()] * 3, leader))
-    step = Moves("n2", "n3", 3, (), stops)
-    gate = Asked((Intent(Act.MOVE_LEADER, "n2"),))
+    step = RecordingMoveLeader("n2", "n3", 3, (), stops)
+    gate = RecordingPermit((Intent(Act.MOVE_LEADER, "n2"),))
     harness.run(Stage("restart", (step, FunctionStep("n2", "restart")), gate=gate))
-    assert len(step.asked) == asked
-    assert harness.of("n2") == [f"start {step}", f"done {step}", "start restart", "done restart"]
+    assert len(step.asked) == runs
+    assert harness.step_events("n2") == [f"start {step}", f"done {step}", "start restart", "done restart"]
 
 
-def slow_to_write(harness: ExecutorHarness) -> None:
+def delay_first_step_event(harness: ExecutorHarness) -> None:
     """Make the journal slow, once, when it gets the start of a step."""
     tell = harness.events.append
 
@@ -192,10 +194,10 @@ def slow_to_write(harness: ExecutorHarness) -> None:
         if isinstance(event, StepStarted) and harness.time() < 1005:
             harness.time.sleep(5)
 
-    harness.events = Slow(listen)
+    harness.events = HookedList(listen)
 
 
-class Slow(list[Event]):
+class HookedList(list[Event]):
     """A list whose `append` is replaced with another function."""
 
     def __init__(self, append: Callable[[Event], None]) -> None:
@@ -208,8 +210,8 @@ def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
     for later, steps in ((OPEN, ["restart"]), (CLOSED, [])):
         harness = ExecutorHarness()
         ran = list[str]()
-        gate: Gate = lambda now, later=later: later(now) if now.taken_at > 1000 else None  # type: ignore[misc]  # noqa: E731
-        slow_to_write(harness)
+        gate: Gate = lambda state, later=later: later(state) if state.taken_at > 1000 else None  # type: ignore[misc]  # noqa: E731
+        delay_first_step_event(harness)
         step = FunctionStep("n1", "restart", lambda host, progress, ran=ran: ran.append("restart"))  # type: ignore[misc]
         stage = Stage("restart", (step,), gate=gate)
         if later is OPEN:
@@ -225,7 +227,7 @@ def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
     """A leadership transfer may take seconds, so the restart after it needs a new observation."""
     harness = ExecutorHarness()
     ran = list[str]()
-    gate: Gate = lambda now: None if now.taken_at < 1010 else "n2 has gone"  # noqa: E731
+    gate: Gate = lambda state: None if state.taken_at < 1010 else "n2 has gone"  # noqa: E731
 
     def hand_over(host: str, progress: object) -> None:
         harness.time.sleep(20)
@@ -239,21 +241,21 @@ def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
     assert ran == []
 
 
-@pytest.mark.parametrize(("late", "looks"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
-def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, looks: int) -> None:
+@pytest.mark.parametrize(("late", "observations"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
+def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, observations: int) -> None:
     """The connection stalled, and the host did nothing, so the gate decides again. Endless stalls end the run."""
     harness = ExecutorHarness()
-    came = itertools.count(1)
+    attempts = itertools.count(1)
 
     def restart(host: str, progress: Progress) -> None:
-        if next(came) <= late:
+        if next(attempts) <= late:
             raise Overdue("too late")
 
     stage = Stage("restart", (FunctionStep("n1", "restart", restart),), gate=OPEN)
     with pytest.raises(Overdue) if late == ATTEMPTS else nullcontext():
         harness.run(stage)
-    assert harness.observations == looks
-    assert next(came) == min(late + 1, ATTEMPTS) + 1
+    assert harness.observations == observations
+    assert next(attempts) == min(late + 1, ATTEMPTS) + 1
 
 
 def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
@@ -272,15 +274,15 @@ def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
 def test_briefly_closed_gate_is_retried_until_open() -> None:
     """Moving the leader causes an election, during which no member serves for a moment."""
     harness = ExecutorHarness()
-    harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=after(9)))
+    harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=opens_after(9)))
     assert harness.observations == 10
-    assert harness.of("n1") == ["start restart", "done restart"]
+    assert harness.step_events("n1") == ["start restart", "done restart"]
 
 
-def passing(harness: ExecutorHarness, until: float) -> Gate:
+def closed_until(harness: ExecutorHarness, until: float) -> Gate:
     """Return a gate that stays closed until this time."""
 
-    def gate(now: ClusterState) -> str | None:
+    def gate(state: ClusterState) -> str | None:
         left = until - harness.time.now
         return Transient("n1 came up a moment ago", left) if left > 0 else None
 
@@ -291,9 +293,9 @@ def passing(harness: ExecutorHarness, until: float) -> Gate:
 def test_transient_refusal_is_waited_out(takes: float) -> None:
     harness = ExecutorHarness(takes=takes)
     harness.run(
-        Stage("restart", (FunctionStep("n1", "restart"),), gate=passing(harness, harness.time.now + 14))
+        Stage("restart", (FunctionStep("n1", "restart"),), gate=closed_until(harness, harness.time.now + 14))
     )
-    assert harness.of("n1") == ["start restart", "done restart"]
+    assert harness.step_events("n1") == ["start restart", "done restart"]
 
 
 def test_wait_for_a_transient_refusal_times_out() -> None:
@@ -304,7 +306,7 @@ def test_wait_for_a_transient_refusal_times_out() -> None:
             Stage(
                 "restart",
                 (FunctionStep("n1", "restart"),),
-                gate=lambda now: Transient("n1 came up a moment ago", 9.0),
+                gate=lambda state: Transient("n1 came up a moment ago", 9.0),
             )
         )
     assert 60 < harness.time.now - 1000 < 75
@@ -316,21 +318,21 @@ def test_closed_gates_reason_is_reported_even_if_observation_is_slow() -> None:
         harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=CLOSED))
 
 
-def after(number: int) -> Gate:
+def opens_after(number: int) -> Gate:
     """Return a gate that refuses this many times, and then opens."""
-    asked = iter(range(number))
-    return lambda now: "not yet" if next(asked, None) is not None else None
+    refusals = iter(range(number))
+    return lambda state: "not yet" if next(refusals, None) is not None else None
 
 
 def test_waits_until_the_gate_holds() -> None:
     harness = ExecutorHarness()
     harness.run(
-        Stage("start", (FunctionStep("n1", "start"),), until=after(3)),
+        Stage("start", (FunctionStep("n1", "start"),), until=opens_after(3)),
         Stage("next", (FunctionStep("n1", "next"),)),
     )
     assert [event for event in harness.events if isinstance(event, Waiting)] == [Waiting("not yet")] * 3
     assert harness.observations == 4
-    assert harness.of("n1")[-1] == "done next"
+    assert harness.step_events("n1")[-1] == "done next"
 
 
 def test_the_deadline_is_explained() -> None:
@@ -341,7 +343,7 @@ def test_the_deadline_is_explained() -> None:
             Stage("next", (FunctionStep("n1", "x"),)),
         )
     assert 1030 <= harness.time.now < 1032
-    assert harness.of("n1") == ["start start", "done start"]
+    assert harness.step_events("n1") == ["start start", "done start"]
 
 
 def test_without_an_explanation_the_reason_is_raised() -> None:
@@ -352,7 +354,7 @@ def test_without_an_explanation_the_reason_is_raised() -> None:
         executor.execute(Plan("p", (Stage("start", (), until=CLOSED, deadline=1),)))
 
 
-def down(*names: str) -> ClusterState:
+def state_with_down(*names: str) -> ClusterState:
     """Three hosts; the named ones have no process."""
     gone = UnitState("failed", "failed", result="exit-code")
     up = UnitState("activating", "start", pid=7)
@@ -362,7 +364,7 @@ def down(*names: str) -> ClusterState:
 
 
 def test_a_crashed_process_is_not_waited_for() -> None:
-    harness = ExecutorHarness(state=lambda number: down("n2"))
+    harness = ExecutorHarness(state=lambda number: state_with_down("n2"))
     with pytest.raises(TimedOut, match="explained"):
         harness.run(
             Stage("start", (FunctionStep("n1", "s"), FunctionStep("n2", "s")), until=CLOSED, deadline=300)
@@ -371,13 +373,13 @@ def test_a_crashed_process_is_not_waited_for() -> None:
 
 
 def test_crash_looping_process_is_not_waited_for() -> None:
-    now = down()
+    state = state_with_down()
 
-    def state(number: int):
+    def crash_looping(number: int):
         unit = UnitState("activating", "start", pid=100 + number, crashes=40 + number // 10)
-        return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
+        return replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], unit=unit)})
 
-    harness = ExecutorHarness(state=state)
+    harness = ExecutorHarness(state=crash_looping)
     with pytest.raises(TimedOut, match="explained") as caught:
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=300))
     assert "etcd keeps crashing on n1" in str(caught.value)
@@ -391,11 +393,11 @@ def test_crash_looping_process_is_not_waited_for() -> None:
 def test_a_running_member_is_waited_for_unless_it_is_a_silent_learner_on_a_full_disk(
     learner, free, responds, waited
 ):
-    now = observed([Voter(learner=learner), Voter(), Voter()], leader=1)
-    first = replace(now.hosts["n1"], disk=Disk("/var/lib/etcd", 2 << 30, free))
+    state = observed([Voter(learner=learner), Voter(), Voter()], leader=1)
+    first = replace(state.hosts["n1"], disk=Disk("/var/lib/etcd", 2 << 30, free))
     assert first.endpoint
     first = first if responds else replace(first, endpoint=None)
-    harness = ExecutorHarness(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))
+    harness = ExecutorHarness(state=lambda number: replace(state, hosts={**state.hosts, "n1": first}))
     with pytest.raises(TimedOut, match="explained"):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
     assert (harness.time.now >= 1060) is waited
@@ -403,16 +405,16 @@ def test_a_running_member_is_waited_for_unless_it_is_a_silent_learner_on_a_full_
 
 def test_slow_exec_start_pre_is_waited_for() -> None:
     """`ExecStartPre=` in a drop-in may take longer than a crash would. There is no process yet, but there will be one."""
-    now = down()
-    first = replace(now.hosts["n1"], unit=UnitState("activating", "start-pre"))
-    harness = ExecutorHarness(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))
+    state = state_with_down()
+    first = replace(state.hosts["n1"], unit=UnitState("activating", "start-pre"))
+    harness = ExecutorHarness(state=lambda number: replace(state, hosts={**state.hosts, "n1": first}))
     with pytest.raises(TimedOut):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
     assert harness.time.now >= 1060
 
 
 def test_a_process_that_comes_back_is_waited_for() -> None:
-    harness = ExecutorHarness(state=lambda number: down("n1") if number % 3 else down())
+    harness = ExecutorHarness(state=lambda number: state_with_down("n1") if number % 3 else state_with_down())
     with pytest.raises(TimedOut):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
     assert harness.time.now >= 1060
@@ -420,8 +422,8 @@ def test_a_process_that_comes_back_is_waited_for() -> None:
 
 @pytest.mark.parametrize(("host", "dials"), [("n1", ()), ("n2", ("n1",))])
 def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> None:
-    lost = replace(down(), hosts={}, unreachable={"n1": "the link broke"})
-    harness = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else down())
+    lost = replace(state_with_down(), hosts={}, unreachable={"n1": "the link broke"})
+    harness = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else state_with_down())
     with pytest.raises(Unreachable) as caught:
         harness.run(Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, dials=dials))
     assert caught.value.hosts == {"n1": "the link broke"}
@@ -429,7 +431,7 @@ def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> Non
 
 
 def test_hosts_of_other_stages_are_not_waited_for() -> None:
-    harness = ExecutorHarness(state=lambda number: down("n3"))
+    harness = ExecutorHarness(state=lambda number: state_with_down("n3"))
     with pytest.raises(TimedOut):
         harness.run(Stage("restart", (FunctionStep("n1", "s"),), until=CLOSED, deadline=20))
     assert harness.time.now >= 1020

@@ -20,7 +20,7 @@ RELEASED = read(Path(__file__).with_name("format1.jsonl"))
 
 def test_audit_shows_a_released_journal_as_it_was_written() -> None:
     (run,) = runs(RELEASED)
-    shown = [{"run": run.id, **each} for each in history.run_document(run)["entries"]]
+    shown = [{"run": run.id, **entry} for entry in history.run_document(run)["entries"]]
     assert shown == [json.loads(line) for line in RELEASED]
 
 
@@ -35,7 +35,7 @@ def test_audit_of_a_current_journal_keeps_the_released_format(tmp_path: Path) ->
     (run,) = runs(read(tmp_path / "journal"))
     plan, *rest = history.run_document(run)["entries"]
     assert plan["stages"] == [{"title": "Stop n1", "steps": [{"host": "n1", "step": "stop"}]}]
-    assert [set(each) - {"at", "event"} for each in rest] == [
+    assert [set(entry) - {"at", "event"} for entry in rest] == [
         {"number", "total", "title", "hosts"},
         {"host", "step"},
         {"exit", "message"},

@@ -111,19 +111,19 @@ def test_journal_has_mode_0600_under_any_umask(tmp_path: Path, mask: int) -> Non
 
 def test_a_step_is_on_disk_before_it_runs(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
-    found: list[str] = []
+    on_disk: list[str] = []
 
     def look(host: str, progress: Progress) -> None:
-        found.extend(f"{entry['event']} {entry.get('step', '')}" for entry in entries(path))
+        on_disk.extend(f"{entry['event']} {entry.get('step', '')}" for entry in entries(path))
 
     steps = (FunctionStep("n1", "first"), FunctionStep("n1", "look", look), FunctionStep("n1", "later"))
     fleet = Fleet({"n1": NamedHost("n1")})  # type: ignore[dict-item]
     Executor(fleet, lambda dials: ClusterState({}), Journal(path)).execute(Plan("p", (Stage("s", steps),)))
-    assert found == ["stage ", "step first", "done first", "step look"]
+    assert on_disk == ["stage ", "step first", "done first", "step look"]
 
 
 def test_announcements_are_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each reaches the disk before the step does anything; only "done" may be lost with the power."""
+    """A step's start reaches the disk before the step does anything; only "done" may be lost with the power."""
     synced: list[int] = []
     monkeypatch.setattr(os, "fsync", lambda descriptor: synced.append(os.fstat(descriptor).st_size))
     path = tmp_path / "j.jsonl"
@@ -166,13 +166,13 @@ def test_a_plan_is_recorded_once_although_its_notes_and_gates_change(tmp_path):
 
 def test_a_killed_process_leaves_a_readable_journal(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
-    done = finish(start_script(KILLED, str(path)))
-    assert done.returncode == -9, done.stderr
-    found = entries(path)
-    assert [entry["event"] for entry in found] == ["start", "plan", "stage", "step", "done", "step"]
-    assert found[-1]["step"] == "fatal"
+    process = finish(start_script(KILLED, str(path)))
+    assert process.returncode == -9, process.stderr
+    recorded = entries(path)
+    assert [entry["event"] for entry in recorded] == ["start", "plan", "stage", "step", "done", "step"]
+    assert recorded[-1]["step"] == "fatal"
     Journal(path).end(0)
-    assert len(entries(path)) == len(found) + 1
+    assert len(entries(path)) == len(recorded) + 1
 
 
 WRITER = """
@@ -200,9 +200,9 @@ def test_two_processes_do_not_tear_each_others_lines(tmp_path: Path) -> None:
         writer.stdin.flush()
     for writer in writers:
         writer.communicate(timeout=PATIENCE)
-    found = entries(path)
+    recorded = entries(path)
     for name in "ab":
-        steps = [entry["step"] for entry in found if entry["host"] == name]
+        steps = [entry["step"] for entry in recorded if entry["host"] == name]
         assert steps == [f"step {number} {name * 3000}" for number in range(400)]
 
 
@@ -231,12 +231,12 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
 
 
 def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> None:
-    said: list[str] = []
-    journal = Journal(tmp_path, warn=said.append)
+    warnings: list[str] = []
+    journal = Journal(tmp_path, warn=warnings.append)
     with pytest.raises(UsageError) as caught:
         journal.start("deploy", "demo", {})
     journal.end(2)
-    assert said == []
+    assert warnings == []
     assert caught.value.message.startswith(f"{tmp_path}: cannot write the journal: ")
 
 
@@ -261,12 +261,12 @@ def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
 
 
 def test_a_disk_that_fills_up_fails_no_step(tmp_path: Path) -> None:
-    said: list[str] = []
-    journal = Journal(tmp_path / "none" / "j.jsonl", warn=said.append)
+    warnings: list[str] = []
+    journal = Journal(tmp_path / "none" / "j.jsonl", warn=warnings.append)
     journal(StepDone("n1", "write /a", 0.1))
     journal.end(0)
-    assert len(said) == 1
-    assert "the journal of this run is incomplete" in said[0]
+    assert len(warnings) == 1
+    assert "the journal of this run is incomplete" in warnings[0]
 
 
 def test_a_plan_is_recorded_once(tmp_path: Path) -> None:

@@ -28,13 +28,13 @@ SOUND: list[Entry] = [
     {"run": "a", "event": "canary", "acknowledged": 4, "lost": None, "longest_gap": 0.5, "new": {"in": "a later release"}},
     {"run": "a", "event": "end", "exit": 1, "message": "x"},
 ]  # fmt: skip
-OTHERS = (None, 7, "x", [1], {"a": {}}, [{"steps": 3}], ["x"])
+WRONG_VALUES = (None, 7, "x", [1], {"a": {}}, [{"steps": 3}], ["x"])
 """Values of the wrong type for any field."""
 
 
-def damaged() -> list[str]:
+def damaged_lines() -> list[str]:
     """List every entry with each of its fields removed, or replaced with a value of another type."""
-    lines = [json.dumps(other) for other in OTHERS] + [
+    lines = [json.dumps(other) for other in WRONG_VALUES] + [
         "",
         "{}",
         "\x00",
@@ -45,7 +45,7 @@ def damaged() -> list[str]:
     for sound in SOUND:
         for name in sound:
             lines.append(json.dumps({key: value for key, value in sound.items() if key != name}))
-            lines += [json.dumps({**sound, name: other}) for other in OTHERS]
+            lines += [json.dumps({**sound, name: other}) for other in WRONG_VALUES]
     return lines
 
 
@@ -58,7 +58,7 @@ def test_journal_readers_survive_any_damaged_entry() -> None:
     measurement = defrag_time.Measurement("n1", 4, 1.0)
     mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), 5, "the run a")
     sound = [json.dumps(entry) for entry in SOUND]
-    for line in damaged():
+    for line in damaged_lines():
         lines = [*sound, line, *sound]
         measurements = defrag_time.read_measurements(entries(lines))
         marks = tuple(revision_times._journal_marks(entries(lines), 0xC1))
@@ -77,11 +77,11 @@ def test_journal_readers_survive_any_damaged_entry() -> None:
 def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     messages: list[str] = []
     path = tmp_path / "inventory.yaml"
-    opened = replace(
+    session = replace(
         fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
-    assert list(opened.past_entries()) == [SOUND[0]]
+    assert list(session.past_entries()) == [SOUND[0]]
     assert messages == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
 
 
@@ -90,10 +90,10 @@ def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
     messages: list[str] = []
     path = tmp_path / "inventory.yaml"
     beside(path).mkdir()
-    opened = replace(
+    session = replace(
         fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
-    assert list(opened.past_entries()) == []
+    assert list(session.past_entries()) == []
     assert "cannot be read: Is a directory" in messages[0]
 
 

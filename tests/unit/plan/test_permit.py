@@ -20,9 +20,9 @@ THREE = observed([Voter()] * 3)
 RESTART = Intent(Act.RESTART, "n2")
 
 
-def with_host(now: ClusterState, name: str, **facts: object) -> ClusterState:
+def with_host(state: ClusterState, name: str, **facts: object) -> ClusterState:
     """Return the state with changed fields for one host."""
-    return replace(now, hosts={**now.hosts, name: replace(now.hosts[name], **facts)})  # type: ignore[arg-type]
+    return replace(state, hosts={**state.hosts, name: replace(state.hosts[name], **facts)})  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
@@ -53,5 +53,5 @@ def test_step_event_says_whether_the_step_stops_etcd() -> None:
     harness.run(
         Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned_permit(RESTART, state=THREE))
     )
-    began = [event for event in harness.events if isinstance(event, StepStarted)]
-    assert [(event.step, event.stops) for event in began] == [("write", False), ("restart etcd", True)]
+    started = [event for event in harness.events if isinstance(event, StepStarted)]
+    assert [(event.step, event.stops) for event in started] == [("write", False), ("restart etcd", True)]

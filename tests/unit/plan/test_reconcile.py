@@ -24,49 +24,49 @@ UNIT = FileSpec(Layout.UNIT, b"[Service]\nExecStart=etcd\n")
 CONFIG = DirSpec("/etc/etcd", 0o750, "root", "etcd")
 DATA = DirSpec("/var/lib/etcd", 0o700, "etcd", "etcd")
 CURRENT = LinkSpec("/etc/etcd/pki/current", "g1")
-WANT = HostSpec("n1", (CONFIG, DATA), (UNIT, ENV, KEY, CRT), (CURRENT,), "digest")
-RIGHT = UnitState(enabled="enabled")
+DESIRED = HostSpec("n1", (CONFIG, DATA), (UNIT, ENV, KEY, CRT), (CURRENT,), "digest")
+ENABLED_UNIT = UnitState(enabled="enabled")
 
 
-def as_it_should_be() -> HostState:
-    """A host that is exactly as wanted."""
-    paths = {each.path: PathState("directory", each.mode, each.owner, each.group) for each in WANT.dirs}
-    for file in WANT.files:
+def converged_host() -> HostState:
+    """Return a host that is exactly in the desired state."""
+    paths = {each.path: PathState("directory", each.mode, each.owner, each.group) for each in DESIRED.dirs}
+    for file in DESIRED.files:
         text = None if file.secret or file.path.endswith(".crt") else file.data.decode()
         paths[file.path] = PathState("file", file.mode, file.owner, file.group, file.sha256, text)
     paths[CURRENT.path] = PathState("link", 0o777, "root", "root", target=CURRENT.target)
-    return HostState("n1", paths=paths, unit=RIGHT)
+    return HostState("n1", paths=paths, unit=ENABLED_UNIT)
 
 
-def but(path: str, **changes: object) -> HostState:
+def host_with(path: str, **changes: object) -> HostState:
     """Return the desired host with one path changed."""
-    now = as_it_should_be()
-    return replace(now, paths={**now.paths, path: replace(now.paths[path], **changes)})  # type: ignore[arg-type]
+    state = converged_host()
+    return replace(state, paths={**state.paths, path: replace(state.paths[path], **changes)})  # type: ignore[arg-type]
 
 
-def without(path: str) -> HostState:
+def host_without(path: str) -> HostState:
     """Return the desired host with one path missing."""
-    now = as_it_should_be()
-    return replace(now, paths={name: state for name, state in now.paths.items() if name != path})
+    state = converged_host()
+    return replace(state, paths={name: state for name, state in state.paths.items() if name != path})
 
 
 def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
     log = DirSpec("/var/log/etcd", 0o750, "etcd", "etcd", keeps_permissions=True)
-    want = replace(WANT, dirs=(*WANT.dirs, log))
-    now = as_it_should_be()
-    (step,) = files(want, now)
+    desired = replace(DESIRED, dirs=(*DESIRED.dirs, log))
+    state = converged_host()
+    (step,) = files(desired, state)
     assert isinstance(step, WriteFiles)
     assert step.dirs == (log,)
-    there = {log.path: PathState("directory", 0o2755, "etcd", "adm")}
-    assert files(want, replace(now, paths={**now.paths, **there})) == []
-    there = {log.path: PathState("directory", 0o750, "UNKNOWN", "UNKNOWN")}
-    (step,) = files(want, replace(now, paths={**now.paths, **there}))
+    existing = {log.path: PathState("directory", 0o2755, "etcd", "adm")}
+    assert files(desired, replace(state, paths={**state.paths, **existing})) == []
+    existing = {log.path: PathState("directory", 0o750, "UNKNOWN", "UNKNOWN")}
+    (step,) = files(desired, replace(state, paths={**state.paths, **existing}))
     assert isinstance(step, WriteFiles)
     assert step.dirs == (log,)
 
 
 @pytest.mark.parametrize(
-    ("names", "owner", "group", "left"),
+    ("names", "owner", "group", "is_left_alone"),
     [
         (("ssl",), "root", "root", True),
         ((), "root", "root", False),
@@ -75,16 +75,18 @@ def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
     ],
 )
 def test_shared_directory_keeps_its_rights_only_if_safe_and_in_use(
-    names: tuple[str, ...], owner: str, group: str, left: bool
+    names: tuple[str, ...], owner: str, group: str, is_left_alone: bool
 ) -> None:
-    want = replace(WANT, dirs=(replace(CONFIG, shared=True), DATA))
-    steps = files(want, but(CONFIG.path, mode=0o755, owner=owner, group=group, foreign_entries=names))
-    assert (steps == []) is left
+    desired = replace(DESIRED, dirs=(replace(CONFIG, shared=True), DATA))
+    steps = files(
+        desired, host_with(CONFIG.path, mode=0o755, owner=owner, group=group, foreign_entries=names)
+    )
+    assert (steps == []) is is_left_alone
 
 
-def written(now: HostState) -> WriteFiles:
+def only_write_step(state: HostState) -> WriteFiles:
     """Assert that the only step is a `WriteFiles`, and return it."""
-    (step,) = files(WANT, now)
+    (step,) = files(DESIRED, state)
     assert isinstance(step, WriteFiles)
     return step
 
@@ -95,16 +97,16 @@ def touched_by(step: WriteFiles) -> set[str]:
 
 
 def test_no_difference_gives_no_step() -> None:
-    assert files(WANT, as_it_should_be()) == []
+    assert files(DESIRED, converged_host()) == []
 
 
 def test_unmanaged_paths_are_left_alone() -> None:
-    now = as_it_should_be()
-    more = {**now.paths, "/etc/etcd/notes": PathState("file", 0o777, "joe", "joe", "ff", "x")}
-    assert files(WANT, replace(now, paths=more)) == []
+    state = converged_host()
+    paths = {**state.paths, "/etc/etcd/notes": PathState("file", 0o777, "joe", "joe", "ff", "x")}
+    assert files(DESIRED, replace(state, paths=paths)) == []
 
 
-OTHER = {"mode": 0o600, "owner": "joe", "group": "joe"}
+WRONG_RIGHTS = {"mode": 0o600, "owner": "joe", "group": "joe"}
 
 
 @pytest.mark.parametrize("file", [ENV, KEY, CRT], ids=lambda file: file.path)
@@ -112,16 +114,16 @@ OTHER = {"mode": 0o600, "owner": "joe", "group": "joe"}
     "change", [{"sha256": "0" * 64}, {"sha256": None}, {"kind": "link"}, {"kind": "directory"}]
 )
 def test_other_content_writes_that_file_only(file: FileSpec, change: dict[str, object]) -> None:
-    step = written(but(file.path, **change))
+    step = only_write_step(host_with(file.path, **change))
     assert (step.files, step.dirs, step.links) == ((file,), (), ())
     assert str(step) == f"write {file.path}"
     assert file.path in step.diff
 
 
 @pytest.mark.parametrize("file", [ENV, KEY, CRT], ids=lambda file: file.path)
-@pytest.mark.parametrize("aspect", OTHER)
+@pytest.mark.parametrize("aspect", WRONG_RIGHTS)
 def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
-    step = written(but(file.path, **{aspect: OTHER[aspect]}))
+    step = only_write_step(host_with(file.path, **{aspect: WRONG_RIGHTS[aspect]}))
     assert step.files == (file,)
     if not file.secret:
         assert step.diff == (
@@ -134,60 +136,64 @@ def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
 
 @pytest.mark.parametrize("path", [ENV.path, KEY.path, CRT.path, CONFIG.path, DATA.path, CURRENT.path])
 def test_missing_path_is_created(path: str) -> None:
-    step = written(without(path))
+    step = only_write_step(host_without(path))
     assert touched_by(step) == {path}
     assert path in step.diff
 
 
 @pytest.mark.parametrize("directory", [CONFIG, DATA], ids=lambda each: each.path)
-@pytest.mark.parametrize("change", [*({aspect: OTHER[aspect]} for aspect in OTHER), {"kind": "file"}])
+@pytest.mark.parametrize(
+    "change", [*({aspect: WRONG_RIGHTS[aspect]} for aspect in WRONG_RIGHTS), {"kind": "file"}]
+)
 def test_directory_with_wrong_rights_is_fixed_alone(directory: DirSpec, change: dict[str, object]) -> None:
-    step = written(but(directory.path, **change))
+    step = only_write_step(host_with(directory.path, **change))
     assert (step.files, step.dirs, step.links) == ((), (directory,), ())
     assert step.diff == f"{directory.path}/: {directory.mode:04o} {directory.owner}:{directory.group}"
 
 
 @pytest.mark.parametrize("change", [{"target": "g0"}, {"kind": "file", "target": None}])
 def test_wrong_link_is_rewritten(change: dict[str, object]) -> None:
-    step = written(but(CURRENT.path, **change))
+    step = only_write_step(host_with(CURRENT.path, **change))
     assert (step.files, step.dirs, step.links) == ((), (), (CURRENT,))
     assert step.diff.endswith("→ g1")
 
 
 def test_the_rights_of_a_link_are_no_difference() -> None:
-    assert files(WANT, but(CURRENT.path, owner="joe", mode=0o755)) == []
+    assert files(DESIRED, host_with(CURRENT.path, owner="joe", mode=0o755)) == []
 
 
 @pytest.mark.parametrize("change", [{"sha256": "0" * 64, "text": "[Service]\nNice=1\n"}, {"mode": 0o600}])
 def test_another_unit_is_installed_alone(change: dict[str, object]) -> None:
     """The unit has a step of its own: it is linted first and read by systemd afterwards."""
-    (step,) = files(WANT, but(Layout.UNIT, **change))
+    (step,) = files(DESIRED, host_with(Layout.UNIT, **change))
     assert isinstance(step, InstallUnit)
     assert step.unit == UNIT
 
 
 def test_the_unit_goes_last() -> None:
-    """It must never name a file that is not there yet."""
-    write, install = files(WANT, HostState("n1"))
+    """The unit must never name a file that is not there yet."""
+    write, install = files(DESIRED, HostState("n1"))
     assert isinstance(write, WriteFiles)
     assert isinstance(install, InstallUnit)
     assert UNIT not in write.files
-    assert (write.dirs, write.links) == (WANT.dirs, WANT.links)
+    assert (write.dirs, write.links) == (DESIRED.dirs, DESIRED.links)
 
 
-@pytest.mark.parametrize("unit", [replace(RIGHT, needs_reload=True), replace(RIGHT, enabled="disabled")])
+@pytest.mark.parametrize(
+    "unit", [replace(ENABLED_UNIT, needs_reload=True), replace(ENABLED_UNIT, enabled="disabled")]
+)
 def test_unloaded_or_disabled_unit_is_loaded(unit: UnitState) -> None:
-    assert files(WANT, replace(as_it_should_be(), unit=unit)) == [LoadUnit("n1")]
+    assert files(DESIRED, replace(converged_host(), unit=unit)) == [LoadUnit("n1")]
 
 
 def test_a_new_unit_is_loaded_once() -> None:
-    now = replace(without(Layout.UNIT), unit=UnitState(needs_reload=True))
-    (step,) = files(WANT, now)
+    state = replace(host_without(Layout.UNIT), unit=UnitState(needs_reload=True))
+    (step,) = files(DESIRED, state)
     assert isinstance(step, InstallUnit)
 
 
 def test_changed_text_file_gets_a_unified_diff() -> None:
-    step = written(but(ENV.path, sha256="0" * 64, text="A=1\nB=3\n"))
+    step = only_write_step(host_with(ENV.path, sha256="0" * 64, text="A=1\nB=3\n"))
     assert step.diff.splitlines() == [
         "--- /etc/etcd/etcdctl.env", "+++ /etc/etcd/etcdctl.env", "@@ -1,2 +1,2 @@", " A=1", "-B=3", "+B=2",
     ]  # fmt: skip
@@ -195,7 +201,7 @@ def test_changed_text_file_gets_a_unified_diff() -> None:
 
 def test_diff_says_when_only_line_endings_differ() -> None:
     for text in ("A=1\nB=2", "A=1\r\nB=2\r\n"):
-        step = written(but(ENV.path, sha256="0" * 64, text=text))
+        step = only_write_step(host_with(ENV.path, sha256="0" * 64, text=text))
         assert step.diff == "/etc/etcd/etcdctl.env: 0640 root:etcd (only line endings differ)"
 
 
@@ -217,23 +223,23 @@ ASPECTS = st.fixed_dictionaries(
 )
 
 
-@given(st.dictionaries(st.sampled_from(sorted(as_it_should_be().paths)), st.none() | ASPECTS))
+@given(st.dictionaries(st.sampled_from(sorted(converged_host().paths)), st.none() | ASPECTS))
 @settings(deadline=None, max_examples=150)
 def test_any_mix_of_differences_is_fixed_in_one_pass(changes: dict[str, dict[str, object] | None]) -> None:
-    now = as_it_should_be()
-    paths = dict(now.paths)
+    state = converged_host()
+    paths = dict(state.paths)
     for path, change in changes.items():
         if change is None:
             del paths[path]
         else:
             paths[path] = replace(paths[path], **change)  # type: ignore[arg-type]
     touched: set[str] = set()
-    for step in files(WANT, replace(now, paths=paths)):
+    for step in files(DESIRED, replace(state, paths=paths)):
         if isinstance(step, WriteFiles):
             touched |= touched_by(step)
         elif isinstance(step, InstallUnit):
             touched.add(step.unit.path)
     assert touched <= set(changes)
-    right = as_it_should_be().paths
+    right = converged_host().paths
     repaired = {**paths, **{path: right[path] for path in touched}}
-    assert files(WANT, replace(now, paths=repaired)) == []
+    assert files(DESIRED, replace(state, paths=repaired)) == []

@@ -50,7 +50,7 @@ def assert_hidden(secret: bytes, *texts: str) -> None:
             assert len(spelling) < 6 or not spelling.strip(" \0.-_/") or spelling not in text
 
 
-def random_looking(secret: bytes) -> bytes:
+def with_unique_prefix(secret: bytes) -> bytes:
     """Give the drawn bytes a beginning that no other text has by chance."""
     return b"\xa7SECRET\xa7" + secret
 
@@ -78,9 +78,9 @@ def hosts(secret: bytes) -> list[HostState]:
 @given(SECRETS)
 @settings(deadline=None, max_examples=60)
 def test_plans_and_diffs_contain_no_key_material(drawn: bytes) -> None:
-    secret = random_looking(drawn)
-    for now in hosts(secret):
-        steps = files(spec(secret), now)
+    secret = with_unique_prefix(drawn)
+    for state in hosts(secret):
+        steps = files(spec(secret), state)
         plan = Plan("deploy", (Stage("write", tuple(steps)),))
         assert steps
         shown = [text for step in steps for text in (str(step), repr(step), step.diff)]
@@ -90,13 +90,13 @@ def test_plans_and_diffs_contain_no_key_material(drawn: bytes) -> None:
 @given(SECRETS)
 @settings(deadline=None, max_examples=60)
 def test_secret_is_hidden_in_every_string_format(drawn: bytes) -> None:
-    secret = Secret(random_looking(drawn))
+    secret = Secret(with_unique_prefix(drawn))
     shown = [str(secret), repr(secret), f"{secret}", f"{secret!r}", f"{[secret]}", f"{Problem(str(secret))}"]
     shown += ["%s %r" % (secret, secret)]  # noqa: UP031 (that way too)
     assert_hidden(secret.reveal, *shown)
 
 
-class Refusing:
+class FailingHost:
     """A host on which every writing command fails, with an error that quotes the command."""
 
     name = "n1"
@@ -117,17 +117,17 @@ class Refusing:
 
 
 @pytest.fixture(scope="module")
-def place(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def journal_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("journals")
 
 
 @given(drawn=SECRETS)
 @settings(deadline=None, max_examples=30)
-def test_failed_run_leaks_no_key_to_events_journal_or_errors(place: Path, drawn: bytes) -> None:
-    secret = random_looking(drawn)
-    host = Refusing()
+def test_failed_run_leaks_no_key_to_events_journal_or_errors(journal_folder: Path, drawn: bytes) -> None:
+    secret = with_unique_prefix(drawn)
+    host = FailingHost()
     events = list[Event]()
-    journal = Journal(place / "journal.jsonl")
+    journal = Journal(journal_folder / "journal.jsonl")
     plan = Plan("deploy", (Stage("write", tuple(files(spec(secret), HostState("n1")))),))
 
     def tell(event: Event) -> None:
@@ -143,14 +143,14 @@ def test_failed_run_leaks_no_key_to_events_journal_or_errors(place: Path, drawn:
     both = gather({"n1": caught.value, "n2": caught.value}, "write")
     shown = [str(caught.value), repr(caught.value), str(both), repr(both)]
     shown += [repr(event) for event in events] + [repr(command) for command in host.commands]
-    text = (place / "journal.jsonl").read_text("utf-8")
+    text = (journal_folder / "journal.jsonl").read_text("utf-8")
     assert_hidden(
         secret,
         *shown,
         text,
         *[json.dumps(json.loads(line), ensure_ascii=False) for line in text.splitlines()],
     )
-    (place / "journal.jsonl").unlink()
+    (journal_folder / "journal.jsonl").unlink()
 
 
 def test_leak_check_finds_a_key_in_every_encoding() -> None:
@@ -162,7 +162,7 @@ def test_leak_check_finds_a_key_in_every_encoding() -> None:
     ]
     for leak in leaks:
         with pytest.raises(AssertionError):
-            assert_hidden(random_looking(b"12345678"), leak(random_looking(b"12345678")))
-    open_file = replace(spec(b"x" * 20).files[1], content=random_looking(b"12345678"))
+            assert_hidden(with_unique_prefix(b"12345678"), leak(with_unique_prefix(b"12345678")))
+    open_file = replace(spec(b"x" * 20).files[1], content=with_unique_prefix(b"12345678"))
     with pytest.raises(AssertionError):
-        assert_hidden(random_looking(b"12345678"), repr(open_file))
+        assert_hidden(with_unique_prefix(b"12345678"), repr(open_file))

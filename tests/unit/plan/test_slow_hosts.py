@@ -22,62 +22,64 @@ def turn(node, *before):
     return Stage(f"Restart {node}", (*before, FunctionStep(node, "restart")), gate=gate, until=OPEN)
 
 
-def slow(members=lambda seen: seen):
+def slow_harness(members=lambda state: state):
     return ExecutorHarness(takes=20.0, members=members)
 
 
-def changed(now, *nodes, **fields):
-    return replace(now, hosts={**now.hosts, **{name: replace(now.hosts[name], **fields) for name in nodes}})
+def with_hosts(state, *nodes, **fields):
+    return replace(
+        state, hosts={**state.hosts, **{name: replace(state.hosts[name], **fields) for name in nodes}}
+    )
 
 
 def test_slow_hosts_are_read_once_for_each_turn_and_once_at_the_end():
-    harness = slow()
+    harness = slow_harness()
     harness.run(turn("n1"), turn("n2"), turn("n3"), disturbs=lambda step: True)
-    assert (harness.observations, harness.of("n3")[-1]) == (4, "done restart")
+    assert (harness.observations, harness.step_events("n3")[-1]) == (4, "done restart")
 
 
 def test_a_member_that_failed_while_the_hosts_were_read_closes_the_gate():
-    harness = slow(lambda seen: changed(seen, "n2", members=None))
+    harness = slow_harness(lambda state: with_hosts(state, "n2", members=None))
     with pytest.raises(Refused, match="n2 does not respond"):
         harness.run(turn("n1"))
-    assert harness.of("n1") == []
+    assert harness.step_events("n1") == []
 
 
 @pytest.mark.parametrize(("seconds", "reads"), [(FRESH + 1, 2), (HOSTS_FRESH + 1, 3)])
 def test_hosts_are_read_again_only_after_a_long_step(seconds, reads):
-    harness = slow()
+    harness = slow_harness()
     transfer = FunctionStep("n1", "transfer", lambda host, progress: harness.time.sleep(seconds))
     harness.run(turn("n1", transfer), disturbs=lambda step: True)
     assert harness.observations == reads
 
 
 def test_hosts_are_read_again_after_files_were_written():
-    harness = slow()
+    harness = slow_harness()
     write = FunctionStep("n1", "write", lambda host, progress: harness.time.sleep(FRESH))
     harness.run(replace(turn("n1"), steps=(write,), until=None), turn("n1"))
     assert harness.observations == 3
 
 
 def test_a_confirmed_outage_needs_no_quick_answers():
-    harness = slow(lambda seen: None)
+    harness = slow_harness(lambda state: None)
     harness.run(Stage("Stop all", (FunctionStep("n1", "stop"),), gate=permit_to_stop_all(HEALTHY)))
-    assert harness.of("n1") == ["start stop", "done stop"]
+    assert harness.step_events("n1") == ["start stop", "done stop"]
 
 
 @pytest.mark.parametrize(("asked_at", "later"), [(99.0, 0), (120.0, 20)])
 def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
-    seen = replace(changed(HEALTHY, "n1", up=500.0, read_at=100.0), taken_at=asked_at)
-    assert with_start_deadline(NamedHost("n1"), seen).terms == StartBy(500 + later + START_WITHIN)
+    state = replace(with_hosts(HEALTHY, "n1", up=500.0, read_at=100.0), taken_at=asked_at)
+    assert with_start_deadline(NamedHost("n1"), state).terms == StartBy(500 + later + START_WITHIN)
 
 
 def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_outage():
-    harness = replace(slow(lambda seen: None), state=lambda number: observed([Voter()] * 2))
+    harness = replace(slow_harness(lambda state: None), state=lambda number: observed([Voter()] * 2))
     with pytest.raises(Refused, match="too slow"):
         harness.run(replace(turn("n1"), gate=permit(Intent(Act.RESTART, "n1"), accepted=[Risk.OUTAGE])))
 
 
-def test_a_wait_does_not_time_out_by_an_observation_that_began_before_its_deadline():
-    harness = slow()
+def test_a_wait_observes_again_if_a_slow_observation_began_before_the_deadline():
+    harness = slow_harness()
     reasons = iter(["n1 still leads", None])
-    harness.run(Stage("Transfer", (), until=lambda now: next(reasons), deadline=15))
+    harness.run(Stage("Transfer", (), until=lambda state: next(reasons), deadline=15))
     assert harness.observations == 2

@@ -26,7 +26,7 @@ ERASING = replace(STOPPED, installed=UnitConfig("/d", "", "", "", "", runner=RUN
 ATTACHED = replace(cluster_spec(1), managed=False)
 
 
-def alone(host, **changes):
+def one_host_state(host, **changes):
     return ClusterState({"n1": replace(host, **changes)})
 
 
@@ -48,7 +48,7 @@ class HostThatCannotCopy:
 
 
 def test_a_plan_that_makes_no_copy_is_refused():
-    state = alone(ERASING)
+    state = one_host_state(ERASING)
     assert "makes no copy" in unsafe_start([StartEtcd("n1", runner=RUNNER)], state).hosts["n1"]
     assert unsafe_start(start_steps(ATTACHED, state, ["n1"]), state) is None
 
@@ -64,22 +64,24 @@ def test_a_member_is_not_started_after_its_copy_has_failed(kind, verbs):
 
 @pytest.mark.parametrize("remedy", [Remedy.START, Remedy.RESTART])
 def test_advice_to_start_such_a_member_begins_with_a_backup(remedy):
-    assert wording_of(ATTACHED, alone(ERASING)).say(remedy, "n1").startswith("run `backup` first")
-    assert "backup" not in wording_of(ATTACHED, alone(STOPPED)).say(remedy, "n1")
+    assert wording_of(ATTACHED, one_host_state(ERASING)).say(remedy, "n1").startswith("run `backup` first")
+    assert "backup" not in wording_of(ATTACHED, one_host_state(STOPPED)).say(remedy, "n1")
 
 
 @pytest.mark.parametrize(
     "after",
     [
-        alone(STOPPED, log_id="5-200"),
-        alone(STOPPED, log_id="", data=Data.ABSENT),
+        one_host_state(STOPPED, log_id="5-200"),
+        one_host_state(STOPPED, log_id="", data=Data.ABSENT),
         ClusterState({}, {"n1": "of another cluster"}, foreign_hosts=frozenset({"n1"})),
     ],
     ids=["anew", "deleted", "another cluster"],
 )
 @pytest.mark.parametrize("observations_before", [1, 2], ids=["at once", "in the next stage"])
 def test_a_start_that_loses_the_log_fails_although_the_member_serves(after, observations_before):
-    harness = ExecutorHarness(state=lambda number: alone(STOPPED) if number <= observations_before else after)
+    harness = ExecutorHarness(
+        state=lambda number: one_host_state(STOPPED) if number <= observations_before else after
+    )
     with pytest.raises(Failed, match="n1 lost the data"):
         harness.run(
             Stage("start", (IdleStart("n1"),), until=OPEN),
@@ -88,9 +90,13 @@ def test_a_start_that_loses_the_log_fails_although_the_member_serves(after, obse
 
 
 def test_a_log_that_cannot_be_read_for_a_moment_is_not_lost():
-    states = [alone(STOPPED), alone(STOPPED, log_id="", data=Data.UNKNOWN), alone(STOPPED)]
+    states = [
+        one_host_state(STOPPED),
+        one_host_state(STOPPED, log_id="", data=Data.UNKNOWN),
+        one_host_state(STOPPED),
+    ]
     harness = ExecutorHarness(state=lambda number: states[number - 1])
     harness.run(
-        Stage("start", (IdleStart("n1"),), until=lambda now: None if now.hosts["n1"].log_id else "wait")
+        Stage("start", (IdleStart("n1"),), until=lambda state: None if state.hosts["n1"].log_id else "wait")
     )
     assert harness.observations == 3
