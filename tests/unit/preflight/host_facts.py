@@ -27,15 +27,15 @@ def cluster(nodes: int = 3, prefix: str = "10.226.82.1") -> ClusterSpec:
         NodeSpec(f"n{n}", f"{prefix}{n}", f"{prefix}{n}", ssh=SshSpec(user="ops"))
         for n in range(1, nodes + 1)
     )
-    wish = ClusterSpec("pre", Version(3, 6, 14), members, Path("/nowhere/inventory.yaml"))
-    return replace(wish, service=service.resolve({}))
+    spec = ClusterSpec("pre", Version(3, 6, 14), members, Path("/nowhere/inventory.yaml"))
+    return replace(spec, service=service.resolve({}))
 
 
 @cache
 def certificates() -> Generation:
     """Issue the cluster's certificates in memory, as if they were stored. The token is the one in `debian12.txt`."""
-    made = Store(Path("/nowhere")).prepare(cluster(), NOW)
-    return replace(made, token="0123456789abcdef" * 2, new_authorities=False)
+    generation = Store(Path("/nowhere")).prepare(cluster(), NOW)
+    return replace(generation, token="0123456789abcdef" * 2, new_authorities=False)
 
 
 def deployed_facts(node: str = "n1") -> Facts:

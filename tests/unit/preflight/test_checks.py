@@ -22,7 +22,7 @@ from .host_facts import NOW, OUTPUT, certificates, cluster
 
 
 @dataclass
-class Printing:
+class RecordedHost:
     """A host that prints the recorded output of a running member of ours. Any other command is an error."""
 
     text: str
@@ -34,7 +34,7 @@ class Printing:
         return Result(0, self.text.encode(), b"")
 
 
-def member() -> str:
+def member_output() -> str:
     """Return the recorded output, with its clock set to the time of the certificates."""
     text = OUTPUT.read_text(encoding="utf-8")
     return re.sub(r"(?<=@@clock\n)[0-9.]+", str(NOW.timestamp()), text)
@@ -45,15 +45,15 @@ def refuse_failing(host: Any) -> tuple[Finding, ...]:
 
 
 def test_without_network_checks_a_running_member_is_only_inspected() -> None:
-    host = Printing(member())
-    found = refuse_failing(host)
+    host = RecordedHost(member_output())
+    findings = refuse_failing(host)
     assert host.asked == ["inspect the host"]
-    assert "network" not in {finding.check for finding in found}
+    assert "network" not in {finding.check for finding in findings}
 
 
 def test_every_failure_is_in_the_refusal() -> None:
-    text = member().replace("@@missing\n", "@@missing\ngzip\n").replace("\nsystemd\n", "\ninit\n")
-    host = Printing(text)
+    text = member_output().replace("@@missing\n", "@@missing\ngzip\n").replace("\nsystemd\n", "\ninit\n")
+    host = RecordedHost(text)
     with pytest.raises(Refused) as caught:
         refuse_failing(host)
     assert "commands: missing: gzip" in caught.value.hosts["n1"]
@@ -68,7 +68,7 @@ def test_progress_counts_each_host_once() -> None:
         progress[what] = [size]
         yield progress[what].append
 
-    hosts: Any = {name: Printing(member(), name) for name in ("n1", "n2", "n3")}
+    hosts: Any = {name: RecordedHost(member_output(), name) for name in ("n1", "n2", "n3")}
     hosts["n3"] = None
     scope = checks.Scope(network=False, units=("n1", "n2", "n3"), part=part)
     checks.run(cluster(3), certificates(), Fleet(hosts), scope)
@@ -78,11 +78,11 @@ def test_progress_counts_each_host_once() -> None:
 def test_all_hosts_are_asked_at_once() -> None:
     meeting = threading.Barrier(12, timeout=PATIENCE)
 
-    class Waiting(Printing):
+    class Waiting(RecordedHost):
         def run(self, command: Command) -> Result:
             meeting.wait()
             raise Unreachable("gone")
 
     hosts: Any = {f"n{number}": Waiting("", f"n{number}") for number in range(1, 13)}
-    found = checks.run(cluster(12), certificates(), Fleet(hosts))
-    assert [finding.message for finding in found] == ["gone"] * 12
+    findings = checks.run(cluster(12), certificates(), Fleet(hosts))
+    assert [finding.message for finding in findings] == ["gone"] * 12

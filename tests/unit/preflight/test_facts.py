@@ -23,39 +23,45 @@ pytestmark = runs()
 
 
 def test_facts_of_a_running_member_are_parsed() -> None:
-    seen = deployed_facts()
-    assert (seen.uid, seen.user_exists, seen.machine, seen.init, seen.systemd) == (
+    host_facts = deployed_facts()
+    assert (
+        host_facts.uid,
+        host_facts.user_exists,
+        host_facts.machine,
+        host_facts.init,
+        host_facts.systemd,
+    ) == (
         0,
         True,
         "x86_64",
         "systemd",
         252,
     )
-    assert seen.os == "Debian GNU/Linux 12 (bookworm)"
-    assert seen.missing == ()
-    assert {"bash", "ip", "systemd-socket-activate", "systemd-socket-proxyd"} == seen.optional_commands
-    assert (seen.data, seen.marker, seen.token) == ("member", "pre", "0123456789abcdef" * 2)
-    assert ("eth0", "10.226.82.11/24") in seen.addresses
-    assert seen.names["localhost"] == ("::1", "127.0.0.1")
-    assert seen.memory["MemTotal"] > seen.memory["MemAvailable"] > 1 << 30
-    assert seen.files == 20000
+    assert host_facts.os == "Debian GNU/Linux 12 (bookworm)"
+    assert host_facts.missing == ()
+    assert {"bash", "ip", "systemd-socket-activate", "systemd-socket-proxyd"} == host_facts.optional_commands
+    assert (host_facts.data, host_facts.marker, host_facts.token) == ("member", "pre", "0123456789abcdef" * 2)
+    assert ("eth0", "10.226.82.11/24") in host_facts.addresses
+    assert host_facts.names["localhost"] == ("::1", "127.0.0.1")
+    assert host_facts.memory["MemTotal"] > host_facts.memory["MemAvailable"] > 1 << 30
+    assert host_facts.files == 20000
 
 
 def test_ports_of_the_managed_etcd_are_not_foreign() -> None:
-    seen = deployed_facts()
-    assert {str(found.local.address) for found in seen.on(2379)} == {"127.0.0.1", "10.226.82.11"}
-    assert seen.serves(2379)
-    assert seen.serves(2380)
-    assert seen.serves(2380, "10.226.82.11")
-    assert not seen.serves(2380, "10.226.82.99")
-    assert seen.other_listeners(2379) == ()
+    host_facts = deployed_facts()
+    assert {str(socket.local.address) for socket in host_facts.on(2379)} == {"127.0.0.1", "10.226.82.11"}
+    assert host_facts.serves(2379)
+    assert host_facts.serves(2380)
+    assert host_facts.serves(2380, "10.226.82.11")
+    assert not host_facts.serves(2380, "10.226.82.99")
+    assert host_facts.other_listeners(2379) == ()
 
 
 def test_etcd_listener_without_the_unit_digest_is_foreign() -> None:
     unit = replace(deployed_facts().unit, digest=None)
-    seen = replace(deployed_facts(), unit=unit)
-    assert not seen.serves(2379)
-    assert {owner.name for _, owner in seen.other_listeners(2379)} == {"etcd"}
+    host_facts = replace(deployed_facts(), unit=unit)
+    assert not host_facts.serves(2379)
+    assert {owner.name for _, owner in host_facts.other_listeners(2379)} == {"etcd"}
 
 
 def test_places_name_the_file_system_under_each_path() -> None:
@@ -67,40 +73,48 @@ def test_places_name_the_file_system_under_each_path() -> None:
 
 @runs("preflight/facts")
 def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
-    wish = replace(cluster(), paths=replace(cluster().paths, data="/nowhere/a/b", config="/nowhere"))
-    command = facts_command.command(wish)
+    spec = replace(cluster(), paths=replace(cluster().paths, data="/nowhere/a/b", config="/nowhere"))
+    command = facts_command.command(spec)
     assert not command.writes
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    done = subprocess.run(sh(command.script, *command.args), capture_output=True, env=environment, check=True)
-    assert done.stderr == b""
-    seen = facts.read(wish, "n1", done.stdout.decode())
-    assert seen.data == "absent"
-    assert seen.marker is None
-    assert seen.clock > 0
+    process = subprocess.run(
+        sh(command.script, *command.args), capture_output=True, env=environment, check=True
+    )
+    assert process.stderr == b""
+    host_facts = facts.read(spec, "n1", process.stdout.decode())
+    assert host_facts.data == "absent"
+    assert host_facts.marker is None
+    assert host_facts.clock > 0
     (limit,) = re.findall(r"Max open files +\S+ +(\S+)", Path("/proc/1/limits").read_text())
-    assert str(seen.files or "unlimited") == limit
-    assert {"/nowhere/a/b", "/opt/etcd"} <= set(seen.places)
-    assert any(ip_address(text.partition("/")[0]).is_loopback for _, text in seen.addresses)
+    assert str(host_facts.files or "unlimited") == limit
+    assert {"/nowhere/a/b", "/opt/etcd"} <= set(host_facts.places)
+    assert any(ip_address(text.partition("/")[0]).is_loopback for _, text in host_facts.addresses)
 
 
 def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
-    """A host without iproute2 still tells its addresses."""
+    """A host without iproute2 still reports its addresses."""
     command = facts_command.command(cluster())
     bare = sh(command.script, *command.args, swapped={"command -v ip >/dev/null": "false"})
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    done = subprocess.run(bare, capture_output=True, check=True, env=environment)
-    seen = facts.read(cluster(), "n1", done.stdout.decode())
-    assert ("-", "127.0.0.1") in seen.addresses
+    process = subprocess.run(bare, capture_output=True, check=True, env=environment)
+    host_facts = facts.read(cluster(), "n1", process.stdout.decode())
+    assert ("-", "127.0.0.1") in host_facts.addresses
 
 
 def test_truncated_output_gives_unknown_facts() -> None:
-    seen = facts.read(cluster(), "n1", "@@host\nx86_64\n1.5\n@@places\n")
-    assert (seen.clock, seen.uid, seen.systemd, seen.places, seen.enforcing) == (1.5, None, None, {}, None)
+    host_facts = facts.read(cluster(), "n1", "@@host\nx86_64\n1.5\n@@places\n")
+    assert (
+        host_facts.clock,
+        host_facts.uid,
+        host_facts.systemd,
+        host_facts.places,
+        host_facts.enforcing,
+    ) == (1.5, None, None, {}, None)
 
 
 def test_systemd_version_is_parsed_from_a_distribution_string() -> None:
-    seen = facts.read(cluster(), "n1", "@@init\nsystemd\nsystemd 239 (239-82.el8)\n")
-    assert seen.systemd == 239
+    host_facts = facts.read(cluster(), "n1", "@@init\nsystemd\nsystemd 239 (239-82.el8)\n")
+    assert host_facts.systemd == 239
 
 
 def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
@@ -109,13 +123,13 @@ def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
     link = tmp_path / "etcdctl"
     link.symlink_to("/nowhere/etcdctl")
     unit.write_text("Environment=ETCDCTL_REMOTE_DIGEST=0\n")
-    assert foreign(tmp_path) == ()
+    assert foreign_files(tmp_path) == ()
     program.write_text("")
     unit.write_text("[Service]\n")
-    assert foreign(tmp_path) == (str(unit), str(program))
+    assert foreign_files(tmp_path) == (str(unit), str(program))
     unit.unlink()
     unit.symlink_to("/dev/null")
-    assert foreign(tmp_path) == (str(unit), str(program))
+    assert foreign_files(tmp_path) == (str(unit), str(program))
 
 
 def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> None:
@@ -125,27 +139,27 @@ def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> N
     dropin.parent.mkdir()
     unit.write_text("ExecStart=/usr/local/bin/etcd \\\n  --data-dir=/nowhere/a \\\n  --name=n1\n")
     dropin.write_text("#ExecStart=/usr/local/bin/etcd --data-dir=/else\n")
-    assert looked(tmp_path).data_dir_overrides == ()
+    assert read_facts(tmp_path).data_dir_overrides == ()
     unit.write_text(f"ExecStart=/usr/local/bin/etcd \\\n  --data-dir={tmp_path}/there \\\n  --name=n1\n")
     dropin.write_text('ExecStart=/usr/local/bin/etcd "--data-dir=/srv/etcd/" --name=n1\n')
-    assert looked(tmp_path).data_dir_overrides == (
+    assert read_facts(tmp_path).data_dir_overrides == (
         facts.DataDirOverride(str(unit), f"{tmp_path}/there", True),
         facts.DataDirOverride(str(dropin), "/srv/etcd", False),
     )
 
 
-def foreign(folder: Path) -> tuple[str, ...]:
-    return looked(folder).foreign
+def foreign_files(folder: Path) -> tuple[str, ...]:
+    return read_facts(folder).foreign
 
 
-def looked(folder: Path) -> facts.Facts:
-    wish = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
-    command = facts_command.command(wish)
+def read_facts(folder: Path) -> facts.Facts:
+    spec = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
+    command = facts_command.command(spec)
     args = tuple(str(folder / "etcd.service") if arg == Layout.UNIT else arg for arg in command.args)
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     words = sh(command.script, *args)
-    done = subprocess.run(words, capture_output=True, env=environment, check=True)
-    return facts.read(wish, "n1", done.stdout.decode())
+    process = subprocess.run(words, capture_output=True, env=environment, check=True)
+    return facts.read(spec, "n1", process.stdout.decode())
 
 
 OURS = ("pki/current -> 0123456789abcdef", "pki/0123456789abcdef/ca.crt", "identity", "member -> identity")
@@ -164,9 +178,9 @@ CONFIGS = [
 ]
 
 
-@pytest.mark.parametrize(("layout", "seen"), CONFIGS)
+@pytest.mark.parametrize(("layout", "expected"), CONFIGS)
 def test_foreign_files_in_the_config_directory_are_detected(
-    tmp_path: Path, layout: tuple[str, ...], seen: tuple[tuple[str, tuple[str, ...]], ...]
+    tmp_path: Path, layout: tuple[str, ...], expected: tuple[tuple[str, tuple[str, ...]], ...]
 ) -> None:
     config = tmp_path / "config"
     for name in layout:
@@ -177,20 +191,20 @@ def test_foreign_files_in_the_config_directory_are_detected(
             place.symlink_to(target)
         elif not path.endswith("/"):
             place.touch()
-    wish = replace(cluster(), paths=replace(cluster().paths, config=str(config), data="/nowhere/a"))
-    command = facts_command.command(wish)
+    spec = replace(cluster(), paths=replace(cluster().paths, config=str(config), data="/nowhere/a"))
+    command = facts_command.command(spec)
     words = sh(command.script, *command.args)
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    done = subprocess.run(words, capture_output=True, env=environment, check=True)
-    occupied = facts.read(wish, "n1", done.stdout.decode()).occupied
-    assert tuple((place.path.removeprefix(str(config)), place.names) for place in occupied) == seen
-    owner = f"{config.owner()}:{config.group()}" if seen else ""
+    process = subprocess.run(words, capture_output=True, env=environment, check=True)
+    occupied = facts.read(spec, "n1", process.stdout.decode()).occupied
+    assert tuple((place.path.removeprefix(str(config)), place.names) for place in occupied) == expected
+    owner = f"{config.owner()}:{config.group()}" if expected else ""
     assert {place.rights for place in occupied} <= {f"{mode} {owner}" for mode in ("0755", "0775")}
 
 
 def test_every_program_that_scripts_run_is_checked_for() -> None:
     """A minimal image without one of them must fail here, not in the middle of a deploy."""
-    asked = set(facts_command.NEEDED.split())
+    checked = set(facts_command.NEEDED.split())
     names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
     # These look for their programs themselves, and no change depends on them.
     text = "".join(map(scripts.load, names - {"preflight/firewall", "diagnose/log", "diagnose/sample"}))
@@ -198,7 +212,7 @@ def test_every_program_that_scripts_run_is_checked_for() -> None:
     programs = "|".join(PROGRAMS)
     run = set(re.findall(f'{starts}({programs}) [-"]', text, re.M))
     assert {"find", "rmdir", "mountpoint"} <= run
-    assert run - asked == set()
+    assert run - checked == set()
 
 
 PROGRAMS = re.findall(
@@ -209,14 +223,14 @@ PROGRAMS = re.findall(
 
 
 def test_ip_is_needed_where_an_interface_is_named() -> None:
-    assert "ip" not in needed(cluster())
+    assert "ip" not in needed_programs(cluster())
     first, *others = cluster().nodes
-    assert "ip" in needed(replace(cluster(), nodes=(replace(first, interface="eth0"), *others)))
+    assert "ip" in needed_programs(replace(cluster(), nodes=(replace(first, interface="eth0"), *others)))
 
 
-def needed(wish: ClusterSpec) -> set[str]:
+def needed_programs(spec: ClusterSpec) -> set[str]:
     return {
-        word for arg in facts_command.command(wish).args if arg.startswith("base64 ") for word in arg.split()
+        word for arg in facts_command.command(spec).args if arg.startswith("base64 ") for word in arg.split()
     }
 
 

@@ -11,11 +11,11 @@ from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.preflight.fsync import SIZE, WRITES, command, read, speed_finding
 from tests.shells import runs, sh
 
-ONE = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} s, 6.9 MB/s\n"
+DD_OUTPUT = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} s, 6.9 MB/s\n"
 
 
 def test_times_are_read_from_dd() -> None:
-    text = "".join(ONE.format(seconds) for seconds in ("0.000331021", "0.0021", "9.9e-05"))
+    text = "".join(DD_OUTPUT.format(seconds) for seconds in ("0.000331021", "0.0021", "9.9e-05"))
     assert read(text) == pytest.approx((0.099, 0.331021, 2.1))
 
 
@@ -26,9 +26,9 @@ def test_percentile_uses_the_nearest_rank() -> None:
 
 @pytest.mark.parametrize(("slow", "result"), [(1.0, Grade.PASS), (11.0, Grade.WARN), (600.0, Grade.WARN)])
 def test_fsync_slower_than_ten_milliseconds_is_a_warning(slow: float, result: Grade) -> None:
-    found = speed_finding("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
-    assert found.result is result
-    assert f"{slow:.3g} ms" in found.message
+    finding = speed_finding("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
+    assert finding.result is result
+    assert f"{slow:.3g} ms" in finding.message
 
 
 def test_no_write_in_time_is_a_warning() -> None:
@@ -39,12 +39,12 @@ def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
     data = tmp_path / "var" / "etcd"
     probe = command(str(data))
     assert probe.writes
-    done = subprocess.run(
+    process = subprocess.run(
         sh(probe.script, *probe.args), capture_output=True, check=True, env={"PATH": "/usr/bin:/bin"}
     )
-    writes = read(done.stdout.decode())
+    writes = read(process.stdout.decode())
     assert 0 < len(writes) <= WRITES
-    assert f"{SIZE} bytes".encode() in done.stdout
+    assert f"{SIZE} bytes".encode() in process.stdout
     assert list(tmp_path.iterdir()) == []
 
 

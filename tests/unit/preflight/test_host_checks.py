@@ -27,88 +27,89 @@ MIB = 1 << 20
 DATA = "/var/lib/etcd"
 
 
-def findings(facts: Facts, wish: ClusterSpec | None = None) -> dict[str, list[Finding]]:
+def findings_by_check(facts: Facts, spec: ClusterSpec | None = None) -> dict[str, list[Finding]]:
     """Check one host beside two good ones, and return its findings by check."""
     good = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
-    found: dict[str, list[Finding]] = {}
-    for finding in host_checks.check_hosts(wish or cluster(), certificates(), {**good, facts.node: facts}):
+    by_check: dict[str, list[Finding]] = {}
+    for finding in host_checks.check_hosts(spec or cluster(), certificates(), {**good, facts.node: facts}):
         if finding.node == facts.node:
-            found.setdefault(finding.check, []).append(finding)
-    return found
+            by_check.setdefault(finding.check, []).append(finding)
+    return by_check
 
 
-def only(facts: Facts, check: str, wish: ClusterSpec | None = None) -> Finding:
-    """Give the one finding of a check."""
-    (finding,) = findings(facts, wish)[check]
+def only_finding(facts: Facts, check: str, spec: ClusterSpec | None = None) -> Finding:
+    (finding,) = findings_by_check(facts, spec)[check]
     return finding
 
 
 def test_needrestart_matters_only_for_a_distributions_build():
     facts = replace(fresh_facts(), needrestart=True)
-    wish = replace(cluster(), release=replace(cluster().release, distribution=True))
-    assert "needrestart" not in findings(facts)
-    assert "needrestart" not in findings(fresh_facts(), wish)
-    assert only(facts, "needrestart", wish).result is Grade.WARN
+    spec = replace(cluster(), release=replace(cluster().release, distribution=True))
+    assert "needrestart" not in findings_by_check(facts)
+    assert "needrestart" not in findings_by_check(fresh_facts(), spec)
+    assert only_finding(facts, "needrestart", spec).result is Grade.WARN
 
 
 def test_another_bin_is_not_advised_if_the_whole_disk_is_read_only():
     places = {path: replace(each, options=frozenset({"ro"})) for path, each in fresh_facts().places.items()}
-    found = findings(replace(fresh_facts(), places=places))["mounts"]
-    assert {"repair and remount it" in finding.message for finding in found} == {True}
+    findings = findings_by_check(replace(fresh_facts(), places=places))["mounts"]
+    assert {"repair and remount it" in finding.message for finding in findings} == {True}
 
 
 def test_a_fresh_host_passes_everything() -> None:
-    found = [finding for several in findings(fresh_facts()).values() for finding in several]
-    assert {finding.result for finding in found} == {Grade.PASS}
-    assert {"ssh", "sudo", "clock", "ports", "data", "disk", "memory", "address"} <= {f.check for f in found}
+    findings = [finding for group in findings_by_check(fresh_facts()).values() for finding in group]
+    assert {finding.result for finding in findings} == {Grade.PASS}
+    assert {"ssh", "sudo", "clock", "ports", "data", "disk", "memory", "address"} <= {
+        f.check for f in findings
+    }
 
 
 def test_a_deployed_host_passes_everything() -> None:
     facts = replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
-    found = [finding for several in findings(facts).values() for finding in several]
-    assert [finding for finding in found if finding.result is not Grade.PASS] == []
-    assert only(facts, "ports").message == "2379, 2380 in use by this member"
+    findings = [finding for group in findings_by_check(facts).values() for finding in group]
+    assert [finding for finding in findings if finding.result is not Grade.PASS] == []
+    assert only_finding(facts, "ports").message == "2379, 2380 in use by this member"
 
 
 def test_etcd_package_gives_a_warning_unless_its_own_etcd_runs() -> None:
-    one = (Package("dpkg", "etcd-server", restarts=True),)
+    packages = (Package("dpkg", "etcd-server", restarts=True),)
     for facts in (fresh_facts(), deployed_facts()):
-        found = only(replace(facts, packages=one), "package")
-        assert (found.result, "dpkg/info/etcd-server.p*" in found.message) == (Grade.WARN, True)
-    runs = UnitState("active", pid=812, fragment="/lib/systemd/system/etcd.service")
-    assert "package" not in findings(replace(fresh_facts(), packages=one, unit=runs))
+        finding = only_finding(replace(facts, packages=packages), "package")
+        assert (finding.result, "dpkg/info/etcd-server.p*" in finding.message) == (Grade.WARN, True)
+    running_unit = UnitState("active", pid=812, fragment="/lib/systemd/system/etcd.service")
+    assert "package" not in findings_by_check(replace(fresh_facts(), packages=packages, unit=running_unit))
 
 
 def test_sudo_input_logging_fails_and_output_logging_warns() -> None:
-    for said, result in (("input free ops", Grade.FAIL), ("output password ops", Grade.WARN)):
-        found = only(replace(fresh_facts(), recorded=recording([said])), "sudo log")
-        assert found.result is result
-        assert ("NOPASSWD:" in found.message) == ("free" in said)
-        assert "NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in found.message
+    for output, result in (("input free ops", Grade.FAIL), ("output password ops", Grade.WARN)):
+        finding = only_finding(replace(fresh_facts(), recorded=recording([output])), "sudo log")
+        assert finding.result is result
+        assert ("NOPASSWD:" in finding.message) == ("free" in output)
+        assert "NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in finding.message
 
 
 def test_new_port_of_a_running_member_is_reported_as_free() -> None:
-    wish = replace(cluster(), ports=PortsSpec(peer=2390))
-    assert only(deployed_facts(), "ports", wish).message == "2379 in use by this member; 2390 free"
+    spec = replace(cluster(), ports=PortsSpec(peer=2390))
+    assert only_finding(deployed_facts(), "ports", spec).message == "2379 in use by this member; 2390 free"
 
 
 def test_member_without_local_certificates_fails_the_check() -> None:
-    made = replace(certificates(), new_authorities=True)
+    generation = replace(certificates(), new_authorities=True)
     hosts = {"n1": deployed_facts("n1"), "n2": fresh_facts("n2")}
-    found = host_checks.check_hosts(cluster(), made, hosts)
-    (lost,) = (finding for finding in found if finding.check == "certificates")
+    findings = host_checks.check_hosts(cluster(), generation, hosts)
+    (lost,) = (finding for finding in findings if finding.check == "certificates")
     assert (lost.node, lost.result) == ("n1", Grade.FAIL)
     assert "no certs/pre next to the inventory" in lost.message
 
 
-def place(path: str, **changes: object) -> Mapping[str, FileSystem]:
+def places_with(path: str, **changes: object) -> Mapping[str, FileSystem]:
     """Return a host's file systems, with one of them changed."""
     places = fresh_facts().places
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
 
 
 FOREIGN = Socket(End(ip_address("::"), 2379), End(ip_address("::"), 0), "0A", 7)
-ON_ONE = replace(FOREIGN, local=End(ip_address("10.0.0.9"), 2379))
+ON_ONE_ADDRESS = replace(FOREIGN, local=End(ip_address("10.0.0.9"), 2379))
 
 Change = Callable[[Facts], Facts]
 CASES: list[tuple[str, Change, Grade, str]] = [
@@ -151,7 +152,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ),
     (
         "ports",
-        lambda f: replace(f, listening=(ON_ONE,), owners={7: Process(42, "nginx")}),
+        lambda f: replace(f, listening=(ON_ONE_ADDRESS,), owners={7: Process(42, "nginx")}),
         Grade.FAIL,
         "port 2379 (client) is in use by nginx (pid 42) on 10.0.0.9: stop that process",
     ),
@@ -240,26 +241,36 @@ CASES: list[tuple[str, Change, Grade, str]] = [
         Grade.FAIL,
         "`sudo chown etcd: /var/lib/etcd/ && sudo chown -Rh etcd: /var/lib/etcd/member && sudo -u etcd chmod",
     ),
-    ("disk", lambda f: replace(f, places=place("/opt/etcd", free=100 * MIB)), Grade.FAIL, "100 MiB free"),
-    ("disk", lambda f: replace(f, places=place("/var/lib/etcd", free=64 * MIB)), Grade.FAIL, "64 MiB free"),
-    ("disk", lambda f: replace(f, places=place("/var/lib/etcd", inodes=3)), Grade.FAIL, "3 inodes"),
+    (
+        "disk",
+        lambda f: replace(f, places=places_with("/opt/etcd", free=100 * MIB)),
+        Grade.FAIL,
+        "100 MiB free",
+    ),
+    (
+        "disk",
+        lambda f: replace(f, places=places_with("/var/lib/etcd", free=64 * MIB)),
+        Grade.FAIL,
+        "64 MiB free",
+    ),
+    ("disk", lambda f: replace(f, places=places_with("/var/lib/etcd", inodes=3)), Grade.FAIL, "3 inodes"),
     (
         "mounts",
-        lambda f: replace(f, places=place("/opt/etcd", options=frozenset({"noexec"}))),
+        lambda f: replace(f, places=places_with("/opt/etcd", options=frozenset({"noexec"}))),
         Grade.FAIL,
         "noexec",
     ),
     (
         "mounts",
-        lambda f: replace(f, places=place("/usr/local/bin", options=frozenset({"noexec"}))),
+        lambda f: replace(f, places=places_with("/usr/local/bin", options=frozenset({"noexec"}))),
         Grade.WARN,
         "bin",
     ),
-    ("mounts", lambda f: replace(f, places=place("/var/lib/etcd", type="tmpfs")), Grade.WARN, "reboot"),
-    ("mounts", lambda f: replace(f, places=place("/var/lib/etcd", type="nfs4")), Grade.WARN, "nfs4"),
+    ("mounts", lambda f: replace(f, places=places_with("/var/lib/etcd", type="tmpfs")), Grade.WARN, "reboot"),
+    ("mounts", lambda f: replace(f, places=places_with("/var/lib/etcd", type="nfs4")), Grade.WARN, "nfs4"),
     (
         "mounts",
-        lambda f: replace(f, places=place("/etc/etcd", options=frozenset({"ro"}))),
+        lambda f: replace(f, places=places_with("/etc/etcd", options=frozenset({"ro"}))),
         Grade.FAIL,
         "read-only",
     ),
@@ -289,7 +300,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ("needrestart", lambda f: replace(f, needrestart=True, uses_libraries=True), Grade.WARN, "override_rc"),
     (
         "mounts",
-        lambda f: replace(f, places=place("/usr/local/bin", options=frozenset({"ro"}))),
+        lambda f: replace(f, places=places_with("/usr/local/bin", options=frozenset({"ro"}))),
         Grade.FAIL,
         "`paths: {bin: /opt/bin}`",
     ),
@@ -299,8 +310,8 @@ CASES: list[tuple[str, Change, Grade, str]] = [
 
 
 RUNNING: list[tuple[str, Change]] = [
-    ("disk", lambda f: replace(f, places=place("/var/lib/etcd", free=64 * MIB))),
-    ("disk", lambda f: replace(f, installed=True, places=place("/opt/etcd", free=MIB))),
+    ("disk", lambda f: replace(f, places=places_with("/var/lib/etcd", free=64 * MIB))),
+    ("disk", lambda f: replace(f, installed=True, places=places_with("/opt/etcd", free=MIB))),
     ("data", lambda f: replace(f, misowned=("/var/lib/etcd/member/x",))),
     ("memory", lambda f: replace(f, memory={"MemTotal": 1 << 30, "MemAvailable": 1 << 26})),
     ("ports", lambda f: replace(f, unit=replace(f.unit, digest=None))),
@@ -310,22 +321,22 @@ RUNNING: list[tuple[str, Change]] = [
 
 @pytest.mark.parametrize(("check", "change"), RUNNING)
 def test_existing_problems_of_a_running_member_do_not_block_deploy(check: str, change: Change) -> None:
-    """Each would fail a first deploy; here the deploy may be the very thing that mends it."""
+    """Each problem would fail a first deploy. For a running member, the deploy may be what fixes it."""
     facts = change(replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp()))
-    found = findings(facts)
-    assert found[check]
-    assert [f for several in found.values() for f in several if f.result is Grade.FAIL] == []
+    by_check = findings_by_check(facts)
+    assert by_check[check]
+    assert [f for group in by_check.values() for f in group if f.result is Grade.FAIL] == []
 
 
 @pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
 def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, change: Change) -> None:
     """The conditions that it ran under before must not block its start, because the cluster may need it."""
     down = replace(deployed_facts(), unit=UnitState(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
-    assert Grade.FAIL not in {finding.result for finding in findings(change(down))[check]}
+    assert Grade.FAIL not in {finding.result for finding in findings_by_check(change(down))[check]}
 
 
 @pytest.mark.parametrize(
-    ("data", "holds", "result", "says"),
+    ("data", "holds", "result", "expected"),
     [
         (
             Data.MEMBER,
@@ -344,46 +355,48 @@ def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, c
     ],
 )
 def test_unit_with_another_data_directory_is_reported(
-    data: Data, holds: bool, result: Grade, says: str
+    data: Data, holds: bool, result: Grade, expected: str
 ) -> None:
-    sent = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
-    found = only(replace(deployed_facts(), data=data, data_dir_overrides=sent), "data")
-    assert (found.result, says in found.message) == (result, True), found
+    overrides = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
+    finding = only_finding(replace(deployed_facts(), data=data, data_dir_overrides=overrides), "data")
+    assert (finding.result, expected in finding.message) == (result, True), finding
 
 
 def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
     """Otherwise the rolling change would fail halfway."""
-    facts = replace(deployed_facts(), places=place("/opt/etcd", free=MIB))
-    assert only(facts, "disk").result is Grade.FAIL
+    facts = replace(deployed_facts(), places=places_with("/opt/etcd", free=MIB))
+    assert only_finding(facts, "disk").result is Grade.FAIL
 
 
-@pytest.mark.parametrize(("check", "change", "result", "says"), CASES)
+@pytest.mark.parametrize(("check", "change", "result", "expected"), CASES)
 def test_each_finding_names_the_bad_value_or_the_fix(
-    check: str, change: Change, result: Grade, says: str
+    check: str, change: Change, result: Grade, expected: str
 ) -> None:
-    finding = only(change(fresh_facts()), check)
+    finding = only_finding(change(fresh_facts()), check)
     assert finding.result is result
-    assert says in finding.message
+    assert expected in finding.message
 
 
 def test_free_space_below_the_quota_is_a_warning() -> None:
-    finding = findings(replace(fresh_facts(), places=place("/var/lib/etcd", free=1 << 30)))["disk"][0]
+    finding = findings_by_check(replace(fresh_facts(), places=places_with("/var/lib/etcd", free=1 << 30)))[
+        "disk"
+    ][0]
     assert finding.result is Grade.WARN
     assert "2 GiB" in finding.message
 
 
 @pytest.mark.parametrize(("free", "fails"), [(1279, True), (1280, False)])
 def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: bool) -> None:
-    facts = replace(fresh_facts(), places=place("/var/lib/etcd", free=free * MIB))
+    facts = replace(fresh_facts(), places=places_with("/var/lib/etcd", free=free * MIB))
     assert [each.result for each in room_to_join(cluster(), facts, 1 << 30)] == (
         [Grade.FAIL] if fails else []
     )
 
 
 def test_the_wal_directory_is_judged_like_the_data() -> None:
-    wish = replace(cluster(), paths=Layout(wal="/wal"))
-    found = findings(replace(fresh_facts(), wal=Data.OTHER), wish)["data"]
-    assert [(f.result, f.message.split()[0]) for f in found] == [
+    spec = replace(cluster(), paths=Layout(wal="/wal"))
+    findings = findings_by_check(replace(fresh_facts(), wal=Data.OTHER), spec)["data"]
+    assert [(f.result, f.message.split()[0]) for f in findings] == [
         (Grade.PASS, "/var/lib/etcd"),
         (Grade.FAIL, "/wal"),
     ]
@@ -413,17 +426,17 @@ def test_small_clock_offset_of_the_local_computer_passes() -> None:
 
 def test_large_clock_offset_names_the_clock_to_fix() -> None:
     ago = (NOW - timedelta(hours=2)).timestamp()
-    for odd, said in (
+    for others_clock, expected in (
         (ago, "fix this computer's clock (`sudo timedatectl"),
         (NOW.timestamp(), "synchronize the host's clock with NTP"),
     ):
-        hosts = {name: replace(fresh_facts(name), clock=odd) for name in ("n2", "n3")}
+        hosts = {name: replace(fresh_facts(name), clock=others_clock) for name in ("n2", "n3")}
         hosts["n1"] = replace(fresh_facts("n1"), clock=ago)
-        (found,) = findings_of(hosts, "n1", "clock")
-        assert (found.result, said in found.message) == (Grade.FAIL, True), found
+        (finding,) = findings_of(hosts, "n1", "clock")
+        assert (finding.result, expected in finding.message) == (Grade.FAIL, True), finding
 
 
 def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Finding]:
     """Check these hosts, and return one check's findings for one node."""
-    found = host_checks.check_hosts(cluster(), certificates(), hosts)
-    return [each for each in found if (each.node, each.check) == (node, check)]
+    findings = host_checks.check_hosts(cluster(), certificates(), hosts)
+    return [each for each in findings if (each.node, each.check) == (node, check)]

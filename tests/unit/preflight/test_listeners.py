@@ -20,7 +20,7 @@ PORTS = {"client": 2379, "peer": 2380}
 
 
 @dataclass
-class Door:
+class HeldCommand:
     first_line: str = "listeners||"
 
     def close(self, patience: float = 2.0) -> None:
@@ -28,29 +28,29 @@ class Door:
 
 
 @dataclass
-class Listening:
-    """A host that opens what it is told to, and whose sshd forbids forwarding."""
+class ListeningHost:
+    """A host that opens every requested port, and whose sshd forbids forwarding."""
 
     name: str = "n1"
     asked: list[Command] = field(default_factory=list)
 
-    def hold(self, command: Command) -> Door:
+    def hold(self, command: Command) -> HeldCommand:
         self.asked.append(command)
-        return Door()
+        return HeldCommand()
 
     def listen_back(self) -> None:
         raise PermissionError
 
 
-def opened(host: Any, facts: Facts, spec=None) -> tuple[dict[str, str], dict[str, str]]:
+def open_ports(host: Any, facts: Facts, spec=None) -> tuple[dict[str, str], dict[str, str]]:
     listeners = open_listeners(host, spec or cluster(), facts, Contexts({}, {}))
     return listeners.open, listeners.unprobed_reasons
 
 
 def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
     """The command occupies ports, so a read-only connection must refuse it."""
-    host = Listening()
-    assert opened(host, fresh_facts()) == ({"client": "plain", "peer": "plain"}, {})
+    host = ListeningHost()
+    assert open_ports(host, fresh_facts()) == ({"client": "plain", "peer": "plain"}, {})
     (command,) = host.asked
     assert command.writes
 
@@ -60,8 +60,8 @@ def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
 )
 def test_ports_are_left_to_an_etcd_that_may_start(unit: UnitState) -> None:
     """If the probe held the ports, they could be in use just when systemd restarts the member."""
-    host = Listening()
-    open, why = opened(host, replace(fresh_facts(), unit=unit))
+    host = ListeningHost()
+    open, why = open_ports(host, replace(fresh_facts(), unit=unit))
     assert open == {}
     assert set(why) == {"client", "peer"}
     assert "etcd is installed and not listening" in why["peer"]
@@ -69,25 +69,25 @@ def test_ports_are_left_to_an_etcd_that_may_start(unit: UnitState) -> None:
 
 
 def test_a_running_etcd_is_probed_as_it_is() -> None:
-    host = Listening()
-    assert opened(host, deployed_facts()) == ({"client": "etcd", "peer": "etcd"}, {})
+    host = ListeningHost()
+    assert open_ports(host, deployed_facts()) == ({"client": "etcd", "peer": "etcd"}, {})
     assert host.asked == []
 
 
 def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
-    open, why = opened(Listening(), deployed_facts(), replace(cluster(), ports=PortsSpec(peer=2390)))
+    open, why = open_ports(ListeningHost(), deployed_facts(), replace(cluster(), ports=PortsSpec(peer=2390)))
     assert open == {"client": "etcd"}
     assert why["peer"].startswith("etcd is running but not listening on it")
 
 
 def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
-    host = Listening()
+    host = ListeningHost()
     first, *others = cluster().nodes
     moved = replace(cluster(), nodes=(replace(first, address="10.226.82.99"), *others))
     moving = replace(deployed_facts(), etcd_on_other_ports=True)
-    assert opened(host, moving, moved)[0] == dict.fromkeys(PORTS, "plain")
-    assert opened(host, moving)[0] == dict.fromkeys(PORTS, "former")
-    _, why = opened(host, deployed_facts(), moved)
+    assert open_ports(host, moving, moved)[0] == dict.fromkeys(PORTS, "plain")
+    assert open_ports(host, moving)[0] == dict.fromkeys(PORTS, "former")
+    _, why = open_ports(host, deployed_facts(), moved)
     assert "`readdress` moves it to the address in the inventory" in why["peer"]
 
 
@@ -104,7 +104,7 @@ def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
 )
 def test_ports_are_opened_wherever_etcd_will_listen_for_other_hosts(listen, sockets) -> None:
     """Otherwise a connection to another advertised address is refused, and a firewall is blamed."""
-    host = Listening()
-    opened(host, fresh_facts(), replace(cluster(), listen=ListenSpec(peer=listen)))
+    host = ListeningHost()
+    open_ports(host, fresh_facts(), replace(cluster(), listen=ListenSpec(peer=listen)))
     (command,) = host.asked
     assert command.args[1:] == ("10.226.82.11:2379 -", *(f"{socket} -" for socket in sockets))

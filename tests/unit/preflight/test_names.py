@@ -11,13 +11,13 @@ from etcdctl_remote.preflight.names import names
 from .host_facts import cluster, fresh_facts
 
 OWN = {f"n{n}.example": (f"10.226.82.1{n}",) for n in (1, 2, 3)}
-WISH = replace(
+SPEC = replace(
     cluster(), nodes=tuple(replace(node, advertise=f"{node.name}.example") for node in cluster().nodes)
 )
-LINE = (2, "127.0.1.1\tN1.example n1 # made by the installer")
+HOSTS_LINE = (2, "127.0.1.1\tN1.example n1 # made by the installer")
 
 
-def judged(
+def check_names(
     hosts: Mapping[str, Mapping[str, tuple[str, ...]]],
     lines: tuple[tuple[int, str], ...] = (),
 ) -> list[Finding]:
@@ -26,63 +26,66 @@ def judged(
         name: replace(fresh_facts(name), names={**OWN, **hosts.get(name, {})}, hosts=lines)
         for name in ("n1", "n2", "n3")
     }
-    return list(names(WISH, facts))
+    return list(names(SPEC, facts))
 
 
-def odd(*args: object, **more: object) -> list[Finding]:
-    return [one for one in judged(*args, **more) if one.result is not Grade.PASS]  # type: ignore[arg-type]
+def complaints(*args: object, **options: object) -> list[Finding]:
+    return [finding for finding in check_names(*args, **options) if finding.result is not Grade.PASS]  # type: ignore[arg-type]
 
 
 def test_names_that_resolve_the_same_on_all_hosts_pass() -> None:
-    assert [(one.node, one.result) for one in judged({})] == [(n, Grade.PASS) for n in ("n1", "n2", "n3")]
-    assert "n2.example resolves to 10.226.82.12" in judged({})[0].message
+    assert [(finding.node, finding.result) for finding in check_names({})] == [
+        (n, Grade.PASS) for n in ("n1", "n2", "n3")
+    ]
+    assert "n2.example resolves to 10.226.82.12" in check_names({})[0].message
 
 
 def test_ip_addresses_need_no_name_resolution() -> None:
-    (one,) = names(cluster(), {"n1": fresh_facts()})
-    assert one.message == "not needed: all URLs use IP addresses"
+    (finding,) = names(cluster(), {"n1": fresh_facts()})
+    assert finding.message == "not needed: all URLs use IP addresses"
 
 
 def test_a_name_that_cannot_be_resolved_fails() -> None:
-    (one,) = odd({"n3": {"n1.example": ()}})
-    assert (one.node, one.result) == ("n3", Grade.FAIL)
-    assert one.message.startswith("this host cannot resolve n1.example:")
+    (finding,) = complaints({"n3": {"n1.example": ()}})
+    assert (finding.node, finding.result) == ("n3", Grade.FAIL)
+    assert finding.message.startswith("this host cannot resolve n1.example:")
 
 
 def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
     """Debian's installer writes that line. The cluster serves, but a client on that host cannot reach it by name."""
-    (one,) = odd({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
-    assert (one.node, one.result) == ("n1", Grade.WARN)
+    (finding,) = complaints({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(HOSTS_LINE,))
+    assert (finding.node, finding.result) == ("n1", Grade.WARN)
     assert (
         "n1.example resolves to 127.0.1.1 on this host (line 2 of /etc/hosts: `127.0.1.1 N1.example n1`)"
-        in one.message
+        in finding.message
     )
-    assert one.message.endswith("change the address to 10.226.82.11")
+    assert finding.message.endswith("change the address to 10.226.82.11")
     template = "/etc/cloud/templates/hosts.debian.tmpl"
-    (one,) = odd({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(LINE, (0, template)))
-    assert f"also in {template}, from which cloud-init rewrites /etc/hosts at each boot" in one.message
+    (finding,) = complaints({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(HOSTS_LINE, (0, template)))
+    assert f"also in {template}, from which cloud-init rewrites /etc/hosts at each boot" in finding.message
 
 
 def test_loopback_beside_a_real_address_gives_no_finding() -> None:
-    assert odd({"n1": {"n1.example": ("127.0.1.1", "10.226.82.11")}}) == []
+    assert complaints({"n1": {"n1.example": ("127.0.1.1", "10.226.82.11")}}) == []
 
 
 def test_name_of_another_member_resolving_to_loopback_fails() -> None:
-    """As in an image that was cloned: n2 would dial itself for n1."""
-    (one,) = odd({"n2": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
-    assert (one.node, one.result) == ("n2", Grade.FAIL)
+    """This happens with a cloned image: n2 would connect to itself instead of n1."""
+    (finding,) = complaints({"n2": {"n1.example": ("127.0.1.1",)}}, lines=(HOSTS_LINE,))
+    assert (finding.node, finding.result) == ("n2", Grade.FAIL)
     assert (
-        "a loopback address, so this host cannot reach n1; change the address to 10.226.82.11" in one.message
+        "a loopback address, so this host cannot reach n1; change the address to 10.226.82.11"
+        in finding.message
     )
 
 
 def test_name_resolving_differently_on_one_host_is_shown_and_passes() -> None:
     """The network probe connects to the name, and decides whether that works."""
-    found = judged({"n3": {"n1.example": ("10.0.0.9",)}})[-1]
-    assert (found.node, found.result) == ("n3", Grade.PASS)
-    assert "n1.example resolves to 10.0.0.9" in found.message
+    finding = check_names({"n3": {"n1.example": ("10.0.0.9",)}})[-1]
+    assert (finding.node, finding.result) == ("n3", Grade.PASS)
+    assert "n1.example resolves to 10.0.0.9" in finding.message
 
 
 def test_behind_nat_a_host_may_know_its_own_address_and_others_the_outer_one() -> None:
     outer = {"n1.example": ("192.0.2.1",)}
-    assert odd({"n2": outer, "n3": outer}) == []
+    assert complaints({"n2": outer, "n3": outer}) == []

@@ -31,9 +31,11 @@ def restarts(folder, hook, settings, *, installed=True):
         "/etc/apt/apt.conf.d": folder / "hooks",
         "/etc/needrestart": folder,
     }
-    asked = command(cluster())
-    done = subprocess.run(sh(asked.script, *asked.args, swapped=swapped), capture_output=True, text=True)
-    return restarts_etcd(sections(done.stdout).get("needrestart", []))
+    facts_command = command(cluster())
+    process = subprocess.run(
+        sh(facts_command.script, *facts_command.args, swapped=swapped), capture_output=True, text=True
+    )
+    return restarts_etcd(sections(process.stdout).get("needrestart", []))
 
 
 @pytest.mark.parametrize(

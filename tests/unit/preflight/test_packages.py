@@ -29,10 +29,10 @@ if [ "$1" = "purge" ]; then
 	rm -rf /var/lib/etcd || true
 fi
 """
-"""As Debian 12 and 13 have them."""
+"""The package's scripts in Debian 12 and 13."""
 
 
-def said(folder: Path, **files: str) -> list[str]:
+def run_script(folder: Path, **files: str) -> list[str]:
     """Return what the script finds among these package files."""
     others = {"cron.postinst": "systemctl restart cron\n", "etcd-client.list": "/usr/bin/etcdctl\n"}
     for name, text in (others | files).items():
@@ -43,21 +43,23 @@ def said(folder: Path, **files: str) -> list[str]:
 
 @runs("preflight/packages")
 def test_debian_package_is_detected_with_a_safe_removal_command(tmp_path: Path) -> None:
-    (found,) = read_packages(cluster(), said(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM))
-    assert found == Package("dpkg", "server", restarts=True, deletes=("the user etcd", "/var/lib/etcd"))
-    assert "`sudo rm /var/lib/dpkg/info/server.p*`" in found.fix
-    assert "`sudo apt-get purge server`" in found.fix
+    (package,) = read_packages(
+        cluster(), run_script(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM)
+    )
+    assert package == Package("dpkg", "server", restarts=True, deletes=("the user etcd", "/var/lib/etcd"))
+    assert "`sudo rm /var/lib/dpkg/info/server.p*`" in package.fix
+    assert "`sudo apt-get purge server`" in package.fix
 
 
 def test_removed_but_unpurged_package_is_detected(tmp_path: Path) -> None:
     """The purge is still to come: `apt autoremove --purge` may do it any day."""
-    (found,) = read_packages(cluster(), said(tmp_path, server_postrm=POSTRM))
-    assert not found.restarts
-    assert str(found).endswith("purging it deletes the user etcd and /var/lib/etcd")
+    (package,) = read_packages(cluster(), run_script(tmp_path, server_postrm=POSTRM))
+    assert not package.restarts
+    assert str(package).endswith("purging it deletes the user etcd and /var/lib/etcd")
 
 
 def test_host_without_an_etcd_package_reports_none(tmp_path: Path) -> None:
-    assert said(tmp_path) == []
+    assert run_script(tmp_path) == []
 
 
 @pytest.mark.parametrize(
@@ -72,20 +74,20 @@ def test_host_without_an_etcd_package_reports_none(tmp_path: Path) -> None:
 def test_purge_counts_only_for_the_paths_and_user_of_the_inventory(
     tmp_path: Path, paths: Layout, user: str, deletes: tuple[str, ...]
 ) -> None:
-    wish = replace(cluster(), paths=paths, user=user)
-    found = read_packages(wish, said(tmp_path, server_postrm=POSTRM))
-    assert [package.deletes for package in found] == ([deletes] if deletes else [])
+    spec = replace(cluster(), paths=paths, user=user)
+    packages = read_packages(spec, run_script(tmp_path, server_postrm=POSTRM))
+    assert [package.deletes for package in packages] == ([deletes] if deletes else [])
 
 
 def test_rpm_package_is_detected_with_a_safe_removal_command() -> None:
     """These are Fedora's scripts and older ones, as `rpm -q --scripts` shows them. rpm has an option to skip them."""
     helper = "/usr/lib/systemd/systemd-update-helper mark-restart-system-units etcd.service || :"
     for line in (helper, "systemctl try-restart etcd.service >/dev/null 2>&1 || :"):
-        (found,) = read_packages(
+        (package,) = read_packages(
             cluster(), [f"rpm etcd {line}", "rpm etcd userdel etcd", "rpm etcd rm -rf /etc/etcd/*"]
         )
-        assert found == Package("rpm", "etcd", restarts=True, deletes=("the user etcd", "/etc/etcd"))
-        assert found.fix.startswith("`sudo rpm -e --noscripts etcd`")
+        assert package == Package("rpm", "etcd", restarts=True, deletes=("the user etcd", "/etc/etcd"))
+        assert package.fix.startswith("`sudo rpm -e --noscripts etcd`")
 
 
 def test_invalid_package_lines_are_ignored() -> None:

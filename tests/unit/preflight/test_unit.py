@@ -28,25 +28,25 @@ IGNORED = "{unit}:3: Unknown key 'Foo' in section [Service], ignoring."
 MISSING = "etcd.service: Command {program} is not executable: No such file or directory"
 
 
-def plain() -> ClusterSpec:
+def default_cluster() -> ClusterSpec:
     """Return a cluster of two with only the default settings."""
-    wish = cluster(2)
-    ours = settings.resolve(wish.version)
-    return replace(wish, nodes=tuple(replace(node, settings=ours) for node in wish.nodes))
+    spec = cluster(2)
+    ours = settings.resolve(spec.version)
+    return replace(spec, nodes=tuple(replace(node, settings=ours) for node in spec.nodes))
 
 
 def test_deploy_lints_only_customised_units() -> None:
-    wish = plain()
-    assert customised(wish, {"n1", "n2"}) == ()
-    assert customised(replace(wish, service=service.resolve({"Nice": 0})), {"n1", "n2"}) == ("n1", "n2")
-    assert customised(replace(wish, paths=Layout(data="/data")), {"n2"}) == ("n2",)
-    assert customised(replace(wish, user="kv"), {"n1"}) == ("n1",)
-    one = replace(wish.nodes[0], settings={**wish.nodes[0].settings, "snapshot-count": "7"})
-    assert customised(replace(wish, nodes=(one, wish.nodes[1])), {"n1", "n2"}) == ("n1",)
+    spec = default_cluster()
+    assert customised(spec, {"n1", "n2"}) == ()
+    assert customised(replace(spec, service=service.resolve({"Nice": 0})), {"n1", "n2"}) == ("n1", "n2")
+    assert customised(replace(spec, paths=Layout(data="/data")), {"n2"}) == ("n2",)
+    assert customised(replace(spec, user="kv"), {"n1"}) == ("n1",)
+    node_with_setting = replace(spec.nodes[0], settings={**spec.nodes[0].settings, "snapshot-count": "7"})
+    assert customised(replace(spec, nodes=(node_with_setting, spec.nodes[1])), {"n1", "n2"}) == ("n1",)
 
 
 @dataclass
-class Linting:
+class LintingHost:
     """A host on which the unit's lint gives a fixed answer."""
 
     said: str = ""
@@ -63,54 +63,57 @@ class Linting:
         return host.Result(0, self.output.encode(), b"")
 
 
-def linted(there: Linting, facts: Facts | None = None) -> list[Finding]:
-    return lint(plain(), certificates(), Fleet({"n1": there}), {"n1": facts or fresh_facts()})  # type: ignore[dict-item]
+def lint_findings(fake_host: LintingHost, facts: Facts | None = None) -> list[Finding]:
+    return lint(default_cluster(), certificates(), Fleet({"n1": fake_host}), {"n1": facts or fresh_facts()})  # type: ignore[dict-item]
 
 
 def test_complete_unit_is_linted_and_passes() -> None:
-    there = Linting()
-    (found,) = linted(there)
-    assert (found.node, found.check, found.result) == ("n1", "unit", Grade.PASS)
-    assert b"--name=n1" in there.given[0]
-    assert b"[Install]" in there.given[0]
+    fake_host = LintingHost()
+    (finding,) = lint_findings(fake_host)
+    assert (finding.node, finding.check, finding.result) == ("n1", "unit", Grade.PASS)
+    assert b"--name=n1" in fake_host.given[0]
+    assert b"[Install]" in fake_host.given[0]
 
 
 def test_ignored_drop_in_line_is_a_warning() -> None:
     line = "/etc/systemd/system/etcd.service.d/z.conf:2: Unknown key 'Foo', ignoring."
-    (found,) = linted(Linting(output=f"{line}\n"))
-    assert (found.result, found.message) == (Grade.WARN, f"systemd ignores lines of a drop-in: {line}")
+    (finding,) = lint_findings(LintingHost(output=f"{line}\n"))
+    assert (finding.result, finding.message) == (Grade.WARN, f"systemd ignores lines of a drop-in: {line}")
 
 
 def test_option_unknown_to_an_old_systemd_passes_with_a_note() -> None:
-    """RHEL 8 and Debian 10: etcd runs without it, and a deploy goes on."""
+    """On RHEL 8 and Debian 10, etcd runs without these options, and a deploy continues."""
     old = replace(fresh_facts(), systemd=239)
-    (found,) = linted(Linting(output="without ProtectClock=true\nwithout ProtectHostname=true\n"), old)
-    assert found.result is Grade.PASS
+    (finding,) = lint_findings(
+        LintingHost(output="without ProtectClock=true\nwithout ProtectHostname=true\n"), old
+    )
+    assert finding.result is Grade.PASS
     assert (
-        found.message == "systemd 239 does not support ProtectClock, ProtectHostname: etcd runs without them"
+        finding.message
+        == "systemd 239 does not support ProtectClock, ProtectHostname: etcd runs without them"
     )
 
 
 def test_systemd_complaint_fails_with_a_hint() -> None:
-    (found,) = linted(Linting("systemd would ignore Foo=1: Unknown key", units.BAD_UNIT))
-    assert found.result is Grade.FAIL
-    assert found.message == (
+    (finding,) = lint_findings(LintingHost("systemd would ignore Foo=1: Unknown key", units.BAD_UNIT))
+    assert finding.result is Grade.FAIL
+    assert finding.message == (
         "systemd would ignore Foo=1: Unknown key → fix it under `service` in the inventory "
         "(or in the drop-in file, if systemd names one)"
     )
-    (found,) = linted(Linting("mktemp: Read-only file system", 1))
-    assert found.result is Grade.WARN
-    assert "cannot be verified" in found.message
-    assert "Read-only" in found.message
+    (finding,) = lint_findings(LintingHost("mktemp: Read-only file system", 1))
+    assert finding.result is Grade.WARN
+    assert "cannot be verified" in finding.message
+    assert "Read-only" in finding.message
 
 
 def test_lint_is_skipped_without_systemd() -> None:
-    assert linted(Linting(), replace(fresh_facts(), init="init")) == []
-    assert linted(Linting(), replace(fresh_facts(), missing=("systemd-analyze",))) == []
+    assert lint_findings(LintingHost(), replace(fresh_facts(), init="init")) == []
+    assert lint_findings(LintingHost(), replace(fresh_facts(), missing=("systemd-analyze",))) == []
 
 
 @pytest.mark.parametrize(
-    ("said", "status", "refused"),
+    ("output", "status", "refused"),
     [
         ("", 0, ""),
         (MISSING, 1, ""),
@@ -129,16 +132,16 @@ def test_lint_is_skipped_without_systemd() -> None:
 )
 @runs("systemd/lint")
 def test_lint_ignores_that_etcd_is_not_installed_yet(
-    tmp_path: Path, said: str, status: int, refused: str
+    tmp_path: Path, output: str, status: int, refused: str
 ) -> None:
     run = tmp_path / "run"
     tool = tmp_path / "systemd-analyze"
     run.mkdir()
-    text = said.format(unit="$unit", program=PROGRAM)
+    text = output.format(unit="$unit", program=PROGRAM)
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{text}" >&2\nexit {status}\n', encoding="ascii")
     tool.chmod(0o755)
     command = units.lint(PROGRAM, service.LINES)
-    done = subprocess.run(
+    process = subprocess.run(
         sh(command.script, *command.args[:-1], run / "XXXXXX"),
         input="[Service]\nNice=-10\nFoo=1\n",
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"},
@@ -146,9 +149,13 @@ def test_lint_ignores_that_etcd_is_not_installed_yet(
         text=True,
         check=False,
     )
-    assert done.returncode == (units.BAD_UNIT if refused else 0)
-    assert refused in done.stderr
-    assert bool(done.stderr) == bool(refused)
-    assert ("z.conf:2: Unknown key" in done.stdout) == ("z.conf" in said), "an operator's own line is told"
-    assert ("without Nice=-10" in done.stdout) == ("'Nice'" in said), "so is one of ours that may be ignored"
+    assert process.returncode == (units.BAD_UNIT if refused else 0)
+    assert refused in process.stderr
+    assert bool(process.stderr) == bool(refused)
+    assert ("z.conf:2: Unknown key" in process.stdout) == ("z.conf" in output), (
+        "an operator's own line is told"
+    )
+    assert ("without Nice=-10" in process.stdout) == ("'Nice'" in output), (
+        "so is one of ours that may be ignored"
+    )
     assert list(run.iterdir()) == []

@@ -19,33 +19,33 @@ GOOD = OUTPUT.read_text("utf-8")
 SECTIONS = [line[2:] for line in GOOD.split("\n") if line.startswith("@@")]
 
 
-def seen(text: str) -> Facts | None:
+def parse_facts(text: str) -> Facts | None:
     """Return the facts of n1, or None if they are rejected with a ValueError, which is all that the caller handles."""
     try:
         return facts.read(cluster(), "n1", text)
     except ValueError as error:
-        said = _failure("n1", error)
-        assert (said.check, said.result) == ("facts", Grade.FAIL)
-        assert untrusted_input.is_one_line(said.message)
-        assert said.message.startswith("cannot parse the host's response")
+        failure = _failure("n1", error)
+        assert (failure.check, failure.result) == ("facts", Grade.FAIL)
+        assert untrusted_input.is_one_line(failure.message)
+        assert failure.message.startswith("cannot parse the host's response")
         return None
 
 
-def judged(found: Facts) -> None:
+def assert_good_host_is_unaffected(host_facts: Facts) -> None:
     """Check these facts beside a good host, and assert that the good host's findings do not change."""
-    findings = check_hosts(cluster(), certificates(), {"n1": found, "n2": deployed_facts("n2")})
+    findings = check_hosts(cluster(), certificates(), {"n1": host_facts, "n2": deployed_facts("n2")})
     alone = check_hosts(cluster(), certificates(), {"n2": deployed_facts("n2")})
-    off = {"clock"}  # clocks are compared with the median of all
-    assert [one for one in findings if one.node == "n2" and one.check not in off] == [
-        one for one in alone if one.check not in off
+    ignored = {"clock"}  # clocks are compared with the median of all
+    assert [finding for finding in findings if finding.node == "n2" and finding.check not in ignored] == [
+        finding for finding in alone if finding.check not in ignored
     ]
 
 
 @untrusted_input.few_examples
 @given(untrusted_input.garbled_output(GOOD))
 def test_arbitrary_fact_lines_do_not_crash_the_checks(text: str) -> None:
-    if found := seen(text):
-        judged(found)
+    if host_facts := parse_facts(text):
+        assert_good_host_is_unaffected(host_facts)
 
 
 @pytest.mark.long
@@ -55,16 +55,16 @@ def test_arbitrary_fact_lines_do_not_crash_the_checks(text: str) -> None:
 def test_garbage_in_any_section_does_not_crash_the_checks(text: str) -> None:
     for name in SECTIONS:
         for line in (text, f"a {text} {text} {text} {text}% /", f"MainPID={text}", f"[{text}] {text} {text}"):
-            if found := seen(f"\n@@{name}\n{line}\n"):
-                judged(found)
+            if host_facts := parse_facts(f"\n@@{name}\n{line}\n"):
+                assert_good_host_is_unaffected(host_facts)
 
 
 @untrusted_input.few_examples
 @given(untrusted_input.garbled_output(GOOD.partition("@@listen\n")[2].partition("\n\n")[0]))
 def test_arbitrary_socket_table_gives_only_valid_ports_and_inodes(text: str) -> None:
-    for found in sockets.parse(text.split("\n")):
-        assert 0 <= found.local.port < 65536
-        assert 0 <= found.inode < 10**20
+    for socket in sockets.parse(text.split("\n")):
+        assert 0 <= socket.local.port < 65536
+        assert 0 <= socket.inode < 10**20
 
 
 def test_process_name_cannot_inject_a_section_header() -> None:
