@@ -36,7 +36,7 @@ def as_owner(script: str) -> str:
 
 @pytest.fixture
 def data(tmp_path: Path) -> Iterator[Path]:
-    """A directory of another user's, in one of root's."""
+    """Yield a directory that belongs to another user, inside one that belongs to root."""
     with in_memory(tmp_path) as place:
         place.chmod(0o755)
         (place / "data").mkdir(mode=0o700)
@@ -60,16 +60,16 @@ def test_symlink_gives_no_access_to_files_of_root(data: Path) -> None:
     secret.write_text("root's")
     secret.chmod(0o600)
     (data / "link").symlink_to(secret)
-    done = run(as_owner('cat "$1/link"; echo his >"$1/link"'), data)
-    assert (done.returncode > 0, done.stdout, secret.read_text()) == (True, "", "root's")
+    process = run(as_owner('cat "$1/link"; echo his >"$1/link"'), data)
+    assert (process.returncode > 0, process.stdout, secret.read_text()) == (True, "", "root's")
 
 
 def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> None:
     busy = data.parent / "busy"
     script = f'{AS_OWNER}exec 9>>"$2"; as_owner "$1" ls /proc/self/fd; ls /proc/self/fd'
-    his, ours = run(script, data, busy).stdout.split("0\n")[1:]
-    assert "9" not in his.split()
-    assert "9" in ours.split()
+    owners_descriptors, roots_descriptors = run(script, data, busy).stdout.split("0\n")[1:]
+    assert "9" not in owners_descriptors.split()
+    assert "9" in roots_descriptors.split()
 
 
 def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
@@ -89,7 +89,7 @@ def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
 
 
 def test_terminating_the_outer_shell_ends_the_command(data: Path) -> None:
-    """That is the process that an operator is told to end."""
+    """The outer shell is the process that an operator is told to end."""
     words = sh(as_owner("echo; exec sleep 600"), data)
     with subprocess.Popen(words, stdout=subprocess.PIPE) as process:
         assert process.stdout
@@ -120,9 +120,9 @@ def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> N
     (data / "member/link").symlink_to(data.parent / "secret")
     (data.parent / "secret").touch()
     assert run(f'{HAND_OVER}hand_over "$1"', data).returncode == 0
-    whose = {str(path.relative_to(data)): path.lstat().st_uid for path in data.rglob("*")}
-    assert whose.pop("backups") == 0
-    assert set(whose.values()) == {ETCD.pw_uid}
+    owners = {str(path.relative_to(data)): path.lstat().st_uid for path in data.rglob("*")}
+    assert owners.pop("backups") == 0
+    assert set(owners.values()) == {ETCD.pw_uid}
     assert run(f"{HAND_OVER}hand_over \"$1\" '* .[!.]*'", data).returncode == 0
     assert (data / "backups").stat().st_uid == ETCD.pw_uid
     assert (data.parent / "secret").stat().st_uid == 0
@@ -133,8 +133,8 @@ def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> N
 def test_user_directory_is_given_to_root_before_removal(data: Path, mounted: str) -> None:
     (data / "member").mkdir()
     (data / "link").symlink_to(data.parent)
-    seen = f"stat -c '%a %u' {shlex.quote(str(data))} >&2"
-    script = f'{TAKE_AWAY}mountpoint() {{ {seen}; {mounted}; }}\ntake_away "$1"'
+    print_rights = f"stat -c '%a %u' {shlex.quote(str(data))} >&2"
+    script = f'{TAKE_AWAY}mountpoint() {{ {print_rights}; {mounted}; }}\ntake_away "$1"'
     assert run(script, data).stderr == "700 0\n"
     assert data.exists() == (mounted == "true")
     assert not data.exists() or not list(data.iterdir())
@@ -186,7 +186,7 @@ def test_etcds_user_works_in_a_directory_of_root_that_its_group_can_write(data):
     assert write_as_data_owner(data.parent / "link") is None
 
 
-def test_such_a_directory_without_data_belongs_to_the_user_that_a_restore_names(data):
+def test_restore_in_an_empty_group_writable_directory_runs_as_the_named_user(data):
     share_with_group(data)
     (data / "member").rmdir()
     tool = ("sh", "-c", ": >/proc/self/fd/6/made")
@@ -194,15 +194,15 @@ def test_such_a_directory_without_data_belongs_to_the_user_that_a_restore_names(
     assert (data / "made").stat().st_uid == ETCD.pw_uid
 
 
-def test_a_restore_below_a_closed_directory_is_prepared_or_names_the_mv_that_cannot(data):
+def test_restore_below_a_closed_directory_works_with_gnu_mv_and_else_says_why_not(data):
     data.parent.chmod(0o700)
     tool = ("sh", "-c", 'mkdir -p "${1#--data-dir=}/member"')
-    done = run(scripts.load("restore/prepare"), data, "", ETCD.pw_uid, 0, 0, *tool)
+    process = run(scripts.load("restore/prepare"), data, "", ETCD.pw_uid, 0, 0, *tool)
     if "GNU" in run("mv --version").stdout:
-        assert (data / "etcdctl-remote.restored/member").is_dir(), done
+        assert (data / "etcdctl-remote.restored/member").is_dir(), process
     else:
-        assert f"this mv needs the owner of {data} to pass" in done.stderr
-        assert (done.returncode, list(data.iterdir())) == (1, [])
+        assert f"this mv needs the owner of {data} to pass" in process.stderr
+        assert (process.returncode, list(data.iterdir())) == (1, [])
 
 
 def test_free_space_is_read_below_a_closed_directory(data):

@@ -31,8 +31,8 @@ FAST = 1e9
 
 
 @dataclass
-class OnLine(LocalHost):
-    """This machine behind a line of a given speed, which notes what the last command moved."""
+class HostBehindLine(LocalHost):
+    """This machine behind a line of a given speed. `moved` holds the input and output of the last command."""
 
     speed: float = SLOW
     moved: list[bytes] = field(default_factory=list)
@@ -47,7 +47,7 @@ class OnLine(LocalHost):
         return result
 
 
-def downloaded(host, path: Path, size: int | None, monkeypatch) -> bytes:
+def download_file(host, path: Path, size: int | None, monkeypatch) -> bytes:
     monkeypatch.setattr(compression, "_measure_download_speed", lambda host, size: host.speed)
     pieces: list[bytes] = []
     compression.download(
@@ -55,7 +55,7 @@ def downloaded(host, path: Path, size: int | None, monkeypatch) -> bytes:
         Command(scripts.load("lib/compressed") + 'compressed <"$1"', (str(path),)),
         size,
         pieces.append,
-        lambda said: None,
+        lambda stderr: None,
     )
     return b"".join(pieces)
 
@@ -67,7 +67,7 @@ CASES = [("text", SLOW, True), ("text", FAST, False), ("random", SLOW, False)]
 @pytest.mark.parametrize(("kind", "speed", "compressed"), CASES)
 def test_upload_is_compressed_only_if_that_is_faster(tmp_path, kind, speed, compressed) -> None:
     (tmp_path / "db").write_bytes(DATA[kind])
-    host = OnLine("n1", speed=speed)
+    host = HostBehindLine("n1", speed=speed)
     sent = []
     assert compression.upload(host, Command("gzip -cdf"), tmp_path / "db", sent.append).stdout == DATA[kind]
     assert len(host.moved[0]) < SIZE / 3 if compressed else host.moved[0] == DATA[kind]
@@ -81,8 +81,8 @@ def test_download_is_compressed_only_if_that_is_faster(
     tmp_path, monkeypatch, kind, speed, compressed
 ) -> None:
     (tmp_path / "db").write_bytes(DATA[kind])
-    host = OnLine("n1", speed=speed)
-    assert downloaded(host, tmp_path / "db", SIZE, monkeypatch) == DATA[kind]
+    host = HostBehindLine("n1", speed=speed)
+    assert download_file(host, tmp_path / "db", SIZE, monkeypatch) == DATA[kind]
     assert len(host.moved[1]) < SIZE / 3 if compressed else host.moved[1] == DATA[kind]
 
 
@@ -91,15 +91,15 @@ def test_a_host_whose_gzip_is_slower_than_the_line_sends_plain_data(tmp_path, mo
     (tmp_path / "db").write_bytes(DATA["text"])
     (tmp_path / "gzip").write_text('#!/bin/sh\nsleep 0.2; exec /bin/gzip "$@"\n')
     (tmp_path / "gzip").chmod(0o755)
-    host = OnLine("n1", path=f"{tmp_path}:{LocalHost.path}", speed=10e6)
-    assert downloaded(host, tmp_path / "db", SIZE, monkeypatch) == host.moved[1] == DATA["text"]
+    host = HostBehindLine("n1", path=f"{tmp_path}:{LocalHost.path}", speed=10e6)
+    assert download_file(host, tmp_path / "db", SIZE, monkeypatch) == host.moved[1] == DATA["text"]
 
 
 @runs()
 @pytest.mark.parametrize("content", [b"", b"\0" * 1000])
 def test_output_that_is_shorter_than_the_sample_arrives(tmp_path, monkeypatch, content) -> None:
     (tmp_path / "db").write_bytes(content)
-    assert downloaded(OnLine("n1"), tmp_path / "db", None, monkeypatch) == content
+    assert download_file(HostBehindLine("n1"), tmp_path / "db", None, monkeypatch) == content
 
 
 @runs("transfer/probe_up", "transfer/probe_down")
@@ -111,8 +111,8 @@ def test_the_line_is_timed_with_a_small_part_and_only_for_a_large_snapshot(tmp_p
         path.write_bytes(DATA["text"][:size])
         compression.upload(host, Command("cat"), path)
         compression.download(host, Command("true"), size, len, len)
-        timed = [each for each in host.asked if each.about == "time the line"]
-        assert [(each.root, each.writes) for each in timed] == [(False, False)] * probes
+        timed = [command for command in host.asked if command.about == "time the line"]
+        assert [(command.root, command.writes) for command in timed] == [(False, False)] * probes
     assert timed[1].args == (str(SIZE // 64),)
 
 
@@ -122,7 +122,7 @@ def test_a_host_that_answers_the_probe_without_end_is_stopped() -> None:
         compression.download(host, Command("", about="save"), None, len, len)
 
 
-def sending(data: bytes, monkeypatch) -> CannedHost:
+def host_that_sends(data: bytes, monkeypatch) -> CannedHost:
     monkeypatch.setattr(compression, "_measure_download_speed", lambda host, size: SLOW)
     host = CannedHost("n1")
     monkeypatch.setattr(host, "stream", lambda command, stdin, out, err: out(data))
@@ -131,14 +131,16 @@ def sending(data: bytes, monkeypatch) -> CannedHost:
 
 def test_data_that_expands_a_thousandfold_is_passed_on_in_small_pieces(monkeypatch) -> None:
     sizes: list[int] = []
-    host = sending(gzip.compress(bytes(32 << 20)), monkeypatch)
+    host = host_that_sends(gzip.compress(bytes(32 << 20)), monkeypatch)
     compression.download(host, Command(""), None, lambda data: sizes.append(len(data)), len)
     assert (sum(sizes), max(sizes)) == (32 << 20, PIECE)
 
 
 def test_data_after_the_end_is_not_kept(monkeypatch) -> None:
     with pytest.raises(zlib.error):
-        compression.download(sending(gzip.compress(b"a") + b"more", monkeypatch), Command(""), None, len, len)
+        compression.download(
+            host_that_sends(gzip.compress(b"a") + b"more", monkeypatch), Command(""), None, len, len
+        )
 
 
 @pytest.mark.parametrize(
@@ -152,13 +154,13 @@ def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
     packed = gzip.compress(whole)
     save = Command("", about="save")
     sums = snapshot.receive_snapshot(
-        sending(packed, monkeypatch), save, tmp_path / "sound", lambda size: None
+        host_that_sends(packed, monkeypatch), save, tmp_path / "sound", lambda size: None
     )
     assert (tmp_path / "sound").read_bytes() == whole
     assert sums == snapshot.Sums(len(whole), hashlib.sha256(whole).hexdigest())
     with pytest.raises(snapshot.Incomplete, match="incomplete or damaged"):
         snapshot.receive_snapshot(
-            sending(damage(packed), monkeypatch), save, tmp_path / "damaged", lambda size: None
+            host_that_sends(damage(packed), monkeypatch), save, tmp_path / "damaged", lambda size: None
         )
 
 

@@ -70,7 +70,7 @@ def test_secret_is_shown_nowhere_but_in_the_payload() -> None:
 
 
 def run(words: str, *args: str) -> None:
-    """Run the scripts' own functions."""
+    """Run shell code that uses the functions of `lib/write`."""
     subprocess.run(sh(scripts.load("lib/write") + words, *args), check=True)
 
 

@@ -41,15 +41,15 @@ def test_failure_of_one_item_is_returned_beside_the_other_results() -> None:
             raise Refused("no")
         return item
 
-    found = fleet().spread({"a": 1, "b": 2, "c": 3}, work)
-    assert found["a"] == 1
-    assert found["c"] == 3
-    assert isinstance(found["b"], Refused)
+    results = fleet().spread({"a": 1, "b": 2, "c": 3}, work)
+    assert results["a"] == 1
+    assert results["c"] == 3
+    assert isinstance(results["b"], Refused)
 
 
 def test_most_severe_failure_sets_the_error_type() -> None:
     errors = {"a": Failed("bad"), "b": Unreachable("gone"), "c": Refused("no")}
-    hosts = Fleet({name: Named(name) for name in errors})  # type: ignore[misc]
+    hosts = Fleet({name: NamedHost(name) for name in errors})  # type: ignore[misc]
 
     def work(host: object) -> None:
         raise errors[host.name]  # type: ignore[attr-defined]
@@ -59,7 +59,7 @@ def test_most_severe_failure_sets_the_error_type() -> None:
     assert caught.value.hosts == {"a": "bad", "b": "gone", "c": "no"}
 
 
-class Named:
+class NamedHost:
     """A host that is only a name."""
 
     def __init__(self, name: str) -> None:
@@ -70,14 +70,16 @@ def test_nothing_starts_once_the_run_is_interrupted() -> None:
     """Clean-up code may still fan out: it gets failures at once, it never hangs."""
     interrupted = fleet()
     interrupted.stopping.set()
-    found = interrupted.spread({"a": 1, "b": 2}, lambda item: item)
-    assert all(isinstance(value, Failed) for value in found.values())
+    results = interrupted.spread({"a": 1, "b": 2}, lambda item: item)
+    assert all(isinstance(value, Failed) for value in results.values())
 
 
 def test_fan_out_can_be_nested() -> None:
     outer = fleet()
-    found = outer.spread({"a": 1, "b": 2}, lambda item: outer.spread({"x": item, "y": item + 1}, lambda x: x))
-    assert found == {"a": {"x": 1, "y": 2}, "b": {"x": 2, "y": 3}}
+    results = outer.spread(
+        {"a": 1, "b": 2}, lambda item: outer.spread({"x": item, "y": item + 1}, lambda x: x)
+    )
+    assert results == {"a": {"x": 1, "y": 2}, "b": {"x": 2, "y": 3}}
 
 
 def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -90,7 +92,7 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
         def join(self, seconds: float) -> None:
             now[0] += seconds
 
-    def interrupted() -> None:
+    def interrupt() -> None:
         with fleet()._interruptible([Stuck()] * 5):  # type: ignore[list-item]
             raise KeyboardInterrupt
 
@@ -98,7 +100,7 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
     before = signal.getsignal(signal.SIGINT)
     try:
         with pytest.raises(KeyboardInterrupt):
-            interrupted()
+            interrupt()
     finally:
         signal.signal(signal.SIGINT, before)
     assert 100.5 < now[0] < 101
@@ -122,17 +124,17 @@ def test_an_interrupt_at_a_password_leaves_the_terminal_as_it_was() -> None:
     child, terminal = pty.fork()
     if child == 0:
         os.execv(sys.executable, [sys.executable, "-c", PROMPT])  # noqa: S606 (our own program)
-    said = b""
-    while b"asked" not in said:
-        said += os.read(terminal, 1000)
+    output = b""
+    while b"asked" not in output:
+        output += os.read(terminal, 1000)
     os.kill(child, signal.SIGINT)
     with contextlib.suppress(OSError):  # the other end is closed, so the output is complete
         while True:
-            said += os.read(terminal, 1000)
+            output += os.read(terminal, 1000)
     os.waitpid(child, 0)
     os.close(terminal)
-    assert b"echo is True" in said
-    assert b"KeyboardInterrupt" in said
+    assert b"echo is True" in output
+    assert b"KeyboardInterrupt" in output
 
 
 def test_caller_works_while_the_items_are_under_way() -> None:

@@ -28,7 +28,7 @@ FILE = Path("/known_hosts")
 
 
 @pytest.mark.parametrize(
-    ("pattern", "name", "wanted"),
+    ("pattern", "name", "expected"),
     [
         ("[10.0.0.1]:2222", "[10.0.0.1]:2222", True),
         ("[10.0.0.1]:2222", "1:2222", False),
@@ -37,8 +37,8 @@ FILE = Path("/known_hosts")
         ("n.1", "nx1", False),
     ],
 )
-def test_only_star_and_question_mark_are_wildcards(pattern: str, name: str, wanted: bool) -> None:
-    assert matches(pattern, name) is wanted
+def test_only_star_and_question_mark_are_wildcards(pattern: str, name: str, expected: bool) -> None:
+    assert matches(pattern, name) is expected
 
 
 def test_line_is_parsed_into_names_key_and_revoked_flag() -> None:

@@ -44,7 +44,7 @@ class Node:
 
 
 @dataclass
-class Side:
+class NodeConnection:
     """One run's connection to a node. If `sick` is set, every request fails with it."""
 
     node: Node
@@ -54,7 +54,7 @@ class Side:
     def name(self) -> str:
         return self.node.name
 
-    def hold(self, command: Command, stdin: bytes = b"") -> Given:
+    def hold(self, command: Command, stdin: bytes = b"") -> HeldLock:
         holder = command.args[2]
         self.node.asked.append(json.loads(holder)["who"])
         if self.sick:
@@ -63,11 +63,11 @@ class Side:
             if self.node.owner:
                 raise CommandFailed(self.name, command.about, EXIT_LOCK_TAKEN, f"{self.node.owner}\n7\n")
             self.node.owner = holder
-        return Given(self.node, "held")
+        return HeldLock(self.node, "held")
 
 
 @dataclass
-class Given:
+class HeldLock:
     """A node's lock while a run holds it."""
 
     node: Node
@@ -87,9 +87,9 @@ def nodes(size: int) -> list[Node]:
     return [Node(f"n{number}") for number in range(1, size + 1)]
 
 
-def seen(them: list[Node], **unhealthy: Exception) -> Fleet:
+def fleet_of(cluster: list[Node], **unhealthy: Exception) -> Fleet:
     """Return one run's fleet, in which the `unhealthy` nodes fail with the given errors."""
-    return Fleet({node.name: Side(node, unhealthy.get(node.name)) for node in them})  # type: ignore[misc]
+    return Fleet({node.name: NodeConnection(node, unhealthy.get(node.name)) for node in cluster})  # type: ignore[misc]
 
 
 HUNG = TimedOut("n1: take the lock: timed out after 20 s")
@@ -101,42 +101,42 @@ SICK = (
 )
 
 
-@pytest.mark.parametrize(("why", "said"), SICK)
+@pytest.mark.parametrize(("error", "expected"), SICK)
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
 def test_host_that_cannot_be_locked_is_left_out(
-    monkeypatch: pytest.MonkeyPatch, why: Exception, said: str, name: str
+    monkeypatch: pytest.MonkeyPatch, error: Exception, expected: str, name: str
 ) -> None:
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
-    them = nodes(3)
-    fleet = seen(them, **{name: why})
+    cluster = nodes(3)
+    fleet = fleet_of(cluster, **{name: error})
     with hold_most(fleet, {}, "ann", "start") as lock:
-        rest = [node.name for node in them if node.name != name]
+        rest = [node.name for node in cluster if node.name != name]
         assert sorted(lock.held) == sorted(lock.fenced(fleet).hosts) == rest
         assert list(lock.left_out) == [name]
-        assert said in lock.left_out[name].message
+        assert expected in lock.left_out[name].message
         lock.require()
-    assert [node.owner for node in them] == [""] * 3
+    assert [node.owner for node in cluster] == [""] * 3
 
 
 def test_every_locked_host_gets_heartbeats(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise their locks would expire."""
     monkeypatch.setattr(locks, "BEAT", 0.001)
-    them = nodes(3)
-    with hold_most(seen(them, n2=HUNG), {}, "ann", "start"):
-        until(lambda: all(node.beats for node in (them[0], them[2])))
-    assert them[1].beats == 0
+    cluster = nodes(3)
+    with hold_most(fleet_of(cluster, n2=HUNG), {}, "ann", "start"):
+        until(lambda: all(node.beats for node in (cluster[0], cluster[2])))
+    assert cluster[1].beats == 0
 
 
 def test_an_unreachable_host_is_left_out() -> None:
     gone = Unreachable("n3: no route to host")
-    with hold_most(seen(nodes(3)[:2]), {"n3": gone}, "ann", "start") as lock:
+    with hold_most(fleet_of(nodes(3)[:2]), {"n3": gone}, "ann", "start") as lock:
         assert (sorted(lock.held), lock.left_out) == (["n1", "n2"], {"n3": gone})
 
 
 def test_two_nodes_on_one_host_are_a_mistake() -> None:
     """Neither may be left out as unhealthy, because the advice would then be to replace a healthy member."""
     first, second = nodes(2)
-    fleet = Fleet({"n1": Side(first), "n2": Side(second), "n3": Side(second)})  # type: ignore[dict-item]
+    fleet = Fleet({"n1": NodeConnection(first), "n2": NodeConnection(second), "n3": NodeConnection(second)})  # type: ignore[dict-item]
     with pytest.raises(UsageError, match="two nodes in the inventory are one host"):
         hold_most(fleet, {}, "ann", "replace-node").__enter__()
     assert [node.owner for node in (first, second)] == ["", ""]
@@ -144,9 +144,9 @@ def test_two_nodes_on_one_host_are_a_mistake() -> None:
 
 @pytest.mark.parametrize(("size", "unhealthy"), [(2, ()), (3, ("n1",)), (4, ("n2",)), (5, ("n1", "n4"))])
 def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...]) -> None:
-    *them, last = nodes(size)
+    *cluster, last = nodes(size)
     gone = {last.name: Unreachable(f"{last.name}: no route to host", "mend the route")}
-    fleet = seen(them, **{name: Failed(f"{name}: it is sick", "heal it") for name in unhealthy})
+    fleet = fleet_of(cluster, **{name: Failed(f"{name}: it is sick", "heal it") for name in unhealthy})
     with pytest.raises(Unreachable) as caught:
         hold_most(fleet, gone, "ann", "start").__enter__()
     problem = caught.value
@@ -156,38 +156,38 @@ def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...
         assert problem.hint.startswith("mend the route; heal it; if the hosts are lost for good,")
     else:
         assert problem is gone[last.name]
-    assert [node.owner for node in them] == [""] * len(them)
+    assert [node.owner for node in cluster] == [""] * len(cluster)
 
 
 def test_locking_stops_once_a_majority_is_impossible() -> None:
     """Hosts are tried one at a time until one grants the lock, so that a wrong password is not tried on all of them."""
-    them = nodes(5)
+    cluster = nodes(5)
     with pytest.raises(Failed, match="3 of 5 hosts"):
-        hold_most(seen(them, n1=HUNG, n2=HUNG, n3=HUNG), {}, "ann", "start").__enter__()
-    assert [len(node.asked) for node in them] == [1, 1, 1, 0, 0]
+        hold_most(fleet_of(cluster, n1=HUNG, n2=HUNG, n3=HUNG), {}, "ann", "start").__enter__()
+    assert [len(node.asked) for node in cluster] == [1, 1, 1, 0, 0]
 
 
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
 def test_lock_of_another_run_on_any_host_refuses_this_run(name: str) -> None:
-    them = nodes(3)
-    other = next(node for node in them if node.name == name)
+    cluster = nodes(3)
+    other = next(node for node in cluster if node.name == name)
     other.owner = json.dumps({"who": "bob", "task": "deploy", "since": "noon"})
     unhealthy = "n3" if name == "n1" else "n1"
     with pytest.raises(
         Locked, match=f"{name}: the cluster is locked: bob has been running deploy since noon"
     ):
-        hold_most(seen(them, **{unhealthy: HUNG}), {}, "ann", "start").__enter__()
-    assert [node.name for node in them if node.owner] == [name]
+        hold_most(fleet_of(cluster, **{unhealthy: HUNG}), {}, "ann", "start").__enter__()
+    assert [node.name for node in cluster if node.owner] == [name]
     if name == "n1":
-        assert [len(node.asked) for node in them] == [1, 0, 0], "the first is asked alone"
+        assert [len(node.asked) for node in cluster] == [1, 0, 0], "the first is asked alone"
 
 
 def test_unexpected_exception_ends_the_run() -> None:
     with pytest.raises(Failed, match="ZeroDivisionError"):
-        hold_most(seen(nodes(3), n3=ZeroDivisionError()), {}, "ann", "start").__enter__()
+        hold_most(fleet_of(nodes(3), n3=ZeroDivisionError()), {}, "ann", "start").__enter__()
 
 
-def choices(size: int) -> Iterator[tuple[str, ...]]:
+def subsets(size: int) -> Iterator[tuple[str, ...]]:
     """Yield every subset of a cluster's nodes."""
     names = [node.name for node in nodes(size)]
     return chain.from_iterable(combinations(names, count) for count in range(size + 1))
@@ -195,22 +195,22 @@ def choices(size: int) -> Iterator[tuple[str, ...]]:
 
 @pytest.mark.parametrize("size", [1, 2, 3, 4])
 def test_at_most_one_of_two_runs_gets_the_lock(size: int) -> None:
-    for mine, yours in product(choices(size), repeat=2):
-        through = both(nodes(size), {"ann": mine, "bob": yours})
-        assert len(through) <= 1, (mine, yours)
-        if mine == yours:
-            assert len(through) == (2 * len(mine) < size), mine
+    for sick_for_ann, sick_for_bob in product(subsets(size), repeat=2):
+        winners = race_for_lock(nodes(size), {"ann": sick_for_ann, "bob": sick_for_bob})
+        assert len(winners) <= 1, (sick_for_ann, sick_for_bob)
+        if sick_for_ann == sick_for_bob:
+            assert len(winners) == (2 * len(sick_for_ann) < size), sick_for_ann
 
 
-def both(them: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
+def race_for_lock(cluster: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
     """Start two runs together, and keep them until both have tried to lock. Return those that succeeded."""
     tried = threading.Barrier(len(unhealthy), timeout=PATIENCE)
-    through = list[str]()
+    winners = list[str]()
 
     def attempt(who: str) -> None:
         with suppress(Refused, Failed):
-            with hold_most(seen(them, **dict.fromkeys(unhealthy[who], HUNG)), {}, who, "start"):
-                through.append(who)
+            with hold_most(fleet_of(cluster, **dict.fromkeys(unhealthy[who], HUNG)), {}, who, "start"):
+                winners.append(who)
                 tried.wait()
             return
         tried.wait()
@@ -218,12 +218,12 @@ def both(them: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
     with ThreadPoolExecutor() as pool:
         for _ in pool.map(attempt, unhealthy):
             pass
-    return through
+    return winners
 
 
 def test_the_lock_has_exit_codes_of_its_own() -> None:
     own = re.compile(rf"exit ({EXIT_LOCK_TAKEN}|{BUSY})\b")
-    found = {
+    script_names = {
         path.name for path in scripts.FOLDER.rglob("*.sh") if own.search(path.read_text(encoding="utf-8"))
     }
-    assert found == {"lock.sh", "lock_files.sh", "under.sh"}
+    assert script_names == {"lock.sh", "lock_files.sh", "under.sh"}

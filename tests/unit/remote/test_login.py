@@ -16,7 +16,7 @@ from etcdctl_remote.remote.private_key_files import may_exist
 from etcdctl_remote.remote.ssh_config import Server
 
 
-class Answering:
+class FailingTransport:
     """A transport that raises this error for every key."""
 
     def __init__(self, error: Exception) -> None:
@@ -29,20 +29,20 @@ class Answering:
         return True
 
 
-def offered(error: Exception) -> bool:
+def offer_key(error: Exception) -> bool:
     """Offer one key, and return whether it was accepted."""
-    transport: Any = Answering(error)
+    transport: Any = FailingTransport(error)
     login = KeyLogin(Server("10.0.0.1", 22, "ops"), "n1", None)  # type: ignore[arg-type]
     return login.try_key(transport, paramiko.ECDSAKey.generate(), [])
 
 
 def test_refused_key_is_not_an_error() -> None:
-    assert not offered(paramiko.AuthenticationException("Authentication failed."))
+    assert not offer_key(paramiko.AuthenticationException("Authentication failed."))
 
 
 def test_authentication_timeout_is_not_a_refused_key() -> None:
     with pytest.raises(paramiko.SSHException, match="timeout") as caught:
-        offered(paramiko.AuthenticationException("Authentication timeout."))
+        offer_key(paramiko.AuthenticationException("Authentication timeout."))
     assert not isinstance(caught.value, paramiko.AuthenticationException)
 
 
@@ -50,34 +50,37 @@ def test_authentication_timeout_is_not_a_refused_key() -> None:
 def test_pkcs8_key_is_read_with_and_without_a_passphrase(
     tmp_path: Path, kind: str, secret: bytes | None
 ) -> None:
-    made: Any = {
+    private_key: Any = {
         "rsa": lambda: rsa.generate_private_key(65537, 2048),
         "ecdsa": lambda: ec.generate_private_key(ec.SECP384R1()),
         "ed25519": ed25519.Ed25519PrivateKey.generate,
     }[kind]()
-    locked = serialization.BestAvailableEncryption(secret) if secret else serialization.NoEncryption()
+    encryption = serialization.BestAvailableEncryption(secret) if secret else serialization.NoEncryption()
     form = serialization.PrivateFormat.PKCS8
-    (tmp_path / "key").write_bytes(made.private_bytes(serialization.Encoding.PEM, form, locked))
-    wanted = made.public_key().public_bytes(
+    (tmp_path / "key").write_bytes(private_key.private_bytes(serialization.Encoding.PEM, form, encryption))
+    public_key = private_key.public_key().public_bytes(
         serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH
     )
     assert has_passphrase(tmp_path / "key") is bool(secret)
-    found = read_key(tmp_path / "key", secret)
-    assert f"{found.get_name()} {found.get_base64()}".encode() == wanted
+    key = read_key(tmp_path / "key", secret)
+    assert f"{key.get_name()} {key.get_base64()}".encode() == public_key
 
 
 def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     """sshd drops connections while many clients log in at once. Any other error is final."""
-    said = ["kex_exchange_identification: Connection closed by remote host", "Permission denied (publickey)."]
-    monkeypatch.setattr(opening, "log_in_with_ssh", lambda *_: said.pop(0))
+    errors = [
+        "kex_exchange_identification: Connection closed by remote host",
+        "Permission denied (publickey).",
+    ]
+    monkeypatch.setattr(opening, "log_in_with_ssh", lambda *_: errors.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)
     server = Server("10.0.0.1", 22, "ops")
     assert opening._connect_by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."
 
 
 def test_key_in_an_unreadable_folder_is_assumed_to_exist(monkeypatch: pytest.MonkeyPatch) -> None:
-    def closed(path: Path) -> bool:
+    def deny_access(path: Path) -> bool:
         raise PermissionError(13, "Permission denied", str(path))
 
-    monkeypatch.setattr(Path, "exists", closed)
+    monkeypatch.setattr(Path, "exists", deny_access)
     assert may_exist(Path("/home/other/.ssh/id"))

@@ -28,7 +28,7 @@ hostkeyalias none
 
 
 @pytest.mark.parametrize(
-    ("text", "wanted"),
+    ("text", "expected"),
     [
         ("bastion", (None, "bastion", None)),
         ("ann@bastion:2222", ("ann", "bastion", 2222)),
@@ -40,9 +40,9 @@ hostkeyalias none
     ],
 )
 def test_jump_host_is_parsed_in_every_openssh_form(
-    text: str, wanted: tuple[str | None, str, int | None]
+    text: str, expected: tuple[str | None, str, int | None]
 ) -> None:
-    assert parse_hop(text) == wanted
+    assert parse_hop(text) == expected
 
 
 @pytest.mark.parametrize("text", ["", "ann@", "-oProxyCommand=x", "ann@-x", "host:port", ":22"])
@@ -64,10 +64,10 @@ def test_ssh_config_supplies_values_missing_from_the_inventory() -> None:
 
 
 def test_proxy_tokens_are_expanded_and_quotes_are_kept() -> None:
-    """As ssh_config(5) has them; `ssh -G` leaves both as they were written."""
-    asked = parse_answer('proxyjump %r@gate-%p,%n.gate\nproxycommand "my nc" %h "%%p"\nuser ann\nport 7\n')
-    assert jump_of(asked, "n1") == ("ann@gate-7", "n1.gate")
-    assert endpoint(SshSpec(), "n1", asked).proxy_command == '"my nc" n1 "%p"'
+    """The tokens are those of ssh_config(5). `ssh -G` leaves tokens and quotes as they were written."""
+    config = parse_answer('proxyjump %r@gate-%p,%n.gate\nproxycommand "my nc" %h "%%p"\nuser ann\nport 7\n')
+    assert jump_of(config, "n1") == ("ann@gate-7", "n1.gate")
+    assert endpoint(SshSpec(), "n1", config).proxy_command == '"my nc" n1 "%p"'
 
 
 def test_inventory_overrides_the_ssh_config(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -75,21 +75,21 @@ def test_inventory_overrides_the_ssh_config(monkeypatch: pytest.MonkeyPatch) -> 
         ssh_config, "ask_openssh", lambda host, *_: parse_answer(ANSWER) if host == "bastion" else {}
     )
     spec = SshSpec(user="ops", port=22, key=Path("/k"), known_hosts=Path("/h"), jump=("gate",))
-    way = route(spec, "bastion")
-    assert str(way.target) == "ops@10.0.0.1:22"
-    assert way.target.identities == (Path("/k"),)
-    assert way.target.identities_only
-    assert way.target.known_hosts == (Path("/h"), Path("/etc/ssh/ssh_known_hosts"))
-    assert way.target.key_name == "10.0.0.1"
+    ssh_route = route(spec, "bastion")
+    assert str(ssh_route.target) == "ops@10.0.0.1:22"
+    assert ssh_route.target.identities == (Path("/k"),)
+    assert ssh_route.target.identities_only
+    assert ssh_route.target.known_hosts == (Path("/h"), Path("/etc/ssh/ssh_known_hosts"))
+    assert ssh_route.target.key_name == "10.0.0.1"
 
 
 def test_jump_hosts_keep_their_own_user_and_also_try_our_key(monkeypatch: pytest.MonkeyPatch) -> None:
     """As in OpenSSH, the node's user does not apply to a jump host. The inventory's key is tried there first."""
     monkeypatch.setattr(ssh_config, "ask_openssh", lambda *_: {"user": ["me"], "identityfile": ["/own"]})
-    way = route(SshSpec(user="ops", key=Path("/k"), jump=("gate", "ann@inner:7")), "n1")
-    assert [str(hop) for hop in way.hops] == ["me@gate:22", "ann@inner:7"]
-    assert way.hops[0].identities == (Path("/k"), Path("/own"))
-    assert way.hops[0].required is None
+    ssh_route = route(SshSpec(user="ops", key=Path("/k"), jump=("gate", "ann@inner:7")), "n1")
+    assert [str(hop) for hop in ssh_route.hops] == ["me@gate:22", "ann@inner:7"]
+    assert ssh_route.hops[0].identities == (Path("/k"), Path("/own"))
+    assert ssh_route.hops[0].required is None
 
 
 def test_loop_of_jump_hosts_is_a_usage_error(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -103,7 +103,7 @@ def test_ipv6_is_shown_in_brackets() -> None:
 
 
 @pytest.mark.parametrize(
-    ("value", "wanted"),
+    ("value", "expected"),
     [
         ("SSH_AUTH_SOCK", "/env"),
         ("$OTHER", "/other"),
@@ -113,9 +113,9 @@ def test_ipv6_is_shown_in_brackets() -> None:
     ],
 )
 def test_identity_agent_is_resolved_in_every_form(
-    monkeypatch: pytest.MonkeyPatch, value: str, wanted: str | None
+    monkeypatch: pytest.MonkeyPatch, value: str, expected: str | None
 ) -> None:
     monkeypatch.setenv("SSH_AUTH_SOCK", "/env")
     monkeypatch.setenv("OTHER", "/other")
-    assert ssh_config.agent_of({"identityagent": [value]}) == wanted
+    assert ssh_config.agent_of({"identityagent": [value]}) == expected
     assert ssh_config.agent_of({}) == "/env"

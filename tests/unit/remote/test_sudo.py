@@ -40,9 +40,9 @@ def test_limit_is_rounded_up_and_may_be_absent() -> None:
 @given(st.lists(st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]))))
 def test_arguments_come_back_as_they_went_in(args: list[str]) -> None:
     text = script(Command('printf "%s\\0" "$@"; echo "$#"', tuple(args)))
-    said = subprocess.run(["sh"], input=text, capture_output=True, check=True).stdout
-    wanted = "".join(arg + "\0" for arg in args) if args else "\0"
-    assert said == f"{wanted}{len(args)}\n".encode()
+    output = subprocess.run(["sh"], input=text, capture_output=True, check=True).stdout
+    expected = "".join(arg + "\0" for arg in args) if args else "\0"
+    assert output == f"{expected}{len(args)}\n".encode()
 
 
 def test_nul_is_refused() -> None:
@@ -51,15 +51,15 @@ def test_nul_is_refused() -> None:
 
 
 def test_password_is_asked_once() -> None:
-    asked: list[int] = []
+    prompts: list[int] = []
 
     def ask() -> Secret:
-        asked.append(1)
+        prompts.append(1)
         return Secret(b"x")
 
     password = SudoPassword(ask)
     assert password.get() == password.get() == Secret(b"x")
-    assert asked == [1]
+    assert prompts == [1]
 
 
 def test_rejected_password_is_not_tried_elsewhere() -> None:

@@ -46,7 +46,7 @@ ReadOnlyPaths=a/b
 
 
 @pytest.mark.parametrize(
-    ("said", "status", "refused"),
+    ("output", "status", "refused"),
     [
         ("", 0, ""),
         ("$unit:2: Unknown key 'Old' in section [Service], ignoring.", 0, ""),
@@ -68,17 +68,17 @@ ReadOnlyPaths=a/b
     ],
 )
 def test_unit_lines_that_systemd_would_ignore_are_refused(
-    tmp_path: Path, said: str, status: int, refused: str
+    tmp_path: Path, output: str, status: int, refused: str
 ) -> None:
     unit = tmp_path / "new" / "etcd.service"
     tool = tmp_path / "systemd-analyze"
     unit.parent.mkdir()
     unit.write_text(UNIT, encoding="ascii")
-    tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{said}" >&2\nexit {status}\n', encoding="ascii")
+    tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{output}" >&2\nexit {status}\n', encoding="ascii")
     tool.chmod(0o755)
     words = sh(scripts.load("lib/lint") + 'ignorable=Old=1; lint_each "$1"', unit)
     env = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
-    done = subprocess.run(words, env=env, capture_output=True, text=True, check=False)
-    assert done.returncode == (units.BAD_UNIT if refused else 0)
-    assert refused in done.stderr
-    assert bool(done.stderr) == bool(refused)
+    process = subprocess.run(words, env=env, capture_output=True, text=True, check=False)
+    assert process.returncode == (units.BAD_UNIT if refused else 0)
+    assert refused in process.stderr
+    assert bool(process.stderr) == bool(refused)

@@ -19,9 +19,9 @@ def server(proxy: str | None = None) -> Server:
 @pytest.mark.parametrize("error", [EOFError(), ConnectionResetError(104, "Connection reset by peer")])
 def test_failed_proxy_command_is_not_blamed_on_sshd(error: Exception) -> None:
     """The hint does not repeat the ProxyCommand, which may contain a password. Without a proxy, sshd is blamed."""
-    message = connection_error(error, server("nc -x gate %h %p"), "n1")
-    assert "ProxyCommand did not connect" in message.message
-    assert message.hint == "run `ssh -p 22 ops@10.0.0.1` to see why"
+    problem = connection_error(error, server("nc -x gate %h %p"), "n1")
+    assert "ProxyCommand did not connect" in problem.message
+    assert problem.hint == "run `ssh -p 22 ops@10.0.0.1` to see why"
     assert "closed before sshd sent its banner" in connection_error(error, server(), "n1").message
 
 
