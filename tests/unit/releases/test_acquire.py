@@ -30,9 +30,9 @@ from tests.waiting import PATIENCE
 @pytest.fixture(autouse=True)
 def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     """The pauses before retries, which are recorded instead of slept."""
-    found: list[float] = []
-    monkeypatch.setattr(download, "sleep", found.append)
-    return found
+    seconds: list[float] = []
+    monkeypatch.setattr(download, "sleep", seconds.append)
+    return seconds
 
 
 @pytest.fixture
@@ -68,20 +68,20 @@ def mirror(monkeypatch: pytest.MonkeyPatch) -> Iterator[Mirror]:
     """A plain http mirror of one release."""
     for name in ("http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "all_proxy"):
         monkeypatch.delenv(name, raising=False)
-    found = Mirror({f"/v3.6.14/{NAME}": CONTENT})
-    server = serve(found)
-    yield found
+    site = Mirror({f"/v3.6.14/{NAME}": CONTENT})
+    server = serve(site)
+    yield site
     server.shutdown()
     server.server_close()
 
 
 @pytest.fixture
-def secure(tls: ssl.SSLContext) -> Iterator[Mirror]:
-    """The same over https, with its SHA256SUMS."""
+def https_mirror(tls: ssl.SSLContext) -> Iterator[Mirror]:
+    """An https mirror of one release, with its SHA256SUMS."""
     sums = f"{SUM}  {NAME}\n".encode()
-    found = Mirror({f"/v3.6.14/{NAME}": CONTENT, "/v3.6.14/SHA256SUMS": sums})
-    server = serve(found, tls)
-    yield found
+    site = Mirror({f"/v3.6.14/{NAME}": CONTENT, "/v3.6.14/SHA256SUMS": sums})
+    server = serve(site, tls)
+    yield site
     server.shutdown()
     server.server_close()
 
@@ -95,43 +95,47 @@ def get(tmp_path: Path) -> Callable[[ReleaseSpec], Archive]:
 Get = Callable[[ReleaseSpec], Archive]
 
 
-def pinned(mirror: Mirror, sum: str = SUM) -> ReleaseSpec:
+def pinned_release(mirror: Mirror, sum: str = SUM) -> ReleaseSpec:
     return ReleaseSpec(mirror.url, sha256={NAME: sum})
 
 
-def look(release: ReleaseSpec, tmp_path: Path) -> str:
+def check_availability(release: ReleaseSpec, tmp_path: Path) -> str:
     return module.check_availability(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
 
 
-def test_availability_check_downloads_only_the_checksums(secure: Mirror, get: Get, tmp_path: Path) -> None:
-    release = ReleaseSpec(secure.url)
-    assert look(release, tmp_path) == f"{secure.url}/v3.6.14/{NAME} can be downloaded"
-    assert secure.asked == ["SHA256SUMS", NAME]
+def test_availability_check_downloads_only_the_checksums(
+    https_mirror: Mirror, get: Get, tmp_path: Path
+) -> None:
+    release = ReleaseSpec(https_mirror.url)
+    assert check_availability(release, tmp_path) == f"{https_mirror.url}/v3.6.14/{NAME} can be downloaded"
+    assert https_mirror.asked == ["SHA256SUMS", NAME]
     assert list(tmp_path.rglob("*.gz*")) == []
     path = get(release).path
-    assert look(release, tmp_path) == f"{path} exists and has the right checksum"
+    assert check_availability(release, tmp_path) == f"{path} exists and has the right checksum"
     path.write_bytes(b"x" + CONTENT[1:])
-    assert look(release, tmp_path).endswith("can be downloaded")
+    assert check_availability(release, tmp_path).endswith("can be downloaded")
 
 
 def test_availability_check_fails_with_the_same_error_as_the_download(
-    mirror: Mirror, secure: Mirror, get: Get, tmp_path: Path
+    mirror: Mirror, https_mirror: Mirror, get: Get, tmp_path: Path
 ) -> None:
     for release in (
         ReleaseSpec(mirror.url),
         ReleaseSpec("https://127.0.0.1:9"),
-        pinned(Mirror(url=mirror.url + "/x")),
+        pinned_release(Mirror(url=mirror.url + "/x")),
     ):
-        with pytest.raises(Problem) as deploys:
+        with pytest.raises(Problem) as download_error:
             get(release)
-        with pytest.raises(type(deploys.value)) as looks:
-            look(release, tmp_path)
-        assert str(looks.value) == str(deploys.value)
+        with pytest.raises(type(download_error.value)) as check_error:
+            check_availability(release, tmp_path)
+        assert str(check_error.value) == str(download_error.value)
 
 
-def test_availability_check_skips_checksums_when_the_sum_is_pinned(secure: Mirror, tmp_path: Path) -> None:
-    assert look(pinned(secure), tmp_path).endswith("can be downloaded")
-    assert secure.asked == [NAME]
+def test_availability_check_skips_checksums_when_the_sum_is_pinned(
+    https_mirror: Mirror, tmp_path: Path
+) -> None:
+    assert check_availability(pinned_release(https_mirror), tmp_path).endswith("can be downloaded")
+    assert https_mirror.asked == [NAME]
 
 
 def test_urls_follow_the_official_release_layout() -> None:
@@ -153,48 +157,48 @@ def test_checksum_file_is_parsed_in_every_usual_format() -> None:
 
 
 def test_a_download_is_cached_and_verified_again(mirror: Mirror, get: Get) -> None:
-    first = get(pinned(mirror))
+    first = get(pinned_release(mirror))
     assert (first.path.read_bytes(), first.sha256, first.size) == (CONTENT, SUM, len(CONTENT))
     assert list(first.path.parent.iterdir()) == [first.path]
-    assert get(pinned(mirror)) == first
+    assert get(pinned_release(mirror)) == first
     assert len(mirror.asked) == 1
 
 
 def test_corrupted_cached_archive_is_downloaded_again(mirror: Mirror, get: Get) -> None:
-    path = get(pinned(mirror)).path
+    path = get(pinned_release(mirror)).path
     path.write_bytes(b"x" + CONTENT[1:])
-    assert get(pinned(mirror)).path.read_bytes() == CONTENT
+    assert get(pinned_release(mirror)).path.read_bytes() == CONTENT
     assert len(mirror.asked) == 2
 
 
 def test_checksum_mismatch_reports_both_sums_and_the_size(mirror: Mirror, get: Get) -> None:
     with pytest.raises(Failed) as caught:
-        get(pinned(mirror, "0" * 64))
+        get(pinned_release(mirror, "0" * 64))
     assert f"expected {'0' * 64}" in caught.value.message
     assert f"seen     {SUM} ({len(CONTENT)} bytes)" in caught.value.message
-    assert get(pinned(mirror)).sha256 == SUM
+    assert get(pinned_release(mirror)).sha256 == SUM
 
 
 @pytest.mark.parametrize(("resumes", "starts"), [(True, [0, 200, 500]), (False, [0, 0, 0])])
-def test_a_cut_transfer_is_resumed(mirror: Mirror, secure: Mirror, get: Get, resumes, starts) -> None:
+def test_a_cut_transfer_is_resumed(mirror: Mirror, https_mirror: Mirror, get: Get, resumes, starts) -> None:
     """Also behind a redirect, as on GitHub. A server without ranges sends everything again."""
-    mirror.redirect = {f"/v3.6.14/{NAME}": f"{secure.url}/v3.6.14/{NAME}"}
-    secure.cut_at = [200, 300]
-    secure.resumes = resumes
-    assert get(pinned(mirror)).path.read_bytes() == CONTENT
-    assert secure.starts == starts
+    mirror.redirect = {f"/v3.6.14/{NAME}": f"{https_mirror.url}/v3.6.14/{NAME}"}
+    https_mirror.cut_at = [200, 300]
+    https_mirror.resumes = resumes
+    assert get(pinned_release(mirror)).path.read_bytes() == CONTENT
+    assert https_mirror.starts == starts
 
 
 def test_download_keeps_retrying_while_it_makes_progress(mirror: Mirror, get: Get, pauses) -> None:
     mirror.cut_at = [1000] * 8
-    assert get(pinned(mirror)).sha256 == SUM
+    assert get(pinned_release(mirror)).sha256 == SUM
     assert pauses == [1] * 8
 
 
-def test_a_busy_server_is_asked_again(secure: Mirror, tmp_path: Path, pauses) -> None:
-    secure.busy = [429, 503, 0, 502]
+def test_a_busy_server_is_asked_again(https_mirror: Mirror, tmp_path: Path, pauses) -> None:
+    https_mirror.busy = [429, 503, 0, 502]
     lines: list[str] = []
-    assert acquire(ReleaseSpec(secure.url), VERSION, "amd64", tmp_path, lines.append).sha256 == SUM
+    assert acquire(ReleaseSpec(https_mirror.url), VERSION, "amd64", tmp_path, lines.append).sha256 == SUM
     assert pauses == [1, 2, 4, 8]
     assert lines[0].endswith("SHA256SUMS: the server answered 429 Too Many Requests; trying again in 1 s")
 
@@ -204,18 +208,18 @@ def test_retry_after_is_honoured_unless_it_is_too_long(
 ) -> None:
     mirror.busy = [429]
     mirror.retry_after = "30"
-    assert look(pinned(mirror), tmp_path).endswith("can be downloaded")
+    assert check_availability(pinned_release(mirror), tmp_path).endswith("can be downloaded")
     mirror.busy = [429]
     mirror.retry_after = "3600"
     with pytest.raises(Failed, match="asks to wait 3600 s"):
-        get(pinned(mirror))
+        get(pinned_release(mirror))
     assert pauses == [30]
 
 
-def test_cut_checksums_are_fetched_again(secure: Mirror, get: Get, pauses) -> None:
+def test_cut_checksums_are_fetched_again(https_mirror: Mirror, get: Get, pauses) -> None:
     for _ in range(2):
-        secure.cut_at = [70]
-        assert get(ReleaseSpec(secure.url)).sha256 == SUM
+        https_mirror.cut_at = [70]
+        assert get(ReleaseSpec(https_mirror.url)).sha256 == SUM
     assert pauses == [1]
 
 
@@ -224,30 +228,30 @@ def test_cut_checksums_are_fetched_again(secure: Mirror, get: Get, pauses) -> No
     [("", True), (f"{SUM}  etcd-v3.6", True), (f"{SUM}  other\n", False), ("<html>Log in</html>\n", True)],
 )
 def test_truncated_checksums_are_not_reported_as_an_unknown_version(
-    secure: Mirror, get: Get, text, measures
+    https_mirror: Mirror, get: Get, text, measures
 ) -> None:
     """The file is truncated on the mirror or in transit, or is a proxy's page. That exits 1, not 2."""
-    secure.files["/v3.6.14/SHA256SUMS"] = text.encode()
-    secure.measures = measures
+    https_mirror.files["/v3.6.14/SHA256SUMS"] = text.encode()
+    https_mirror.measures = measures
     with pytest.raises(Failed, match="cut off") as caught:
-        get(ReleaseSpec(secure.url))
+        get(ReleaseSpec(https_mirror.url))
     assert "version exists" not in caught.value.hint
 
 
 @pytest.mark.parametrize("fault", ["refuses", "forbids", "untrusted", "proxy"])
 def test_a_failure_after_a_redirect_names_that_host(
-    mirror: Mirror, secure: Mirror, get: Get, fault, monkeypatch
+    mirror: Mirror, https_mirror: Mirror, get: Get, fault, monkeypatch
 ):
-    other = "https://127.0.0.1:9" if fault == "refuses" else secure.url
+    other = "https://127.0.0.1:9" if fault == "refuses" else https_mirror.url
     mirror.redirect = {f"/v3.6.14/{NAME}": f"{other}/asset?token=secret"}
-    secure.status = mirror.status = 403
+    https_mirror.status = mirror.status = 403
     if fault == "untrusted":
         monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
     if fault == "proxy":
         monkeypatch.setenv("https_proxy", mirror.url)
         monkeypatch.setenv("no_proxy", "")
     with pytest.raises(Failed) as caught:
-        get(pinned(mirror))
+        get(pinned_release(mirror))
     host = other.removeprefix("https://")
     assert f"redirects to {host}" in caught.value.message
     assert ("through the proxy" in caught.value.message) == (fault == "proxy")
@@ -261,10 +265,10 @@ def test_download_that_always_ends_early_fails_and_caches_nothing(
     mirror.cut_at = [200] * 5
     mirror.resumes = False
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
-        get(pinned(mirror))
+        get(pinned_release(mirror))
     assert caught.value.hint.startswith("run the task again")
     assert list(tmp_path.glob("cache/*/*/*")) == []
-    assert get(pinned(mirror)).path.read_bytes() == CONTENT
+    assert get(pinned_release(mirror)).path.read_bytes() == CONTENT
 
 
 @pytest.mark.parametrize(("status", "code"), [(404, 2), (410, 2), (403, 1), (500, 1), (503, 1)])
@@ -274,7 +278,7 @@ def test_http_error_is_reported_and_only_server_errors_are_retried(
     """A missing release is bad input, and exits 2. Any other error may be temporary, and exits 1."""
     mirror.status = status
     with pytest.raises(Problem, match=f"the server answered {status}") as caught:
-        get(pinned(mirror))
+        get(pinned_release(mirror))
     assert caught.value.exit_code == code
     assert ("nothing was changed" in caught.value.message) == (code == 2)
     assert len(mirror.asked) == (5 if status >= 500 else 1)
@@ -289,10 +293,12 @@ def test_inventory_line_in_the_hint_loads_as_printed(tmp_path: Path) -> None:
     assert str(cluster.release.archive) == f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"
 
 
-def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(secure: Mirror, get: Get) -> None:
-    release = ReleaseSpec(secure.url)
+def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(
+    https_mirror: Mirror, get: Get
+) -> None:
+    release = ReleaseSpec(https_mirror.url)
     path = get(release).path
-    del secure.files["/v3.6.14/SHA256SUMS"]
+    del https_mirror.files["/v3.6.14/SHA256SUMS"]
     assert get(release).sha256 == SUM
     path.unlink()
     with pytest.raises(UsageError, match=r"SHA256SUMS: the server answered 404 .*; nothing was changed"):
@@ -312,16 +318,16 @@ def test_plain_http_needs_the_pinned_sum(mirror: Mirror, get: Get) -> None:
     assert mirror.asked == []
 
 
-def test_checksums_are_fetched_over_https_on_every_run(secure: Mirror, get: Get) -> None:
-    release = ReleaseSpec(secure.url)
+def test_checksums_are_fetched_over_https_on_every_run(https_mirror: Mirror, get: Get) -> None:
+    release = ReleaseSpec(https_mirror.url)
     assert get(release).sha256 == SUM
-    assert secure.asked == ["SHA256SUMS", NAME]
+    assert https_mirror.asked == ["SHA256SUMS", NAME]
     assert get(release).sha256 == SUM
-    assert secure.asked == ["SHA256SUMS", NAME, "SHA256SUMS"]
+    assert https_mirror.asked == ["SHA256SUMS", NAME, "SHA256SUMS"]
 
 
-def test_forged_cache_with_matching_local_checksums_is_replaced(secure: Mirror, get: Get) -> None:
-    release = ReleaseSpec(secure.url)
+def test_forged_cache_with_matching_local_checksums_is_replaced(https_mirror: Mirror, get: Get) -> None:
+    release = ReleaseSpec(https_mirror.url)
     path = get(release).path
     path.write_bytes(b"forged")
     forged = hashlib.sha256(b"forged").hexdigest()
@@ -329,69 +335,73 @@ def test_forged_cache_with_matching_local_checksums_is_replaced(secure: Mirror, 
     assert get(release).sha256 == SUM
 
 
-def test_cached_archive_is_used_when_the_mirror_is_down(secure: Mirror, get: Get) -> None:
-    release = ReleaseSpec(secure.url)
+def test_cached_archive_is_used_when_the_mirror_is_down(https_mirror: Mirror, get: Get) -> None:
+    release = ReleaseSpec(https_mirror.url)
     path = get(release).path
-    secure.status = 503
+    https_mirror.status = 503
     assert get(release).sha256 == SUM
     path.unlink()
     with pytest.raises(Failed, match="503"):
         get(release)
 
 
-def test_damaged_cache_is_verified_against_fresh_checksums(secure: Mirror, get: Get) -> None:
-    release = ReleaseSpec(secure.url)
+def test_damaged_cache_is_verified_against_fresh_checksums(https_mirror: Mirror, get: Get) -> None:
+    release = ReleaseSpec(https_mirror.url)
     get(release).path.write_bytes(b"rot")
     fresh = b"another build"
     digest = hashlib.sha256(fresh).hexdigest()
-    secure.files = {f"/v3.6.14/{NAME}": fresh, "/v3.6.14/SHA256SUMS": f"{digest}  {NAME}\n".encode()}
+    https_mirror.files = {f"/v3.6.14/{NAME}": fresh, "/v3.6.14/SHA256SUMS": f"{digest}  {NAME}\n".encode()}
     assert get(release).sha256 == digest
 
 
-def test_checksums_redirected_to_plain_http_are_refused(secure: Mirror, mirror: Mirror, get: Get) -> None:
-    mirror.files["/v3.6.14/SHA256SUMS"] = secure.files["/v3.6.14/SHA256SUMS"]
-    secure.redirect["/v3.6.14/SHA256SUMS"] = f"{mirror.url}/v3.6.14/SHA256SUMS"
+def test_checksums_redirected_to_plain_http_are_refused(
+    https_mirror: Mirror, mirror: Mirror, get: Get
+) -> None:
+    mirror.files["/v3.6.14/SHA256SUMS"] = https_mirror.files["/v3.6.14/SHA256SUMS"]
+    https_mirror.redirect["/v3.6.14/SHA256SUMS"] = f"{mirror.url}/v3.6.14/SHA256SUMS"
     with pytest.raises(Failed, match="where the checksum can be forged"):
-        get(ReleaseSpec(secure.url))
+        get(ReleaseSpec(https_mirror.url))
 
 
 def test_untrusted_mirror_certificate_fails_with_a_hint(
-    secure: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch
+    https_mirror: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
     with pytest.raises(Failed, match="certificate verify failed") as caught:
-        get(ReleaseSpec(secure.url))
+        get(ReleaseSpec(https_mirror.url))
     assert "export SSL_CERT_FILE=" in caught.value.hint
 
 
-def test_checksum_file_without_the_archive_is_a_usage_error(secure: Mirror, get: Get) -> None:
-    secure.files["/v3.6.14/SHA256SUMS"] = f"{SUM}  other.tar.gz\n".encode()
+def test_checksum_file_without_the_archive_is_a_usage_error(https_mirror: Mirror, get: Get) -> None:
+    https_mirror.files["/v3.6.14/SHA256SUMS"] = f"{SUM}  other.tar.gz\n".encode()
     with pytest.raises(UsageError, match=f"has no checksum for {NAME}; nothing was changed"):
-        get(ReleaseSpec(secure.url))
+        get(ReleaseSpec(https_mirror.url))
 
 
 def test_concurrent_downloads_all_get_the_whole_archive(mirror: Mirror, tmp_path: Path) -> None:
-    found: list[Archive] = []
+    archives: list[Archive] = []
 
     def run() -> None:
-        found.append(acquire(pinned(mirror), VERSION, "amd64", tmp_path / "cache", lambda line: None))
+        archives.append(
+            acquire(pinned_release(mirror), VERSION, "amd64", tmp_path / "cache", lambda line: None)
+        )
 
     threads = [threading.Thread(target=run) for _ in range(4)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join(PATIENCE)
-    assert len(found) == 4
-    assert all(archive == found[0] for archive in found)
-    assert found[0].path.read_bytes() == CONTENT
+    assert len(archives) == 4
+    assert all(archive == archives[0] for archive in archives)
+    assert archives[0].path.read_bytes() == CONTENT
 
 
 def test_only_a_long_download_prints_progress(
     mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for news, expected in ((3600.0, False), (0.0, True)):
-        monkeypatch.setattr(download, "PROGRESS_GAP", news)
+    for gap, expected in ((3600.0, False), (0.0, True)):
+        monkeypatch.setattr(download, "PROGRESS_GAP", gap)
         lines: list[str] = []
-        acquire(pinned(mirror), VERSION, "amd64", tmp_path / str(news), lines.append)
+        acquire(pinned_release(mirror), VERSION, "amd64", tmp_path / str(gap), lines.append)
         assert lines[0] == f"downloading {mirror.url}/v3.6.14/{NAME}"
         assert (lines[-1] == f"{NAME}: 1.2 MiB of 1.2 MiB") == expected

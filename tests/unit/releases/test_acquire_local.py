@@ -19,29 +19,29 @@ def get(release: ReleaseSpec, folder: Path) -> Archive:
 
 
 @pytest.fixture
-def local(tmp_path: Path) -> Path:
+def archive(tmp_path: Path) -> Path:
     """A local archive."""
     path = tmp_path / NAME
     path.write_bytes(CONTENT)
     return path
 
 
-def here(path: Path, **sums: str) -> ReleaseSpec:
+def local_release(path: Path, **sums: str) -> ReleaseSpec:
     return ReleaseSpec(archive=f"{path.parent}/etcd-v{{version}}-linux-{{arch}}.tar.gz", sha256=sums)
 
 
-def test_local_archive_is_verified_by_the_checksum_file_beside_it(local: Path) -> None:
-    local.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
-    assert get(here(local), local.parent) == Archive(local, SUM, len(CONTENT))
+def test_local_archive_is_verified_by_the_checksum_file_beside_it(archive: Path) -> None:
+    archive.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
+    assert get(local_release(archive), archive.parent) == Archive(archive, SUM, len(CONTENT))
 
 
-def test_pinned_sum_overrides_the_local_checksum_file(local: Path) -> None:
-    local.with_name("SHA256SUMS").write_text(f"{'0' * 64}  {NAME}\n", "utf-8")
-    assert get(here(local, **{NAME: SUM}), local.parent).sha256 == SUM
+def test_pinned_sum_overrides_the_local_checksum_file(archive: Path) -> None:
+    archive.with_name("SHA256SUMS").write_text(f"{'0' * 64}  {NAME}\n", "utf-8")
+    assert get(local_release(archive, **{NAME: SUM}), archive.parent).sha256 == SUM
 
 
 @pytest.mark.parametrize(
-    ("damage", "kind", "said"),
+    ("damage", "kind", "expected"),
     [
         (lambda path: path.unlink(), UsageError, "there is no such archive (etcd 3.6.14, amd64)"),
         (lambda path: path.with_name("SHA256SUMS").unlink(), UsageError, "no checksum to verify it with"),
@@ -49,11 +49,11 @@ def test_pinned_sum_overrides_the_local_checksum_file(local: Path) -> None:
     ],
 )
 def test_missing_or_damaged_local_archive_is_refused_with_a_hint(
-    local: Path, damage: Callable[[Path], None], kind: type[Problem], said: str
+    archive: Path, damage: Callable[[Path], None], kind: type[Problem], expected: str
 ) -> None:
-    local.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
-    damage(local)
+    archive.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
+    damage(archive)
     with pytest.raises(kind) as caught:
-        get(here(local), local.parent)
-    assert said in caught.value.message
+        get(local_release(archive), archive.parent)
+    assert expected in caught.value.message
     assert caught.value.hint

@@ -19,13 +19,13 @@ NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
 CONTENT = b"an archive"
 PINNED = {NAME: hashlib.sha256(CONTENT).hexdigest()}
 PASSWORD = "pä:ss@w/rd"
-TYPED = "me:p%C3%A4:ss%40w%2Frd@"
+URL_LOGIN = "me:p%C3%A4:ss%40w%2Frd@"
 
-Served = Callable[[], Mirror]
+MakeMirror = Callable[[], Mirror]
 
 
 @pytest.fixture
-def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
+def make_mirror(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[MakeMirror]:
     """Make mirrors of one archive; the home has no `.netrc` yet, and no proxy is set."""
     for name in ("http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "no_proxy", "NO_PROXY"):
         monkeypatch.delenv(name, raising=False)
@@ -43,78 +43,80 @@ def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
         server.server_close()
 
 
-def got(url: str, folder: Path) -> bytes:
+def download_archive(url: str, folder: Path) -> bytes:
     """Download the archive, and return its content."""
     return acquire(
         ReleaseSpec(url, sha256=PINNED), VERSION, "amd64", folder / "cache", print
     ).path.read_bytes()
 
 
-def with_login(mirror: Mirror, login: str = TYPED) -> str:
+def with_login(mirror: Mirror, login: str = URL_LOGIN) -> str:
     return mirror.url.replace("://", f"://{login}")
 
 
-def netrc(folder: Path, text: str) -> None:
+def write_netrc(folder: Path, text: str) -> None:
     (folder / ".netrc").write_text(text, "utf-8")
     (folder / ".netrc").chmod(0o600)
 
 
 def test_login_in_the_url_is_used_and_never_printed(
-    served: Served, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    make_mirror: MakeMirror, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    mirror = served()
+    mirror = make_mirror()
     mirror.login = f"me:{PASSWORD}"
-    assert got(with_login(mirror), tmp_path) == CONTENT
-    said = capsys.readouterr().out
-    assert f"downloading {mirror.url}/" in said
+    assert download_archive(with_login(mirror), tmp_path) == CONTENT
+    output = capsys.readouterr().out
+    assert f"downloading {mirror.url}/" in output
     release = ReleaseSpec(with_login(mirror), sha256=PINNED)
     assert (release.url, PASSWORD in repr(release)) == (mirror.url, False)
 
 
 @pytest.mark.parametrize("denial", [401, 403, 404])
 def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
-    denial: int, served: Served, tmp_path: Path
+    denial: int, make_mirror: MakeMirror, tmp_path: Path
 ) -> None:
-    open_ = served()
-    closed = served()
+    open_ = make_mirror()
+    closed = make_mirror()
     closed.login = "me:secret"
     closed.denial = denial
-    netrc(tmp_path, "machine 127.0.0.1 login me password secret")
-    assert got(closed.url, tmp_path) == CONTENT
-    assert got(open_.url, tmp_path) == CONTENT
+    write_netrc(tmp_path, "machine 127.0.0.1 login me password secret")
+    assert download_archive(closed.url, tmp_path) == CONTENT
+    assert download_archive(open_.url, tmp_path) == CONTENT
     assert open_.logins == [None]
-    netrc(tmp_path, "machine elsewhere login me password secret\ndefault login me password secret")
+    write_netrc(tmp_path, "machine elsewhere login me password secret\ndefault login me password secret")
     with pytest.raises(Problem, match=str(denial)):
-        got(closed.url + "/", tmp_path / "anew")
+        download_archive(closed.url + "/", tmp_path / "anew")
 
 
-def test_login_is_not_forwarded_on_a_redirect_to_another_host(served: Served, tmp_path: Path) -> None:
-    mirror = served()
-    store = served()
+def test_login_is_not_forwarded_on_a_redirect_to_another_host(
+    make_mirror: MakeMirror, tmp_path: Path
+) -> None:
+    mirror = make_mirror()
+    store = make_mirror()
     mirror.login = "me:secret"
     path = f"/v3.6.14/{NAME}"
     mirror.files["/moved"] = CONTENT
     mirror.redirect = {path: "/moved"}
-    assert got(with_login(mirror, "me:secret@"), tmp_path / "one") == CONTENT
+    assert download_archive(with_login(mirror, "me:secret@"), tmp_path / "one") == CONTENT
     mirror.redirect = {path: f"{store.url}{path}"}
-    assert got(with_login(mirror, "me:secret@"), tmp_path / "two") == CONTENT
+    assert download_archive(with_login(mirror, "me:secret@"), tmp_path / "two") == CONTENT
     assert store.logins == [None]
 
 
-@pytest.mark.parametrize("known", [True, False])
+@pytest.mark.parametrize("login_is_right", [True, False])
 def test_proxy_login_is_used_and_never_printed(
-    known: bool, served: Served, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    login_is_right: bool, make_mirror: MakeMirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    proxy = served()
+    proxy = make_mirror()
     proxy.proxy = True
-    proxy.login = "me:secret" if known else "me:another"
+    proxy.login = "me:secret" if login_is_right else "me:another"
     proxy.files = {f"http://mirror.test/v3.6.14/{NAME}": CONTENT}
     monkeypatch.setenv("http_proxy", with_login(proxy, "me:secret@"))
-    if known:
-        assert got("http://mirror.test", tmp_path) == CONTENT
+    if login_is_right:
+        assert download_archive("http://mirror.test", tmp_path) == CONTENT
         return
     with pytest.raises(UsageError, match="407") as caught:
-        got("http://mirror.test", tmp_path)
+        download_archive("http://mirror.test", tmp_path)
     assert "secret" not in str(caught.value)
 
 
@@ -146,11 +148,11 @@ def test_unusable_proxy_is_named_without_its_password(
     ],
 )
 def test_bad_mirror_login_is_a_usage_error_without_the_password(
-    text: str, expected: str, served: Served, tmp_path: Path
+    text: str, expected: str, make_mirror: MakeMirror, tmp_path: Path
 ) -> None:
-    mirror = served()
+    mirror = make_mirror()
     mirror.login = "me:secret"
-    netrc(tmp_path, text)
+    write_netrc(tmp_path, text)
     with pytest.raises(Problem) as caught:
         check_availability(
             ReleaseSpec(mirror.url, sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print
@@ -161,13 +163,13 @@ def test_bad_mirror_login_is_a_usage_error_without_the_password(
 
 
 def test_the_debug_log_names_only_the_mirror(
-    served: Served, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    make_mirror: MakeMirror, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    mirror = served()
+    mirror = make_mirror()
     mirror.login = f"me:{PASSWORD}"
     mirror.busy = [503]
     mirror.retry_after = "0"
     watch_debug_log(caplog)
-    assert got(mirror.url.replace("//", f"//{TYPED}"), tmp_path) == CONTENT
+    assert download_archive(mirror.url.replace("//", f"//{URL_LOGIN}"), tmp_path) == CONTENT
     request = "127.0.0.1 | GET a file of a release"
     assert ends(caplog) == [f"{request}: HTTP 503, HTTPError", f"{request}: ok"]

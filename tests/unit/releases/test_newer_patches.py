@@ -32,7 +32,7 @@ def site() -> Iterator[Mirror]:
     server.server_close()
 
 
-def later(line: str, patches: int) -> Version:
+def later_patch(line: str, patches: int) -> Version:
     return replace(versions.newest(line), patch=versions.newest(line).patch + patches)
 
 
@@ -55,20 +55,31 @@ def test_site_without_newer_releases_gets_few_requests(site: Mirror) -> None:
 
 def test_newer_patches_past_gaps_and_the_next_minor_version_are_found(site: Mirror) -> None:
     following = Version(3, versions.newest().minor + 1, 0)
-    publish(site, later("3.6", 1), later("3.6", 2), later("3.6", 5), later("3.7", 1), following)
-    assert ask(site.url) == PublishedPatches(site.url, (later("3.6", 5), later("3.7", 1), following))
+    publish(
+        site,
+        later_patch("3.6", 1),
+        later_patch("3.6", 2),
+        later_patch("3.6", 5),
+        later_patch("3.7", 1),
+        following,
+    )
+    assert ask(site.url) == PublishedPatches(
+        site.url, (later_patch("3.6", 5), later_patch("3.7", 1), following)
+    )
 
 
 def test_the_search_starts_after_the_version_in_use(site: Mirror) -> None:
     """A mirror may hold only what its users run."""
-    publish(site, later("3.6", 20), later("3.6", 21))
-    assert ask(site.url, later("3.6", 20), Version(4, 0, 0)).newer == (later("3.6", 21),)
+    publish(site, later_patch("3.6", 20), later_patch("3.6", 21))
+    assert ask(site.url, later_patch("3.6", 20), Version(4, 0, 0)).newer == (later_patch("3.6", 21),)
 
 
 def test_the_login_is_sent_and_never_shown(site: Mirror) -> None:
     site.login = "ops:hunter2"
-    publish(site, later("3.6", 1))
-    assert ask(site.url.replace("//", "//ops:hunter2@")) == PublishedPatches(site.url, (later("3.6", 1),))
+    publish(site, later_patch("3.6", 1))
+    assert ask(site.url.replace("//", "//ops:hunter2@")) == PublishedPatches(
+        site.url, (later_patch("3.6", 1),)
+    )
     denied = ask(site.url.replace("//", "//ops:hunter3@"))
     assert "the server answered 401" in denied.error
     assert "hunter" not in str(denied)
@@ -82,10 +93,10 @@ def test_an_error_does_not_mean_that_nothing_is_newer(site: Mirror, status: int)
 
 
 def test_a_login_page_is_not_taken_for_a_release(site: Mirror) -> None:
-    site.files[f"/v{later('3.6', 1)}/SHA256SUMS"] = b"<html>Welcome to our wireless network</html>"
-    found = ask(site.url)
-    assert found.newer == ()
-    assert "has no checksums of that version" in found.error
+    site.files[f"/v{later_patch('3.6', 1)}/SHA256SUMS"] = b"<html>Welcome to our wireless network</html>"
+    published = ask(site.url)
+    assert published.newer == ()
+    assert "has no checksums of that version" in published.error
 
 
 def test_a_refused_connection_is_named() -> None:
@@ -94,8 +105,8 @@ def test_a_refused_connection_is_named() -> None:
 
 def test_a_silent_site_is_given_up() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        found = newer_patches.ask(ReleaseSpec(f"http://127.0.0.1:{silent.getsockname()[1]}"), (), 0.1)
-    assert found.error.endswith(": no complete answer in 0.1 s")
+        published = newer_patches.ask(ReleaseSpec(f"http://127.0.0.1:{silent.getsockname()[1]}"), (), 0.1)
+    assert published.error.endswith(": no complete answer in 0.1 s")
 
 
 def test_a_bad_proxy_address_does_not_show_its_password(
@@ -108,7 +119,7 @@ def test_a_bad_proxy_address_does_not_show_its_password(
 
 
 def test_with_local_archives_nothing_is_asked(site: Mirror) -> None:
-    """Such a cluster is run without the site. So is every lab, which keeps the tests off the network."""
-    found = newer_patches.ask(ReleaseSpec(site.url, archive="etcd-{version}.tar.gz"), ())
-    assert "`release.archive`" in found.error
+    """A cluster with local archives does not use the site. Every lab has them, which keeps the tests off the network."""
+    published = newer_patches.ask(ReleaseSpec(site.url, archive="etcd-{version}.tar.gz"), ())
+    assert "`release.archive`" in published.error
     assert site.asked == []
