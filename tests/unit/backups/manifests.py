@@ -20,7 +20,7 @@ def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: 
     """Return the manifest of a tiny backup. `drilled` is None if no test restore was tried."""
     name = name_of(cluster, taken_at)
     total = hashlib.sha256(name.encode()).hexdigest()
-    found = Manifest(
+    untested = Manifest(
         name=name,
         cluster=cluster,
         cluster_id=0x5A88630FADC6C8B7,
@@ -34,7 +34,7 @@ def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: 
         stored_sha256=total,
         content=Content(1234, 1000, 56, 0xABCDEF01),
     )
-    return found if drilled is None else found.after(Drill(taken_at, "laptop", drilled, 1.5))
+    return untested if drilled is None else untested.after(Drill(taken_at, "laptop", drilled, 1.5))
 
 
 def with_signing_key(store: Path) -> Signer:
@@ -45,13 +45,15 @@ def with_signing_key(store: Path) -> Signer:
     return backup_key.read(store)
 
 
-def store(folder: Folder, found: Manifest) -> None:
+def store(folder: Folder, backup: Manifest) -> None:
     """Store a backup whose content is its name, and its manifest."""
     folder.path.mkdir(exist_ok=True)
-    (folder.path / found.name).write_text(found.name)
-    store_manifest(folder, found)
+    (folder.path / backup.name).write_text(backup.name)
+    store_manifest(folder, backup)
 
 
-def holding(keys, revision, *, hours_ago, **more):
+def holding(keys, revision, *, hours_ago, **fields):
     """Return the manifest of a tested backup with this many keys."""
-    return replace(manifest(NOW - timedelta(hours=hours_ago)), content=Content(revision, 0, keys, 1), **more)
+    return replace(
+        manifest(NOW - timedelta(hours=hours_ago)), content=Content(revision, 0, keys, 1), **fields
+    )

@@ -1,4 +1,4 @@
-"""Object stores that refuse requests, and credentials: found where each cloud's tools keep them, or missed at once."""
+"""Object stores that refuse requests, and credentials: read where each cloud's tools keep them, or reported as missing."""
 
 from __future__ import annotations
 
@@ -41,11 +41,11 @@ def test_missing_credentials_are_a_usage_error_before_any_request(
 ) -> None:
     """The error says which variables to export, and comes before any library could ask a metadata server."""
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_NAME", "account")
-    asked: list[object] = []
-    monkeypatch.setattr(Bucket, "_new_client", lambda *words: asked.append(words))
+    clients: list[object] = []
+    monkeypatch.setattr(Bucket, "_new_client", lambda *words: clients.append(words))
     with pytest.raises(UsageError, match=f"{url[:7]}.*no credentials") as caught:
         Bucket(url, parse(url))
-    assert asked == []
+    assert clients == []
     assert "export" in caught.value.hint or "gcloud" in caught.value.hint
 
 
@@ -152,7 +152,7 @@ def test_missing_obstore_library_gives_the_install_command(monkeypatch: pytest.M
     assert caught.value.hint.startswith(f"{sys.executable} -m pip install 'obstore")
 
 
-class Grudging(BaseHTTPRequestHandler):
+class ScriptedS3(BaseHTTPRequestHandler):
     """Refuses requests as real stores do. `answers` has an HTTP status and an S3 error code for each method."""
 
     answers: dict[str, tuple[int, str]]
@@ -165,18 +165,20 @@ class Grudging(BaseHTTPRequestHandler):
             return self.say(status, f"<Error><Code>{code}</Code><Message>No.</Message></Error>".encode())
         if self.command == "PUT":
             self.held[self.path] = content
-        found = self.held.get(self.path, b"")
-        whole = {"Content-Range": f"bytes 0-{len(found) - 1}/{len(found)}"} if self.command == "GET" else {}
-        return self.say(206 if whole else 200 if found else 404, found, whole)
+        stored = self.held.get(self.path, b"")
+        content_range = (
+            {"Content-Range": f"bytes 0-{len(stored) - 1}/{len(stored)}"} if self.command == "GET" else {}
+        )
+        return self.say(206 if content_range else 200 if stored else 404, stored, content_range)
 
     def say(self, status: int, body: bytes, headers: Mapping[str, str] = MappingProxyType({})) -> None:
         self.send_response(status)
-        more = {
+        default_headers = {
             "Content-Length": str(len(body)),
             "ETag": '"opaque"',
             "Last-Modified": "Sun, 20 Dec 2026 10:15:00 GMT",
         }
-        for name, value in {**more, **headers}.items():
+        for name, value in {**default_headers, **headers}.items():
             self.send_header(name, value)
         self.end_headers()
         if self.command != "HEAD":
@@ -198,9 +200,9 @@ def keys(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def scripted_store(keys: None) -> Iterator[Bucket]:
     """A store whose answers a test chooses."""
-    Grudging.answers = {}
-    Grudging.held = {}
-    with ThreadingHTTPServer(("127.0.0.1", 0), Grudging) as server:
+    ScriptedS3.answers = {}
+    ScriptedS3.held = {}
+    with ThreadingHTTPServer(("127.0.0.1", 0), ScriptedS3) as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         url = f"s3://backups/etcd?endpoint=http://127.0.0.1:{server.server_port}"
         yield Bucket(url, parse(url), patience=timedelta(seconds=1))
@@ -212,7 +214,7 @@ def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch
     ca = openssl.root(tmp_path, "ca")
     names = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth\n"
     leaf = openssl.below(ca, tmp_path, "minio", extensions=names)
-    with serving(leaf.certificate, leaf.key) as bucket:
+    with serve_over_tls(leaf.certificate, leaf.key) as bucket:
         with pytest.raises(Unreachable, match="its certificate is not accepted: UnknownIssuer") as caught:
             bucket.remove("one")
         assert "AWS_CA_BUNDLE" in caught.value.message, "some tasks show no hint for a location"
@@ -239,32 +241,37 @@ def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch
 def test_unusable_self_signed_certificate_is_refused_with_a_working_fix(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, extensions: str, why: str
 ) -> None:
-    made = openssl.root(tmp_path, "127.0.0.1", extensions=extensions)
+    self_signed = openssl.root(tmp_path, "127.0.0.1", extensions=extensions)
     if not extensions:
-        csr = openssl.openssl("req", "-new", "-key", made.key, "-subj", "/CN=127.0.0.1")
-        made.certificate.write_bytes(openssl.openssl("x509", "-req", "-signkey", made.key, stdin=csr))
-    monkeypatch.setenv("AWS_CA_BUNDLE", str(made.certificate))
-    with serving(made.certificate, made.key) as bucket, pytest.raises(Unreachable, match=why) as caught:
+        csr = openssl.openssl("req", "-new", "-key", self_signed.key, "-subj", "/CN=127.0.0.1")
+        self_signed.certificate.write_bytes(
+            openssl.openssl("x509", "-req", "-signkey", self_signed.key, stdin=csr)
+        )
+    monkeypatch.setenv("AWS_CA_BUNDLE", str(self_signed.certificate))
+    with (
+        serve_over_tls(self_signed.certificate, self_signed.key) as bucket,
+        pytest.raises(Unreachable, match=why) as caught,
+    ):
         bucket.remove("one")
-    made.key.rename(tmp_path / "private.key")
+    self_signed.key.rename(tmp_path / "private.key")
     assert "CA:FALSE, and has the host in subjectAltName" in caught.value.hint
     (command,) = [line.strip() for line in PAGE.read_text().splitlines() if "openssl req -x509 -new" in line]
     subprocess.run(
         command.replace("DNS:", "IP:").replace("HOST", "127.0.0.1").split(), check=True, cwd=tmp_path
     )
     monkeypatch.setenv("AWS_CA_BUNDLE", str(tmp_path / "public.crt"))
-    with serving(tmp_path / "public.crt", tmp_path / "private.key") as bucket:
+    with serve_over_tls(tmp_path / "public.crt", tmp_path / "private.key") as bucket:
         bucket.remove("one")
 
 
 @contextmanager
-def serving(certificate: Path, key: Path) -> Iterator[Bucket]:
+def serve_over_tls(certificate: Path, key: Path) -> Iterator[Bucket]:
     """Serve a store over TLS."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
-    Grudging.answers = {}
-    Grudging.held = {}
-    with ThreadingHTTPServer(("127.0.0.1", 0), Grudging) as server:
+    ScriptedS3.answers = {}
+    ScriptedS3.held = {}
+    with ThreadingHTTPServer(("127.0.0.1", 0), ScriptedS3) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         url = f"s3://backups/etcd?endpoint=https://127.0.0.1:{server.server_port}"
@@ -283,7 +290,7 @@ def serving(certificate: Path, key: Path) -> Iterator[Bucket]:
 def test_store_error_is_reported_with_its_code_and_message(
     scripted_store: Bucket, status: int, code: str, kind: type[Problem]
 ) -> None:
-    Grudging.answers = {"GET": (status, code)}
+    ScriptedS3.answers = {"GET": (status, code)}
     with pytest.raises(kind, match=f"cannot be listed: {code}: No") as caught:
         scripted_store.sizes()
     assert type(caught.value) is kind
@@ -291,18 +298,18 @@ def test_store_error_is_reported_with_its_code_and_message(
 
 @pytest.mark.parametrize("variable", ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"])
 def test_the_address_wins_over_a_variable(scripted_store: Bucket, variable, tmp_path, monkeypatch) -> None:
-    """The variable names another path of the same server. Empty, it counts as unset."""
+    """The variable names another path of the same server. An empty variable counts as unset."""
     (tmp_path / "one").write_bytes(b"one")
     for name, value in (("set", f"{scripted_store.place.options['endpoint']}/other"), ("empty", "")):
         monkeypatch.setenv(variable, value)
         Bucket(scripted_store.url, scripted_store.place).put(name, tmp_path / "one", lambda count: None)
-    assert list(Grudging.held) == ["/backups/etcd/set", "/backups/etcd/empty"]
+    assert list(ScriptedS3.held) == ["/backups/etcd/set", "/backups/etcd/empty"]
     assert variable not in os.environ
 
 
 def test_missing_permission_to_list_versions_is_not_an_error(scripted_store: Bucket) -> None:
     """Listing versions is an optional permission."""
-    Grudging.answers = {"GET": (403, "AccessDenied")}
+    ScriptedS3.answers = {"GET": (403, "AccessDenied")}
     assert hidden_backups(scripted_store, "demo") == ()
     assert not keeps_deleted(scripted_store, "one")
 
@@ -311,7 +318,7 @@ def test_store_with_object_lock_accepts_uploads_and_refuses_deletes(
     scripted_store: Bucket, tmp_path: Path
 ) -> None:
     (tmp_path / "one").write_bytes(b"one")
-    Grudging.answers = {"DELETE": (403, "AccessDenied")}
+    ScriptedS3.answers = {"DELETE": (403, "AccessDenied")}
     scripted_store.put("one", tmp_path / "one", lambda count: None)
     with pytest.raises(Refused, match="one cannot be deleted: AccessDenied") as caught:
         scripted_store.remove("one")
@@ -324,9 +331,9 @@ def test_store_without_conditional_put_still_refuses_to_overwrite(
     """The name is checked before the upload. This store's ETag is no checksum, so the content is read back."""
     (tmp_path / "one").write_bytes(b"one")
     (tmp_path / "two").write_bytes(b"two")
-    Grudging.answers = {"PUT": (501, "NotImplemented")}
+    ScriptedS3.answers = {"PUT": (501, "NotImplemented")}
     scripted_store.put("name", tmp_path / "one", lambda count: None)
-    assert list(Grudging.held.values()) == [b"one"]
+    assert list(ScriptedS3.held.values()) == [b"one"]
     scripted_store.put("name", tmp_path / "one", lambda count: None)
     with pytest.raises(Refused, match="a different file named name already exists"):
         scripted_store.put("name", tmp_path / "two", lambda count: None)

@@ -36,7 +36,7 @@ HASH = '[{"Endpoint":"x","HashKV":{"header":{"revision":%d},"hash":7,"compact_re
 KEYS = '{"header":{"revision":%d},"kvs":[{"key":"YQ=="}],"more":true,"count":5}\n'
 
 
-def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> DrillResult:
+def canned_drill(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> DrillResult:
     """Run a test restore on a node whose script gives this output and exit code."""
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result(text, errors, exit)})
@@ -45,12 +45,12 @@ def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> 
 
 def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -> None:
     """Leases also expire in the copy, so its revision may have risen by the time that its keys are counted."""
-    found = drilled(tmp_path, "6\n" + HASH % 6 + KEYS % 9)
-    assert found.content == Content(revision=6, compacted=3, keys=5, hash=7)
-    assert (found.alarms, found.auth, found.where) == ((), False, "n1")
+    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 9)
+    assert drill.content == Content(revision=6, compacted=3, keys=5, hash=7)
+    assert (drill.alarms, drill.auth, drill.where) == ((), False, "n1")
 
 
-ODD = (
+MALFORMED = (
     "", "\n", "[]\n", HASH % 6, HASH % 6 + "{}\n", HASH % 6 + KEYS % -6, HASH % 6 + "null\n", "[]\n" + KEYS % 6,
     HASH % 6 + (KEYS % 6).replace(":5}", ':"many"}'), (HASH % 6).replace(":7,", ":-7,") + KEYS % 6, "[" * 99999,
     (HASH % 6).replace(":7,", ":4294967296,") + KEYS % 6,
@@ -58,21 +58,21 @@ ODD = (
 """Answers that do not describe a snapshot's content."""
 
 
-@pytest.mark.parametrize("text", ODD, ids=range(len(ODD)))
+@pytest.mark.parametrize("text", MALFORMED, ids=range(len(MALFORMED)))
 def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None:
     host: Any = CannedHost("n1", {"count the keys": command_result(text)})
     with pytest.raises(Failed, match=r"n1: unexpected output from `etcdctl (endpoint hashkv|get)`: "):
         read_content_at(host, ("etcdctl",), 6, hashed=True)
     for first in ("6\n", "", "six\n", "-1\n"):
         with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
-            drilled(tmp_path, first + text)
+            canned_drill(tmp_path, first + text)
 
 
 def test_drill_reports_alarms_and_enabled_auth(tmp_path: Path) -> None:
-    more = "memberID:1 alarm:NOSPACE \nmemberID:2 alarm:CORRUPT \nAuthentication Status: true\n"
-    found = drilled(tmp_path, "6\n" + HASH % 6 + KEYS % 6 + more)
-    assert found.alarms == ("memberID:1 alarm:NOSPACE ", "memberID:2 alarm:CORRUPT ")
-    assert found.auth
+    alarms_and_auth = "memberID:1 alarm:NOSPACE \nmemberID:2 alarm:CORRUPT \nAuthentication Status: true\n"
+    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 6 + alarms_and_auth)
+    assert drill.alarms == ("memberID:1 alarm:NOSPACE ", "memberID:2 alarm:CORRUPT ")
+    assert drill.auth
 
 
 def stub(folder: Path, name: str, text: str) -> None:
@@ -82,7 +82,7 @@ def stub(folder: Path, name: str, text: str) -> None:
     (folder / name).chmod(0o755)
 
 
-def on_node(tmp_path: Path) -> DrillResult:
+def run_drill_script(tmp_path: Path) -> DrillResult:
     """Run the script with `bin` first in PATH."""
     (tmp_path / "x.db").write_text("a snapshot")
     host: Any = LocalHost(
@@ -100,11 +100,11 @@ def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: P
         file.parent.mkdir(parents=True)
         file.touch()
     with pytest.raises(Unrestorable):
-        on_node(tmp_path)
+        run_drill_script(tmp_path)
     assert not (tmp_path / "former").exists()
     (tmp_path / "former").symlink_to("theirs")
     with pytest.raises(Unrestorable):
-        on_node(tmp_path)
+        run_drill_script(tmp_path)
     assert theirs.exists()
 
 
@@ -113,17 +113,17 @@ def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: P
 def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> None:
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     with pytest.raises(Unrestorable):
-        on_node(tmp_path)
-    asked: Any = CannedHost("n1")
+        run_drill_script(tmp_path)
+    recorder: Any = CannedHost("n1")
     with suppress(Failed):
-        drill_on_node(asked, str(tmp_path / "bin"), tmp_path / "x.db")
-    (tmp_path / "drill").write_text(asked.asked[0].script)
-    words = shlex.join([*asked.asked[0].args[:4], str(tmp_path / "drills"), ""])
+        drill_on_node(recorder, str(tmp_path / "bin"), tmp_path / "x.db")
+    (tmp_path / "drill").write_text(recorder.asked[0].script)
+    words = shlex.join([*recorder.asked[0].args[:4], str(tmp_path / "drills"), ""])
     again = f'[ -n "$AGAIN" ] || AGAIN=1 sh {tmp_path}/drill {words} </dev/null >>{tmp_path}/others 2>&1'
     for name in ("mkdir", "mktemp", "flock", "mv"):
         stub(tmp_path / "bin", name, f'{shutil.which(name)} "$@" || exit\n{again}\nexit 0')
     with pytest.raises(Unrestorable, match="no snapshot"):
-        on_node(tmp_path)
+        run_drill_script(tmp_path)
     assert set((tmp_path / "others").read_text().splitlines()) == {"Error: no snapshot"}
     assert list((tmp_path / "drills").iterdir()) == []
 
@@ -140,7 +140,7 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
 def test_system_failure_does_not_mark_the_snapshot_unrestorable(tmp_path: Path, text: str) -> None:
     stub(tmp_path / "bin", "etcdutl", text)
     with pytest.raises(Failed) as caught:
-        on_node(tmp_path)
+        run_drill_script(tmp_path)
     assert type(caught.value) is Failed
 
 
@@ -164,17 +164,17 @@ def test_fatal_line_is_picked_from_the_etcd_log(tmp_path: Path, why: str) -> Non
     stack = "".join(f"bbolt@v1.4.3/db.go:{at} +0x26 fp=0x1\n" for at in range(9))
     before = "2026-12-20 18:59:28.581000 I | embed: snapshot count = 100000\n"
     (tmp_path / "log").write_text(f"{before}{why}\n{stack}")
-    done = subprocess.run(
+    process = subprocess.run(
         sh(scripts.load("lib/etcd_log") + "exit_reason"), cwd=tmp_path, capture_output=True, check=True
     )
-    assert done.stdout.decode() == f"{why}\n"
+    assert process.stdout.decode() == f"{why}\n"
 
 
 def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
-    done = subprocess.run(
+    process = subprocess.run(
         sh(scripts.load("lib/etcd_log") + "rejection"), cwd=tmp_path, capture_output=True, check=False
     )
-    assert (done.returncode > 0, done.stderr) == (True, b"")
+    assert (process.returncode > 0, process.stderr) == (True, b"")
 
 
 @runs("etcdctl/hash")
@@ -201,7 +201,7 @@ esac
 )
 def test_exit_code_of_the_drill_selects_the_error_type(tmp_path: Path, code: int, kind: type[Failed]) -> None:
     with pytest.raises(Failed, match=r"n1.*x\.db|x\.db.*n1") as caught:
-        drilled(tmp_path, errors="Error: so it is\n", exit=code)
+        canned_drill(tmp_path, errors="Error: so it is\n", exit=code)
     assert type(caught.value) is kind
     assert "so it is" in caught.value.message
 
@@ -214,8 +214,8 @@ def test_the_scripts_for_this_computer_pass_on_the_tools_error(tmp_path: Path) -
         ("local/replay", (), 1),
     ):
         words = sh(scripts.load(name), tmp_path / "bin", *values)
-        done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
-        assert (done.returncode, done.stderr) == (code, "Error: no snapshot\n")
+        process = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert (process.returncode, process.stderr) == (code, "Error: no snapshot\n")
 
 
 @runs("local/guard")

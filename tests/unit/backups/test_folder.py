@@ -17,7 +17,7 @@ from etcdctl_remote.errors import Failed, Refused
 NAME = "demo-20261220T101500Z.db"
 
 
-def nothing(count: int) -> None:
+def ignore_progress(count: int) -> None:
     pass
 
 
@@ -49,7 +49,7 @@ def test_file_round_trips_with_private_modes_and_full_progress(
     assert sum(sent) == 3_000_000
     assert S_IMODE(folder.path.stat().st_mode) == 0o700
     assert S_IMODE((folder.path / NAME).stat().st_mode) == 0o600
-    folder.get(NAME, tmp_path / "back", nothing)
+    folder.get(NAME, tmp_path / "back", ignore_progress)
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
     folder.remove(NAME)
     folder.remove(NAME)
@@ -61,7 +61,7 @@ def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) 
     content = source.read_bytes()
     other = Folder(tmp_path / "other")
     for each in (folder, other):
-        each.put(NAME, source, nothing)
+        each.put(NAME, source, ignore_progress)
     with (folder.path / NAME).open("r+b") as file:
         file.write(b"damage")
     assert (other.path / NAME).read_bytes() == source.read_bytes() == content
@@ -70,15 +70,15 @@ def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) 
 def test_put_and_get_refuse_to_overwrite_a_different_file(
     folder: Folder, source: Path, tmp_path: Path
 ) -> None:
-    folder.put(NAME, source, nothing)
-    folder.put(NAME, source, nothing)
+    folder.put(NAME, source, ignore_progress)
+    folder.put(NAME, source, ignore_progress)
     other = tmp_path / "other"
     other.write_bytes(b"other")
     with pytest.raises(Refused, match=f"a different file named {NAME} already exists"):
-        folder.put(NAME, other, nothing)
+        folder.put(NAME, other, ignore_progress)
     assert (folder.path / NAME).read_bytes() == source.read_bytes()
     with pytest.raises(Refused, match="already exists"):
-        folder.get(NAME, other, nothing)
+        folder.get(NAME, other, ignore_progress)
     assert other.read_bytes() == b"other"
 
 
@@ -89,11 +89,11 @@ def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) ->
         (folder.path / name).write_bytes(b"half")
     for name in (dead, ".film.part", "film.part"):
         os.utime(folder.path / name, (0, 0))
-    folder.put(NAME, source, nothing)
+    folder.put(NAME, source, ignore_progress)
     assert names(folder) == sorted([alive, ".film.part", "film.part", NAME])
     (folder.path / f".{NAME}.part").write_bytes(b"longer than what comes" * 200_000)
     folder.remove(NAME)
-    folder.put(NAME, source, nothing)
+    folder.put(NAME, source, ignore_progress)
     assert (folder.path / NAME).read_bytes() == source.read_bytes()
 
 
@@ -103,7 +103,7 @@ def test_second_concurrent_writer_of_a_name_is_refused(folder: Folder, source: P
 
     def meanwhile(count: int) -> None:
         if NAME not in folder.sizes():
-            folder.put(NAME, other, nothing)
+            folder.put(NAME, other, ignore_progress)
 
     with pytest.raises(Refused, match="already exists"):
         folder.put(NAME, source, meanwhile)
@@ -117,21 +117,21 @@ def test_a_folder_we_make_in_a_repository_is_ignored_by_git(tmp_path: Path, sour
     ours, theirs = (Folder(tmp_path / "repository" / name) for name in ("ours", "theirs"))
     theirs.path.mkdir()
     for folder in (ours, theirs):
-        folder.put(NAME, source, nothing)
+        folder.put(NAME, source, ignore_progress)
     assert names(ours) == [".gitignore", NAME]
     assert names(theirs) == [NAME]
     assert ours.sizes() == theirs.sizes()
-    shown = subprocess.run(
+    git_status = subprocess.run(
         ["git", "-C", str(ours.path), "status", "--porcelain"], check=True, capture_output=True, text=True
     )
-    assert "ours" not in shown.stdout
+    assert "ours" not in git_status.stdout
 
 
 def test_missing_parent_folder_is_not_created(tmp_path: Path, source: Path) -> None:
     """The parent may be missing because its disk is not mounted, and the backups would then fill another disk."""
     folder = Folder(tmp_path / "disk" / "backups")
     with pytest.raises(Failed, match="No such file or directory; the file was not created"):
-        folder.put(NAME, source, nothing)
+        folder.put(NAME, source, ignore_progress)
     assert not (tmp_path / "disk").exists()
 
 
@@ -152,7 +152,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 def test_full_disk_is_reported_and_leaves_no_file(small_disk: Path, source: Path) -> None:
     folder = Folder(small_disk / "backups")
     with pytest.raises(Failed, match="No space left on device; the file was not created") as caught:
-        folder.put(NAME, source, nothing)
+        folder.put(NAME, source, ignore_progress)
     assert "free some space" in caught.value.hint
     assert names(folder) == [".gitignore"]
 
@@ -166,12 +166,12 @@ def test_disk_without_hard_links_works_and_still_refuses_to_overwrite(
         raise PermissionError(1, "Operation not permitted")
 
     monkeypatch.setattr(os, "link", link)
-    folder.put(NAME, source, nothing)
+    folder.put(NAME, source, ignore_progress)
     assert names(folder) == [".gitignore", NAME]
     other = tmp_path / "other"
     other.write_bytes(b"other")
     with pytest.raises(Refused):
-        folder.get(NAME, other, nothing)
+        folder.get(NAME, other, ignore_progress)
     assert other.read_bytes() == b"other"
 
 
@@ -179,7 +179,7 @@ def test_path_that_is_not_a_folder_fails(source: Path) -> None:
     with pytest.raises(Failed, match="cannot be listed: Not a directory"):
         Folder(source).sizes()
     with pytest.raises(Failed):
-        Folder(source).put(NAME, source, nothing)
+        Folder(source).put(NAME, source, ignore_progress)
 
 
 def test_listing_fails_when_the_parent_folder_is_missing(tmp_path: Path) -> None:
@@ -189,12 +189,12 @@ def test_listing_fails_when_the_parent_folder_is_missing(tmp_path: Path) -> None
 
 
 def take_over(folder, source):
-    folder.take_over(source, hashlib.sha256(source.read_bytes()).hexdigest(), nothing)
+    folder.take_over(source, hashlib.sha256(source.read_bytes()).hexdigest(), ignore_progress)
 
 
 def test_file_that_is_taken_over_is_read_back_and_replaces_no_other(folder, source):
     with pytest.raises(Failed, match="read back from the disk differs"):
-        folder.take_over(source, "0" * 64, nothing)
+        folder.take_over(source, "0" * 64, ignore_progress)
     assert folder.sizes() == {}
     take_over(folder, source)
     assert source.samefile(folder.path / source.name)

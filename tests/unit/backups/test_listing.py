@@ -26,28 +26,28 @@ def folder(tmp_path: Path) -> Folder:
 def test_listing_has_only_this_clusters_backups_newest_first(folder: Folder) -> None:
     old = manifest(NOW - HOUR)
     new = manifest()
-    for each in (old, new, manifest(cluster="demo-2"), manifest(cluster="other")):
-        store(folder, each)
+    for backup in (old, new, manifest(cluster="demo-2"), manifest(cluster="other")):
+        store(folder, backup)
     (folder.path / "film.db").write_text("film")
-    found = read_listing(folder, "demo")
-    assert found.manifests == (new, old)
-    assert found.manifest_files == {each.name: (f"{each.name}.json",) for each in (old, new)}
-    assert found.unknown == {}
+    listing = read_listing(folder, "demo")
+    assert listing.manifests == (new, old)
+    assert listing.manifest_files == {backup.name: (f"{backup.name}.json",) for backup in (old, new)}
+    assert listing.unknown == {}
     assert read_listing(Folder(folder.path / "none"), "demo").manifests == ()
 
 
 def test_file_with_missing_damaged_or_wrong_manifest_is_listed_as_unknown(folder: Folder) -> None:
     bare, damaged, lying = (manifest(NOW - number * HOUR) for number in (1, 2, 3))
-    for each in (bare, damaged, lying):
-        store(folder, each)
+    for backup in (bare, damaged, lying):
+        store(folder, backup)
     (folder.path / f"{bare.name}.json").unlink()
     (folder.path / f"{damaged.name}.json").write_text("{")
     (folder.path / f"{lying.name}.json").write_bytes(manifest().encode())
-    found = read_listing(folder, "demo")
-    assert found.manifests == ()
-    assert found.unknown[bare.name] == "it has no manifest"
-    assert "is not a backup manifest" in found.unknown[damaged.name]
-    assert found.unknown[lying.name] == f"its manifest belongs to {manifest().name}"
+    listing = read_listing(folder, "demo")
+    assert listing.manifests == ()
+    assert listing.unknown[bare.name] == "it has no manifest"
+    assert "is not a backup manifest" in listing.unknown[damaged.name]
+    assert listing.unknown[lying.name] == f"its manifest belongs to {manifest().name}"
 
 
 def test_updated_manifest_replaces_the_previous_manifest(folder: Folder) -> None:
@@ -69,13 +69,13 @@ class Locked(Folder):
 
 def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder) -> None:
     locked = Locked(folder.path)
-    found = manifest(drilled=None)
-    store(locked, found)
+    backup = manifest(drilled=None)
+    store(locked, backup)
     for number in range(2, 12):
-        found = found.after(Drill(NOW + number * HOUR, "laptop", True, 1.0))
-        store_manifest(locked, found)
-    assert read_listing(locked, "demo").manifests == (found,)
-    assert len(read_listing(locked, "demo").manifest_files[found.name]) == 11
+        backup = backup.after(Drill(NOW + number * HOUR, "laptop", True, 1.0))
+        store_manifest(locked, backup)
+    assert read_listing(locked, "demo").manifests == (backup,)
+    assert len(read_listing(locked, "demo").manifest_files[backup.name]) == 11
 
 
 class Busy(Folder):
@@ -96,11 +96,11 @@ class Silent(Folder):
 
 def test_backup_whose_manifest_changes_during_listing_is_skipped(folder: Folder) -> None:
     older = manifest(NOW - HOUR)
-    for each in (older, manifest()):
-        store(folder, each)
-    found = read_listing(Busy(folder.path), "demo")
-    assert found.manifests == (older,)
-    assert "cannot be read" in found.unknown[manifest().name]
+    for backup in (older, manifest()):
+        store(folder, backup)
+    listing = read_listing(Busy(folder.path), "demo")
+    assert listing.manifests == (older,)
+    assert "cannot be read" in listing.unknown[manifest().name]
     assert read_listing(folder, "demo").manifests == (manifest(drilled=False), older)
     with pytest.raises(Failed, match="cannot be fetched"):
         read_listing(Silent(folder.path), "demo")
@@ -110,8 +110,8 @@ def test_manifest_without_its_backup_is_ignored(folder: Folder) -> None:
     """A run was killed between the two files, so there is nothing to restore."""
     store(folder, manifest())
     (folder.path / manifest().name).unlink()
-    found = read_listing(folder, "demo")
-    assert (found.manifests, found.unknown) == ((), {})
+    listing = read_listing(folder, "demo")
+    assert (listing.manifests, listing.unknown) == ((), {})
 
 
 def test_unreadable_store_fails_instead_of_listing_nothing(tmp_path: Path) -> None:

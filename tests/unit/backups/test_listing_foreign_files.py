@@ -32,36 +32,36 @@ def folder(tmp_path: Path) -> Folder:
 
 
 @pytest.fixture
-def by(tmp_path: Path) -> Provenance:
+def provenance(tmp_path: Path) -> Provenance:
     return Provenance(with_signing_key(tmp_path / "certs"))
 
 
 def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
-    folder: Folder, by: Provenance
+    folder: Folder, provenance: Provenance
 ) -> None:
-    other = signed(manifest(NOW - HOUR), by.signer)
-    ours = signed(manifest(), by.signer)
-    for each in (other, ours):
-        store(folder, each)
-    store_manifest(folder, again := signed(ours.after(FAILED), by.signer))
-    for number, lie in (
+    other = signed(manifest(NOW - HOUR), provenance.signer)
+    ours = signed(manifest(), provenance.signer)
+    for backup in (other, ours):
+        store(folder, backup)
+    store_manifest(folder, again := signed(ours.after(FAILED), provenance.signer))
+    for number, forgery in (
         (7, manifest().encode()),
         (8, b"{"),
         (9, other.encode()),
         (10, b"x" * (MAX_MANIFEST_BYTES + 1)),
     ):
-        (folder.path / f"{ours.name}.{number}.json").write_bytes(lie)
-    found = read_listing(folder, "demo", by)
-    assert found.manifests == (again, other)
-    assert (found.doubts, found.unknown) == ({}, {})
-    store_manifest(folder, last := signed(again.after(FAILED), by.signer))
-    assert read_listing(folder, "demo", by).manifest_files[ours.name] == (f"{ours.name}.11.json",), (
+        (folder.path / f"{ours.name}.{number}.json").write_bytes(forgery)
+    listing = read_listing(folder, "demo", provenance)
+    assert listing.manifests == (again, other)
+    assert (listing.doubts, listing.unknown) == ({}, {})
+    store_manifest(folder, last := signed(again.after(FAILED), provenance.signer))
+    assert read_listing(folder, "demo", provenance).manifest_files[ours.name] == (f"{ours.name}.11.json",), (
         "theirs went with the old ones"
     )
-    assert read_listing(folder, "demo", by).manifests == (last, other)
+    assert read_listing(folder, "demo", provenance).manifests == (last, other)
 
 
-class Counting(Folder):
+class CountingFolder(Folder):
     """A store that counts what is fetched from it."""
 
     got = 0
@@ -71,47 +71,49 @@ class Counting(Folder):
         super().get(name, into, sent)
 
 
-def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(folder: Folder, by: Provenance) -> None:
-    ours = signed(manifest(), by.signer)
+def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(
+    folder: Folder, provenance: Provenance
+) -> None:
+    ours = signed(manifest(), provenance.signer)
     store(folder, ours)
     for number in range(2, 400):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(manifest().encode())
-    counting = Counting(folder.path)
-    assert read_listing(counting, "demo", by).manifests == (ours,)
+    counting = CountingFolder(folder.path)
+    assert read_listing(counting, "demo", provenance).manifests == (ours,)
     assert counting.got == MANIFESTS_TRIED + 1
     assert read_listing(counting, "demo").manifests == (manifest(),)
     assert counting.got == MANIFESTS_TRIED + 2
-    noted = Provenance(journal_checksums=frozenset({ours.sum}))
-    assert read_listing(counting, "demo", noted).doubts == {}
+    by_journal = Provenance(journal_checksums=frozenset({ours.sum}))
+    assert read_listing(counting, "demo", by_journal).doubts == {}
 
 
-def test_last_manifest_counts_when_none_is_signed(folder: Folder, by: Provenance) -> None:
+def test_last_manifest_counts_when_none_is_signed(folder: Folder, provenance: Provenance) -> None:
     store(folder, manifest())
     (folder.path / f"{manifest().name}.4.json").write_bytes(manifest(drilled=False).encode())
-    found = read_listing(folder, "demo", by)
-    assert found.manifests == (manifest(drilled=False),)
-    assert found.doubts == {manifest().name: "it is not signed"}
+    listing = read_listing(folder, "demo", provenance)
+    assert listing.manifests == (manifest(drilled=False),)
+    assert listing.doubts == {manifest().name: "it is not signed"}
 
 
 def test_manifest_whose_date_differs_from_the_name_is_rejected(folder: Folder) -> None:
     store(folder, manifest())
-    lie = replace(manifest(), taken_at=NOW - 9000 * HOUR)
-    (folder.path / f"{manifest().name}.2.json").write_bytes(lie.encode())
-    found = read_listing(folder, "demo")
-    assert found.manifests == ()
-    assert found.unknown == {manifest().name: "its manifest says that it was taken at 20251210T101500Z"}
+    forgery = replace(manifest(), taken_at=NOW - 9000 * HOUR)
+    (folder.path / f"{manifest().name}.2.json").write_bytes(forgery.encode())
+    listing = read_listing(folder, "demo")
+    assert listing.manifests == ()
+    assert listing.unknown == {manifest().name: "its manifest says that it was taken at 20251210T101500Z"}
 
 
-def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, by: Provenance) -> None:
-    ours = signed(manifest(), by.signer)
+def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, provenance: Provenance) -> None:
+    ours = signed(manifest(), provenance.signer)
     store(folder, ours)
     (folder.path / f"{ours.name}.999999999.json").write_bytes(b"{}")
     with pytest.raises(Refused, match=r"\.999999999\.json already has the highest possible manifest number"):
-        store_manifest(folder, signed(ours.after(FAILED), by.signer))
-    assert read_listing(folder, "demo", by).manifests == (ours,)
+        store_manifest(folder, signed(ours.after(FAILED), provenance.signer))
+    assert read_listing(folder, "demo", provenance).manifests == (ours,)
 
 
-class Grudging(Folder):
+class DenyingFolder(Folder):
     """A store that refuses the download of one file."""
 
     kind: type[Problem] = Refused
@@ -122,18 +124,18 @@ class Grudging(Folder):
         super().get(name, into, sent)
 
 
-def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, by: Provenance) -> None:
-    ours = signed(manifest(), by.signer)
-    for each in (ours, manifest(NOW + HOUR)):
-        store(folder, each)
-    scripted_store = Grudging(folder.path)
-    assert read_listing(scripted_store, "demo", by).manifests == (ours,)
-    assert read_listing(scripted_store, "demo", by).unknown == {
+def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, provenance: Provenance) -> None:
+    ours = signed(manifest(), provenance.signer)
+    for backup in (ours, manifest(NOW + HOUR)):
+        store(folder, backup)
+    scripted_store = DenyingFolder(folder.path)
+    assert read_listing(scripted_store, "demo", provenance).manifests == (ours,)
+    assert read_listing(scripted_store, "demo", provenance).unknown == {
         manifest(NOW + HOUR).name: "Permission denied"
     }
     scripted_store.kind = Unreachable
     with pytest.raises(Unreachable):
-        read_listing(scripted_store, "demo", by)
+        read_listing(scripted_store, "demo", provenance)
 
 
 def test_symlinks_are_not_followed_and_pipes_do_not_block(folder: Folder, tmp_path: Path) -> None:
@@ -165,37 +167,37 @@ NAMES = st.text(max_size=300) | st.builds(
     st.text(),
     st.sampled_from([".db", ".db.json"]),
 )
-CLOSE = "demo-20261220T101500Z.db"
+BACKUP_NAME = "demo-20261220T101500Z.db"
 
 
 @settings(deadline=None)
 @given(st.dictionaries(NAMES, st.integers(0)))
-@example({f"../{CLOSE}": 1, f"{CLOSE}\n": 1, f"{CLOSE}/x.json": 1, ".": 0, "..": 0, "": 0})
-@example({CLOSE: 1, f"{CLOSE}.{'9' * 5000}.json": 1, f"{CLOSE}.٣.json": 1})
+@example({f"../{BACKUP_NAME}": 1, f"{BACKUP_NAME}\n": 1, f"{BACKUP_NAME}/x.json": 1, ".": 0, "..": 0, "": 0})
+@example({BACKUP_NAME: 1, f"{BACKUP_NAME}.{'9' * 5000}.json": 1, f"{BACKUP_NAME}.٣.json": 1})
 def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]) -> None:
-    there = visible_files(names)
-    assert there.items() <= names.items()
-    for name in there:
+    visible = visible_files(names)
+    assert visible.items() <= names.items()
+    for name in visible:
         assert Path("/x", name).parent == Path("/x")
         assert not {"/", "\0", "\n", "\r", "\x1b"} & set(name)
         assert name not in ("", ".", "..")
-    assert manifest_files(names, CLOSE) == ()
+    assert manifest_files(names, BACKUP_NAME) == ()
 
     class Listing(Folder):
         def sizes(self) -> dict[str, int]:
-            return there
+            return visible
 
     with tempfile.TemporaryDirectory() as empty:
-        found = read_listing(Listing(Path(empty)), "demo")
-    assert (found.manifests, set(found.unknown)) == ((), {CLOSE} & set(names))
+        listing = read_listing(Listing(Path(empty)), "demo")
+    assert (listing.manifests, set(listing.unknown)) == ((), {BACKUP_NAME} & set(names))
 
 
-def test_signed_manifest_of_another_cluster_is_rejected(folder: Folder, by: Provenance) -> None:
-    theirs = signed(manifest(cluster="staging"), by.signer)
+def test_signed_manifest_of_another_cluster_is_rejected(folder: Folder, provenance: Provenance) -> None:
+    theirs = signed(manifest(cluster="staging"), provenance.signer)
     store(folder, theirs)
     (folder.path / manifest().name).write_text("x")
     (folder.path / f"{manifest().name}.json").write_bytes(theirs.encode())
-    assert read_listing(folder, "demo", by).unknown == {
+    assert read_listing(folder, "demo", provenance).unknown == {
         manifest().name: f"its manifest belongs to {theirs.name}"
     }
-    assert isinstance(read_listing(folder, "staging", by).manifests[0], Manifest)
+    assert isinstance(read_listing(folder, "staging", provenance).manifests[0], Manifest)

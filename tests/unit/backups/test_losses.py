@@ -47,15 +47,15 @@ def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
     assert not any(recent_losses([holding(5, 299, hours_ago=0, cluster_id=1), before], NOW))
 
 
-@pytest.mark.parametrize("taken", [replace, without_drill], ids=["drilled", "not drilled"])
+@pytest.mark.parametrize("variant", [replace, without_drill], ids=["drilled", "not drilled"])
 @pytest.mark.parametrize(("keys", "revision"), [(4, 289), (195, 7)], ids=["keys deleted", "revision fell"])
 def test_daily_pruning_keeps_the_last_good_backup_for_30_days_while_the_cluster_fills_again(
-    taken, keys, revision
+    variant, keys, revision
 ):
-    good = taken(holding(195, 288, hours_ago=24))
+    good = variant(holding(195, 288, hours_ago=24))
     backups = [good]
     for day in range(32):
-        new = taken(holding(keys + 100 * day, revision + 500 * day, hours_ago=-24 * day))
+        new = variant(holding(keys + 100 * day, revision + 500 * day, hours_ago=-24 * day))
         backups = prune([new, *backups], NOW + timedelta(days=day))
         assert (good in backups) is (day <= 30), day
     assert backups == [new]

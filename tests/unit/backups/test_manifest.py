@@ -33,8 +33,8 @@ TIMES = st.datetimes(datetime(2020, 1, 1), datetime(2100, 1, 1), timezones=st.ju
 SECONDS = st.floats(0, 1e6)
 NAMES = st.from_regex(NAME, fullmatch=True)
 SUMS = st.from_regex("[0-9a-f]{64}", fullmatch=True)
-SAYINGS = st.text().map(lambda text: line(text, MESSAGE_LENGTH))
-TRIALS = st.builds(Drill, TIMES, NAMES, st.booleans(), SECONDS, SAYINGS)
+MESSAGES = st.text().map(lambda text: line(text, MESSAGE_LENGTH))
+TRIALS = st.builds(Drill, TIMES, NAMES, st.booleans(), SECONDS, MESSAGES)
 CONTENTS = st.builds(Content, COUNTS, COUNTS, COUNTS, st.integers(0, (1 << 32) - 1))
 MANIFESTS = st.builds(
     Manifest,
@@ -52,9 +52,9 @@ MANIFESTS = st.builds(
 
 @settings(max_examples=20, deadline=None)
 @given(MANIFESTS)
-def test_manifest_round_trips_signed_and_unsigned(found: Manifest) -> None:
-    assert Manifest.decode(found.encode(), "x.json") == found
-    signed = replace(found, pki=pki_of(found.name), pki_sha256="ab" * 32, signature="cd" * 64)
+def test_manifest_round_trips_signed_and_unsigned(backup: Manifest) -> None:
+    assert Manifest.decode(backup.encode(), "x.json") == backup
+    signed = replace(backup, pki=pki_of(backup.name), pki_sha256="ab" * 32, signature="cd" * 64)
     assert Manifest.decode(signed.encode(), "x.json") == signed
 
 
@@ -97,9 +97,9 @@ def read(text: bytes) -> Manifest | Failed:
         return problem
 
 
-PLAINEST = st.none() | st.booleans() | st.integers() | st.floats() | st.text()
+SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text()
 ANYTHING = st.recursive(
-    PLAINEST, lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner), max_leaves=5
+    SCALARS, lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner), max_leaves=5
 )
 """Any JSON value: quotes, `%`, `$`, control characters, NaN."""
 KEYS = tuple(json.loads(manifest().encode()))
@@ -118,27 +118,36 @@ KEYS = tuple(json.loads(manifest().encode()))
 @example({"pki": "../inventory.yaml"}, False)
 @example({"name": "x" * 100_000}, False)
 @example({"drills": [{"at": "2026-12-20T10:15:00Z", "where": "n1", "ok": 1, "seconds": 1, "said": ""}]}, True)
-def test_arbitrary_fields_give_a_valid_manifest_or_an_error(lies: dict[str, object], drilled: bool) -> None:
-    document = {**json.loads(manifest(drilled=drilled).encode()), **lies}
-    found = read(json.dumps(document).encode())
-    if isinstance(found, Failed):
-        assert len(found.message) < 300
-        assert found.message.isprintable()
+def test_arbitrary_fields_give_a_valid_manifest_or_an_error(
+    changes: dict[str, object], drilled: bool
+) -> None:
+    document = {**json.loads(manifest(drilled=drilled).encode()), **changes}
+    decoded = read(json.dumps(document).encode())
+    if isinstance(decoded, Failed):
+        assert len(decoded.message) < 300
+        assert decoded.message.isprintable()
         return
-    words = (found.name, found.cluster, found.node, found.version, found.sha256, found.stored_sha256)
+    words = (
+        decoded.name,
+        decoded.cluster,
+        decoded.node,
+        decoded.version,
+        decoded.sha256,
+        decoded.stored_sha256,
+    )
     assert all(re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9._:@+-]*", word) for word in words)
-    assert found.pki in ("", pki_of(found.name))
-    assert min(found.size, found.stored_size, found.seconds) >= 0
-    assert found.ahead(NOW) == "" or found.taken_at > NOW
-    assert all(each.said.isprintable() and len(each.said) <= MESSAGE_LENGTH for each in found.drills)
-    assert Manifest.decode(found.encode(), "x.json") == found
+    assert decoded.pki in ("", pki_of(decoded.name))
+    assert min(decoded.size, decoded.stored_size, decoded.seconds) >= 0
+    assert decoded.ahead(NOW) == "" or decoded.taken_at > NOW
+    assert all(drill.said.isprintable() and len(drill.said) <= MESSAGE_LENGTH for drill in decoded.drills)
+    assert Manifest.decode(decoded.encode(), "x.json") == decoded
 
 
 def test_drill_history_is_capped_and_oversized_manifests_are_refused() -> None:
-    found = manifest(drilled=None)
+    backup = manifest(drilled=None)
     for number in range(DRILLS + 20):
-        found = found.after(Drill(NOW + timedelta(hours=number), "n1", True, 1.0, "\U0001f4a5" * 5000))
-    text = found.encode()
+        backup = backup.after(Drill(NOW + timedelta(hours=number), "n1", True, 1.0, "\U0001f4a5" * 5000))
+    text = backup.encode()
     assert len(text) < MAX_MANIFEST_BYTES
     again = Manifest.decode(text, "x.json")
     assert (len(again.drills), again.drills[-1].at) == (DRILLS, NOW + timedelta(hours=DRILLS + 19))
@@ -154,17 +163,17 @@ def test_damaged_manifest_decodes_or_fails_without_a_crash(data: st.DataObject) 
     at = data.draw(st.integers(0, len(text) - 1))
     for damaged in (text[:at], text[:at] + data.draw(st.binary(min_size=1, max_size=1)) + text[at + 1 :]):
         try:
-            found = Manifest.decode(damaged, "x.json")
+            decoded = Manifest.decode(damaged, "x.json")
         except Failed:
             continue
-        assert Manifest.decode(found.encode(), "x.json") == found
+        assert Manifest.decode(decoded.encode(), "x.json") == decoded
 
 
 def test_the_last_drill_counts() -> None:
-    found = manifest(drilled=None)
-    assert not found.drilled
-    assert found.after(Drill(NOW, "n1", True, 1.0)).drilled
-    assert not found.after(Drill(NOW, "n1", True, 1.0)).after(Drill(NOW, "n1", False, 1.0)).drilled
+    backup = manifest(drilled=None)
+    assert not backup.drilled
+    assert backup.after(Drill(NOW, "n1", True, 1.0)).drilled
+    assert not backup.after(Drill(NOW, "n1", True, 1.0)).after(Drill(NOW, "n1", False, 1.0)).drilled
 
 
 def test_names_sort_by_time() -> None:

@@ -25,7 +25,7 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
-HAS = Schedule(("n1", "n2", "n3"))
+SCHEDULE = Schedule(("n1", "n2", "n3"))
 NOBODY = 65534
 SUM = "0" * 64
 FILE = "demo-20261121T060000Z.db.json"
@@ -33,37 +33,37 @@ FILE = "demo-20261121T060000Z.db.json"
 
 def manifest(at: datetime = NOW, **changed: object) -> str:
     """Return a manifest on one line, with these fields changed."""
-    found = Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, SUM, 9, SUM).encode()
-    return json.dumps(json.loads(found) | changed)
+    encoded = Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, SUM, 9, SUM).encode()
+    return json.dumps(json.loads(encoded) | changed)
 
 
 def answer(*manifests: str, script: str = "", **sections: str) -> str:
     """Return a node's output, in which any section can be replaced."""
     sound = {
-        "schedule": script or schedule.files(cluster_spec(), HAS, "n1")[0].data.decode(),
+        "schedule": script or schedule.files(cluster_spec(), SCHEDULE, "n1")[0].data.decode(),
         "timer": "active\nenabled",
         "next": "1795219200",
         "result": "success",
         "said": '{"MESSAGE": "it is the turn of n2", "__REALTIME_TIMESTAMP": "1795219200000000"}',
-        "backups": "\n".join(f" {FILE} {each}" for each in manifests),
+        "backups": "\n".join(f" {FILE} {backup}" for backup in manifests),
     }
     return "".join(f"\n@@{name}\n{text}\n" for name, text in (sound | sections).items()) + "\n@@end\n"
 
 
-def parsed(text: str) -> OnNode:
+def parse_answer(text: str) -> OnNode:
     return parse(cluster_spec(), "n1", text, NOW)
 
 
 def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
-    found = parsed(answer(manifest(), manifest(NOW - timedelta(hours=6))))
-    assert found.schedule == HAS
-    assert (found.waits, found.current, found.failed, found.invalid) == (True, True, False, 0)
-    assert found.next == found.last_line_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
-    assert [each.taken_at for each in found.backups] == [NOW - timedelta(hours=6), NOW]
+    on_node = parse_answer(answer(manifest(), manifest(NOW - timedelta(hours=6))))
+    assert on_node.schedule == SCHEDULE
+    assert (on_node.waits, on_node.current, on_node.failed, on_node.invalid) == (True, True, False, 0)
+    assert on_node.next == on_node.last_line_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
+    assert [backup.taken_at for backup in on_node.backups] == [NOW - timedelta(hours=6), NOW]
 
 
 @pytest.mark.parametrize(
-    "odd",
+    "invalid",
     [
         manifest(NOW + timedelta(days=9000)),
         manifest(taken_at="2026-11-21T05:00:00"),
@@ -76,11 +76,11 @@ def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
         "{}",
     ],
 )
-def test_invalid_or_future_manifest_is_counted_and_skipped(odd: str) -> None:
+def test_invalid_or_future_manifest_is_counted_and_skipped(invalid: str) -> None:
     """A manifest from the future would stay the newest, and would hide that backups have stopped."""
-    found = parsed(answer(odd, manifest()))
-    assert ([each.taken_at for each in found.backups], found.invalid) == ([NOW], 1)
-    assert found.skipped_manifests[0].startswith(
+    on_node = parse_answer(answer(invalid, manifest()))
+    assert ([backup.taken_at for backup in on_node.backups], on_node.invalid) == ([NOW], 1)
+    assert on_node.skipped_manifests[0].startswith(
         (f"{FILE} is not a backup manifest: ", f"{FILE}: it is dated ")
     )
 
@@ -94,15 +94,15 @@ SECTIONS = st.sampled_from(["schedule", "timer", "next", "result", "said", "back
 @settings(max_examples=100, derandomize=True, deadline=None)
 @given(st.dictionaries(SECTIONS, VALUE | st.text(max_size=50)))
 def test_garbage_response_is_sanitised_and_hides_no_backup(sections: dict[str, str]) -> None:
-    found = parsed(answer(manifest(), **sections))
-    assert not re.search("[\x00-\x1f\x7f-\x9f]", found.last_line + found.result)
-    assert newest({"n1": found, "n2": parsed(answer(manifest()))}) == NOW
+    on_node = parse_answer(answer(manifest(), **sections))
+    assert not re.search("[\x00-\x1f\x7f-\x9f]", on_node.last_line + on_node.result)
+    assert newest({"n1": on_node, "n2": parse_answer(answer(manifest()))}) == NOW
 
 
 def test_script_of_another_release_is_read_but_marked_outdated() -> None:
-    mine = schedule.files(cluster_spec(), HAS, "n1")[0].data.decode()
-    found = parsed(answer(script=mine.replace("set -eu", "set -u")))
-    assert (found.schedule, found.current) == (HAS, False)
+    script = schedule.files(cluster_spec(), SCHEDULE, "n1")[0].data.decode()
+    on_node = parse_answer(answer(script=script.replace("set -eu", "set -u")))
+    assert (on_node.schedule, on_node.current) == (SCHEDULE, False)
 
 
 def test_failing_node_does_not_hide_the_other_nodes() -> None:
@@ -111,9 +111,9 @@ def test_failing_node_does_not_hide_the_other_nodes() -> None:
         CannedHost("n2", {"list its backups": Failed("n2: timed out")}),
         CannedHost("n3", {"list its backups": command_result(answer(manifest()))}),
     )
-    found: ScheduleReport = show(fake_session(*hosts), Path("etcdctl-remote"))
-    assert found.reports.keys() == {"n3"}
-    assert found.unreachable == {"n1": "the response was incomplete", "n2": "timed out"}
+    report: ScheduleReport = show(fake_session(*hosts), Path("etcdctl-remote"))
+    assert report.reports.keys() == {"n3"}
+    assert report.unreachable == {"n1": "the response was incomplete", "n2": "timed out"}
 
 
 # -- what is read, and as whom ---------------------------------------------------------------
@@ -128,7 +128,7 @@ def place() -> Iterator[Path]:
     shutil.rmtree(path)
 
 
-def looked(place: Path, folder: Path) -> OnNode:
+def read_folder(place: Path, folder: Path) -> OnNode:
     """Read a backup folder on this machine, which has no schedule."""
     for name in ("systemctl", "journalctl"):
         (place / name).write_text("#!/bin/sh\n")
@@ -149,12 +149,12 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
     os.mkfifo(folder / "b.json")
     (folder / "c.json").mkdir()
     (folder / "d.json").write_text(manifest())
-    found = looked(place, folder)
-    assert (len(found.backups), found.invalid) == (0, 1)
-    assert found.skipped_manifests[0].startswith("a.json is not a backup manifest")
+    on_node = read_folder(place, folder)
+    assert (len(on_node.backups), on_node.invalid) == (0, 1)
+    assert on_node.skipped_manifests[0].startswith("a.json is not a backup manifest")
     (folder / "a.json").write_text(manifest().replace(", ", ",\n"))
-    assert len(looked(place, folder).backups) == 1
-    assert looked(place, place / "none").backups == ()
+    assert len(read_folder(place, folder).backups) == 1
+    assert read_folder(place, place / "none").backups == ()
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
@@ -168,6 +168,6 @@ def test_symlinked_manifest_is_read_with_the_rights_of_the_folder_owner(place: P
     (folder / "a").touch()
     (folder / "a.json").symlink_to(secret)
     os.chown(folder, NOBODY, NOBODY)
-    assert len(looked(place, folder).backups) == 1
+    assert len(read_folder(place, folder).backups) == 1
     secret.chmod(0o600)
-    assert (looked(place, folder).backups, looked(place, folder).invalid) == ((), 1)
+    assert (read_folder(place, folder).backups, read_folder(place, folder).invalid) == ((), 1)

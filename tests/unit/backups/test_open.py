@@ -31,9 +31,9 @@ def test_each_destination_opens_the_matching_store_type(
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.setenv(name, "test")
     cluster = reader.parse(HEAD % "b, sftp://nas/~/b, s3://b1/etcd", tmp_path / "inventory.yaml")
-    found = open_backup_stores(cluster)
-    assert [type(each) for each in found] == [Folder, SftpFolder, Bucket]
-    assert [each.url for each in found] == [str(tmp_path / "b"), "sftp://nas/~/b", "s3://b1/etcd"]
+    stores = open_backup_stores(cluster)
+    assert [type(store) for store in stores] == [Folder, SftpFolder, Bucket]
+    assert [store.url for store in stores] == [str(tmp_path / "b"), "sftp://nas/~/b", "s3://b1/etcd"]
 
 
 def test_missing_credentials_of_all_stores_are_reported_together(tmp_path: Path) -> None:

@@ -24,7 +24,7 @@ from tests.unit.observed.bolt import database
 SNAPSHOT = database() + hashlib.sha256(database()).digest()
 
 
-def zipped(files, method=zipfile.ZIP_DEFLATED, flags=0):
+def make_zip(files, method=zipfile.ZIP_DEFLATED, flags=0):
     with zipfile.ZipFile(data := io.BytesIO(), "w", method) as archive:
         for name, content in files.items():
             archive.writestr(name, content)
@@ -32,7 +32,7 @@ def zipped(files, method=zipfile.ZIP_DEFLATED, flags=0):
     return data.getvalue()
 
 
-def tarred(files):
+def make_tar(files):
     with tarfile.open(fileobj=(data := io.BytesIO()), mode="w") as archive:
         for name, content in files.items():
             entry = tarfile.TarInfo(name)
@@ -45,7 +45,7 @@ def tarred(files):
     return data.getvalue()
 
 
-def fetched(folder, data):
+def fetch_backup(folder, data):
     (folder / "stored").write_bytes(data)
     (folder / "spool").mkdir()
     return Fetcher(cluster_spec(), [Folder(folder)], folder / "spool").take("stored")
@@ -54,22 +54,22 @@ def fetched(folder, data):
 FORMS = {
     "gzip": gzip.compress(SNAPSHOT),
     "gzip in parts": gzip.compress(SNAPSHOT[:10]) + gzip.compress(SNAPSHOT[10:]),
-    "k3s": zipped({"on-demand-n1-1643147887": SNAPSHOT}),
-    "RKE": zipped({"/backup/2021-01-08T21:16:56Z_etcd": SNAPSHOT, "/etc/kubernetes/a.rkestate": b"{}"}),
-    "macOS": zipped({"__MACOSX/": b"", "__MACOSX/._a.db": b"\0\5\x16\7", "a.db": SNAPSHOT}),
-    "tar": tarred({"../a.db": SNAPSHOT}),
-    "tar.gz": gzip.compress(tarred({"pki/ca.crt": b"text", "a.db": SNAPSHOT})),
-    "data directory": gzip.compress(tarred({"member/snap/db": database(), "member/wal/0.wal": bytes(999)})),
+    "k3s": make_zip({"on-demand-n1-1643147887": SNAPSHOT}),
+    "RKE": make_zip({"/backup/2021-01-08T21:16:56Z_etcd": SNAPSHOT, "/etc/kubernetes/a.rkestate": b"{}"}),
+    "macOS": make_zip({"__MACOSX/": b"", "__MACOSX/._a.db": b"\0\5\x16\7", "a.db": SNAPSHOT}),
+    "tar": make_tar({"../a.db": SNAPSHOT}),
+    "tar.gz": gzip.compress(make_tar({"pki/ca.crt": b"text", "a.db": SNAPSHOT})),
+    "data directory": gzip.compress(make_tar({"member/snap/db": database(), "member/wal/0.wal": bytes(999)})),
 }
 REFUSED = {
     "packed with xz": lzma.compress(SNAPSHOT, preset=0),
     "packed with bzip2": bz2.compress(SNAPSHOT),
     "content is not a snapshot": gzip.compress(b"{}"),
-    r"2 snapshots \(a, b\)": zipped({"a": SNAPSHOT, "b": SNAPSHOT}),
-    "its files: a.gz": tarred({"a.gz": FORMS["gzip"]}),
-    "its files: none": zipped({}),
-    "with a password": zipped({"a": SNAPSHOT}, flags=1),
-    "another method": zipped({"a": SNAPSHOT}, zipfile.ZIP_BZIP2),
+    r"2 snapshots \(a, b\)": make_zip({"a": SNAPSHOT, "b": SNAPSHOT}),
+    "its files: a.gz": make_tar({"a.gz": FORMS["gzip"]}),
+    "its files: none": make_zip({}),
+    "with a password": make_zip({"a": SNAPSHOT}, flags=1),
+    "another method": make_zip({"a": SNAPSHOT}, zipfile.ZIP_BZIP2),
     "cannot be unpacked": FORMS["gzip"][:-20],
     "not a complete snapshot": gzip.compress(SNAPSHOT[:-1]),
 }
@@ -77,17 +77,17 @@ REFUSED = {
 
 @pytest.mark.parametrize("form", FORMS)
 def test_only_the_snapshot_is_unpacked_and_the_stored_file_stays(tmp_path, form):
-    found = fetched(tmp_path, FORMS[form])
-    assert (found.path.read_bytes(), found.raw) == (SNAPSHOT, form == "data directory")
-    assert found.path.stat().st_mode & 0o777 == 0o600
-    assert {each for each in tmp_path.rglob("*") if each.is_file()} == {tmp_path / "stored", found.path}
+    backup = fetch_backup(tmp_path, FORMS[form])
+    assert (backup.path.read_bytes(), backup.raw) == (SNAPSHOT, form == "data directory")
+    assert backup.path.stat().st_mode & 0o777 == 0o600
+    assert {each for each in tmp_path.rglob("*") if each.is_file()} == {tmp_path / "stored", backup.path}
     assert (tmp_path / "stored").read_bytes() == FORMS[form]
 
 
-@pytest.mark.parametrize("said", REFUSED)
-def test_what_cannot_be_read_is_refused_with_its_cause(tmp_path, said):
-    with pytest.raises(Refused, match=f"stored .*{said}.*nothing was changed"):
-        fetched(tmp_path, REFUSED[said])
+@pytest.mark.parametrize("cause", REFUSED)
+def test_what_cannot_be_read_is_refused_with_its_cause(tmp_path, cause):
+    with pytest.raises(Refused, match=f"stored .*{cause}.*nothing was changed"):
+        fetch_backup(tmp_path, REFUSED[cause])
     assert list((tmp_path / "spool").iterdir()) == []
 
 
@@ -96,13 +96,13 @@ def test_what_cannot_be_read_is_refused_with_its_cause(tmp_path, said):
 def test_an_archive_beyond_a_limit_is_refused(tmp_path, monkeypatch, form, limit, value):
     monkeypatch.setattr(packed, limit, value)
     with pytest.raises(Refused, match="more than"):
-        fetched(tmp_path, FORMS[form])
+        fetch_backup(tmp_path, FORMS[form])
 
 
 def test_unpacking_stops_before_the_disk_is_full(tmp_path, monkeypatch):
     monkeypatch.setattr(packed, "SPARE", shutil.disk_usage(tmp_path).total + 1)
     with pytest.raises(Failed, match="are free"):
-        fetched(tmp_path, FORMS["gzip"])
+        fetch_backup(tmp_path, FORMS["gzip"])
 
 
 @pytest.mark.parametrize("form", ["RKE", "tar.gz"])

@@ -21,8 +21,8 @@ from etcdctl_remote.plan.journal_entries import beside
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 
-SIGNED = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="ab" * 32)
-OTHERS: dict[str, Any] = {
+TO_SIGN = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="ab" * 32)
+CHANGED_FIELDS: dict[str, Any] = {
     "name": "demo-20261220T101501Z.db",
     "cluster": "other",
     "cluster_id": 1,
@@ -53,35 +53,37 @@ def signer(tmp_path: Path) -> Signer:
 
 
 def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -> None:
-    found = signed(SIGNED, signer)
-    by = Provenance(signer)
-    assert by.doubt(Manifest.decode(found.encode(), "x.json")) == ""
-    assert OTHERS.keys() == {field.name for field in fields(Manifest)}
-    for key, value in OTHERS.items():
-        assert by.doubt(replace(found, **{key: value})) == "it is not signed with this cluster's key", key
-    assert by.doubt(found.after(Drill(NOW, "n1", True, 1.0)))
+    backup = signed(TO_SIGN, signer)
+    provenance = Provenance(signer)
+    assert provenance.doubt(Manifest.decode(backup.encode(), "x.json")) == ""
+    assert CHANGED_FIELDS.keys() == {field.name for field in fields(Manifest)}
+    for key, value in CHANGED_FIELDS.items():
+        assert (
+            provenance.doubt(replace(backup, **{key: value})) == "it is not signed with this cluster's key"
+        ), key
+    assert provenance.doubt(backup.after(Drill(NOW, "n1", True, 1.0)))
 
 
 def test_agreement_is_signed_and_cannot_be_taken_out(signer):
-    found = signed(replace(SIGNED, agreement=OTHERS["agreement"]), signer)
-    by = Provenance(signer)
-    read = Manifest.decode(found.encode(), "x.json")
-    assert (json.loads(found.encode())["format"], by.doubt(read), read.counts) == (3, "", False)
-    assert by.doubt(replace(read, agreement=None))
-    assert by.doubt(replace(read, agreement=replace(read.agreement, verdict=Confirmation.CONFIRMED)))
+    backup = signed(replace(TO_SIGN, agreement=CHANGED_FIELDS["agreement"]), signer)
+    provenance = Provenance(signer)
+    read = Manifest.decode(backup.encode(), "x.json")
+    assert (json.loads(backup.encode())["format"], provenance.doubt(read), read.counts) == (3, "", False)
+    assert provenance.doubt(replace(read, agreement=None))
+    assert provenance.doubt(replace(read, agreement=replace(read.agreement, verdict=Confirmation.CONFIRMED)))
 
 
 def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, signer: Signer) -> None:
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
-    found = signed(SIGNED, signer)
+    backup = signed(TO_SIGN, signer)
     (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
-    assert "this computer has no backups.key" in read_provenance(spec).doubt(found)
-    Journal(beside(spec.source))(BackedUp(found.name, found.stored_sha256, found.sum))
+    assert "this computer has no backups.key" in read_provenance(spec).doubt(backup)
+    Journal(beside(spec.source))(BackedUp(backup.name, backup.stored_sha256, backup.sum))
     with beside(spec.source).open("a") as file:
         file.write('{"event": "backup"}\n[]\n7\n{"event": "backup", "mani')
-    assert read_provenance(spec).doubt(found) == ""
-    assert read_provenance(spec).doubt(replace(found, signature="")) == ""
-    assert read_provenance(spec).doubt(replace(found, stored_sha256="0" * 64))
+    assert read_provenance(spec).doubt(backup) == ""
+    assert read_provenance(spec).doubt(replace(backup, signature="")) == ""
+    assert read_provenance(spec).doubt(replace(backup, stored_sha256="0" * 64))
 
 
 def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -> None:
@@ -96,9 +98,9 @@ def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -
         run = Journal(beside(spec.source))
         run.start(task, "demo", {})
         run(BackedUp(name, "", f"sum of {name}"))
-    found = read_provenance(spec)
-    assert found.journal_order == ("one", "two")
-    assert found.journal_checksums == {"sum of one", "sum of theirs", "sum of two"}
+    provenance = read_provenance(spec)
+    assert provenance.journal_order == ("one", "two")
+    assert provenance.journal_checksums == {"sum of one", "sum of theirs", "sum of two"}
 
 
 def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer: Signer) -> None:
@@ -114,5 +116,5 @@ def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer:
 
 
 def test_signed_text_of_format_2_stays_the_same() -> None:
-    assert SIGNED.text == (Path(__file__).parent / "data" / "signed.txt").read_bytes().rstrip(b"\n")
-    assert json.loads(SIGNED.text)["format"] == 2
+    assert TO_SIGN.text == (Path(__file__).parent / "data" / "signed.txt").read_bytes().rstrip(b"\n")
+    assert json.loads(TO_SIGN.text)["format"] == 2

@@ -18,7 +18,7 @@ SIZE = 300_000
 """Several of age's chunks, and a part of one."""
 
 
-def nothing(count: int) -> None:
+def ignore_progress(count: int) -> None:
     pass
 
 
@@ -55,13 +55,13 @@ def test_each_recipient_can_decrypt_the_backup(
     assert sum(sent) == SIZE
     for name, (identity, _) in {"one": age, "two": ssh}.items():
         checked = bytearray()
-        unseal(sealed, tmp_path / name, identity, nothing, checked.extend)
+        unseal(sealed, tmp_path / name, identity, ignore_progress, checked.extend)
         assert (tmp_path / name).read_bytes() == plain.read_bytes() == checked
 
 
 def test_encrypted_backup_is_a_standard_age_file(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:
     sealed = tmp_path / "sealed.age"
-    seal(plain, sealed, [age[1]], nothing)
+    seal(plain, sealed, [age[1]], ignore_progress)
     identity = pyrage.x25519.Identity.from_str(age[0].read_text().splitlines()[1])
     assert pyrage.decrypt(sealed.read_bytes(), [identity]) == plain.read_bytes()
     if tool := shutil.which("age"):
@@ -74,12 +74,12 @@ def test_damaged_file_fails_to_decrypt_and_leaves_no_output(
     plain: Path, age: tuple[Path, str], tmp_path: Path, at: int
 ) -> None:
     sealed = tmp_path / "sealed.age"
-    seal(plain, sealed, [age[1]], nothing)
+    seal(plain, sealed, [age[1]], ignore_progress)
     whole = sealed.read_bytes()
     for content in (whole[:at], whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :]):
         sealed.write_bytes(content)
         with pytest.raises(Problem, match=r"sealed\.age (cannot be decrypted|is damaged)"):
-            unseal(sealed, tmp_path / "open", age[0], nothing)
+            unseal(sealed, tmp_path / "open", age[0], ignore_progress)
         assert sorted(path.name for path in tmp_path.iterdir()) == [
             "identity.txt",
             "sealed.age",
@@ -91,14 +91,14 @@ def test_wrong_identity_or_invalid_recipient_is_a_usage_error(
     plain: Path, age: tuple[Path, str], ssh: tuple[Path, str], tmp_path: Path
 ) -> None:
     sealed = tmp_path / "sealed.age"
-    seal(plain, sealed, [age[1]], nothing)
+    seal(plain, sealed, [age[1]], ignore_progress)
     with pytest.raises(UsageError, match=r"not encrypted for .*id_ed25519"):
-        unseal(sealed, tmp_path / "open", ssh[0], nothing)
+        unseal(sealed, tmp_path / "open", ssh[0], ignore_progress)
     with pytest.raises(UsageError) as caught:
-        unseal(sealed, tmp_path / "open", None, nothing)
+        unseal(sealed, tmp_path / "open", None, ignore_progress)
     assert "backup.identity" in caught.value.hint
     with pytest.raises(UsageError, match="not a valid recipient"):
-        seal(plain, tmp_path / "other", ["age1" + "q" * 30], nothing)
+        seal(plain, tmp_path / "other", ["age1" + "q" * 30], ignore_progress)
     assert not (tmp_path / "open").exists()
     assert not (tmp_path / "other").exists()
 
@@ -109,7 +109,7 @@ def test_encryption_neither_overwrites_nor_leaves_a_partial_file(
     there = tmp_path / "there"
     there.write_bytes(b"mine")
     with pytest.raises(Refused, match="a different file named there already exists"):
-        seal(plain, there, [age[1]], nothing)
+        seal(plain, there, [age[1]], ignore_progress)
     assert there.read_bytes() == b"mine"
 
     def interrupt(count: int) -> None:
@@ -118,7 +118,7 @@ def test_encryption_neither_overwrites_nor_leaves_a_partial_file(
     with pytest.raises(KeyboardInterrupt):
         seal(plain, tmp_path / "new", [age[1]], interrupt)
     sealed = tmp_path / "sealed.age"
-    seal(plain, sealed, [age[1]], nothing)
+    seal(plain, sealed, [age[1]], ignore_progress)
     with pytest.raises(KeyboardInterrupt):
         unseal(sealed, tmp_path / "new", age[0], interrupt)
     assert not (tmp_path / "new").exists()
@@ -133,7 +133,7 @@ def test_write_error_is_reported_and_leaves_no_file(
     resource.setrlimit(resource.RLIMIT_FSIZE, (SIZE // 2, hard))
     try:
         with pytest.raises(Failed, match="cannot be written: File too large"):
-            seal(plain, tmp_path / "new", [age[1]], nothing)
+            seal(plain, tmp_path / "new", [age[1]], ignore_progress)
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
     assert not (tmp_path / "new").exists()

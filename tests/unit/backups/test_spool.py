@@ -40,8 +40,8 @@ def test_each_run_gets_a_private_spool_that_is_removed_afterwards(tmp_path: Path
 
 def test_next_run_removes_the_spool_of_a_killed_run(tmp_path: Path) -> None:
     """The spool may hold an unencrypted snapshot."""
-    done = subprocess.run([sys.executable, "-c", KILLED, str(tmp_path)], capture_output=True, text=True)
-    left = tmp_path / done.stdout.strip()
+    process = subprocess.run([sys.executable, "-c", KILLED, str(tmp_path)], capture_output=True, text=True)
+    left = tmp_path / process.stdout.strip()
     assert (left / "demo.db").exists()
     with spool(tmp_path):
         assert not left.exists()
