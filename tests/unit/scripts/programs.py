@@ -22,10 +22,10 @@ class Programs:
         (self.folder / "calls").touch()
         self.path = f"{self.folder}:{SYSTEM}"
 
-    def add(self, name: str, does: str = "") -> str:
+    def add(self, name: str, body: str = "") -> str:
         """Create a fake program, and return its path."""
         path = self.folder / name
-        path.write_text(f'#!/bin/sh\necho "{name} $*" >>{self.folder}/calls\n{does}\n')
+        path.write_text(f'#!/bin/sh\necho "{name} $*" >>{self.folder}/calls\n{body}\n')
         path.chmod(0o755)
         return str(path)
 
@@ -39,8 +39,10 @@ class Programs:
         """Run a script, and return its exit code, standard output and standard error."""
         words = sh(scripts.load(name), *args, swapped=swapped)
         env = {"PATH": self.path, "LC_ALL": "C"}
-        done = subprocess.run(words, input=given, env=env, capture_output=True, timeout=PATIENCE, check=False)
-        return done.returncode, done.stdout.decode(), done.stderr.decode()
+        process = subprocess.run(
+            words, input=given, env=env, capture_output=True, timeout=PATIENCE, check=False
+        )
+        return process.returncode, process.stdout.decode(), process.stderr.decode()
 
     def start(self, name: str, *args: object) -> subprocess.Popen[str]:
         """Start a script that runs until its input is closed."""

@@ -22,6 +22,6 @@ def test_a_new_process_a_job_and_a_shutdown_are_noticed(host, tmp_path, change):
     def run(command):
         return command_result(host.run("observe/activity", *command.args, swapped=elsewhere)[1])
 
-    seen = HostState("n1", unit=UnitState("active", pid=7), old_unit="old.service")
-    assert same_activity(seen, SimpleNamespace(run=run)) == (not change)
+    previous = HostState("n1", unit=UnitState("active", pid=7), old_unit="old.service")
+    assert same_activity(previous, SimpleNamespace(run=run)) == (not change)
     assert host.calls[0].startswith("systemctl show old.service ")

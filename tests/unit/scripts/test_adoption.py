@@ -50,8 +50,10 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
     before = tree(root)
     elsewhere = {f"{top}/systemd/": f"{tmp_path}{top}/" for top in ("/run", "/usr/lib")}
 
-    def twice(script, *words, **more):
-        assert [host.run(f"adoption/{script}", record, *words, **more) for _ in range(2)] == [(0, "", "")] * 2
+    def twice(script, *words, **options):
+        assert [host.run(f"adoption/{script}", record, *words, **options) for _ in range(2)] == [
+            (0, "", "")
+        ] * 2
 
     twice("record", old, "", *programs)
     for path in programs:
@@ -74,7 +76,7 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
 @runs("adoption/retire")
 @pytest.mark.usefixtures("same_user")
 @pytest.mark.parametrize("old", ["etcd.service", "etcd3.service"])
-def test_a_retired_unit_keeps_every_file_and_those_of_a_package_their_names(host, tmp_path, old):
+def test_retiring_a_unit_renames_its_files_except_those_of_a_package(host, tmp_path, old):
     host.add("systemctl", ":")
     host.add("dpkg-query", "case $3 in */packaged) ;; *) exit 1 ;; esac")
     host.add("rpm", "exit 1")
@@ -125,12 +127,11 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     assert host.run("adoption/read", os.getpid(), db, tmp_path / "absent", tmp_path) == (0, "ZGI=\n\n\n", "")
     etcdctl = host.add("etcdctl", "echo @@members; echo answer; exit 3")
     with db.open(), (tmp_path / "0.wal").open("w"):
-        said = sections(
-            host.run("adoption/ask", os.getpid(), tmp_path, tmp_path, db, tmp_path / "absent", "--", etcdctl)[
-                1
-            ]
+        _, output, _ = host.run(
+            "adoption/ask", os.getpid(), tmp_path, tmp_path, db, tmp_path / "absent", "--", etcdctl
         )
-    assert (sorted(said["open"]), said["exist"], said["members"]) == (
+    answer = sections(output)
+    assert (sorted(answer["open"]), answer["exist"], answer["members"]) == (
         ["database", "log"],
         [str(db)],
         ["3", "answer"],
@@ -199,19 +200,19 @@ def test_a_rebuild_replaces_the_programs_and_keeps_the_former_ones(host, tmp_pat
             "dpkg-deb", f'mkdir -p root/usr/bin; cd root/usr/bin; echo "{ETCD}" >etcd; echo {build} >etcdctl'
         )
         assert host.run("install/package", release, build) == (0, "", "")
-    found = tree(release.parent)
-    assert [found[f"v3.5.16/{name}"] for name in (".build", "etcdctl", "former/etcdctl")] == [
+    contents = tree(release.parent)
+    assert [contents[f"v3.5.16/{name}"] for name in (".build", "etcdctl", "former/etcdctl")] == [
         "3.5.16-2\n"
     ] * 2 + ["3.5.16-1\n"]
 
 
 @runs("install/package")
 @pytest.mark.usefixtures("same_user")
-@pytest.mark.parametrize(("said", "code"), [("Operation not permitted", 77), ("Exec format error", 65)])
-def test_forbidden_program_of_a_package_is_told_from_a_broken_one(host, tmp_path, said, code):
+@pytest.mark.parametrize(("error", "code"), [("Operation not permitted", 77), ("Exec format error", 65)])
+def test_forbidden_program_of_a_package_is_told_from_a_broken_one(host, tmp_path, error, code):
     host.add("apt-get", ": >a.deb")
     host.add("dpkg-deb", "mkdir -p root/usr/bin; cd root/usr/bin; : >etcd; : >etcdctl")
-    host.add("setpriv", f"echo 'setpriv: failed to execute /proc/self/fd/8: {said}' >&2; exit 126")
+    host.add("setpriv", f"echo 'setpriv: failed to execute /proc/self/fd/8: {error}' >&2; exit 126")
     assert host.run("install/package", tmp_path / "opt/v3.5.16", "3.5.16-1")[0] == code
     assert list((tmp_path / "opt").iterdir()) == []
 
@@ -231,8 +232,8 @@ def test_data_changes_owner_only_while_etcd_is_stopped(host, tmp_path):
 @pytest.mark.slow
 @runs("observe/plain_clients")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root sees packets")
-@pytest.mark.parametrize(("data", "found"), [(b"GET / HTTP/1.1", "plain"), (b"\x17\x03\x03\0\1x", "tls")])
-def test_packets_show_whether_a_connection_uses_tls(host, data, found):
+@pytest.mark.parametrize(("data", "expected"), [(b"GET / HTTP/1.1", "plain"), (b"\x17\x03\x03\0\1x", "tls")])
+def test_packets_show_whether_a_connection_uses_tls(host, data, expected):
     host.add("ss")
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
@@ -244,7 +245,7 @@ def test_packets_show_whether_a_connection_uses_tls(host, data, found):
                 client.sendall(data)
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(0.01)
-            assert plain_clients.read(process.stdout.read(), port, 0) == {("127.0.0.1", found)}
+            assert plain_clients.read(process.stdout.read(), port, 0) == {("127.0.0.1", expected)}
 
 
 @runs("adoption/forced")
@@ -268,8 +269,8 @@ def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp
         (old / str(number)).write_text(f"{line}\n")
     (old / "0").symlink_to((old / "0").rename(tmp_path / "linked"))
     (old / "unit").write_text(f"EnvironmentFile=-{tmp_path}/linked\n")
-    code, said, *_ = host.run("adoption/forced", old, "", tmp_path / "absent")
-    assert (code, sorted(said.split())) == (
+    code, output, *_ = host.run("adoption/forced", old, "", tmp_path / "absent")
+    assert (code, sorted(output.split())) == (
         0,
         [f"{tmp_path}/linked", *(f"{old}/{number}" for number in range(len(on)))],
     )
@@ -280,8 +281,8 @@ def test_an_agent_and_its_files_are_found(host, tmp_path):
     host.add("systemctl", "echo puppet.service loaded active running")
     for name, text in {"unit": "# MANAGED BY PUPPET", "env": "# Ansible managed\nETCD_NAME=salt"}.items():
         (tmp_path / name).write_text(text)
-    said = host.run("adoption/agents", tmp_path / "unit", tmp_path / "env")[1]
-    assert said.split() == ["puppet.service", f"{tmp_path}/unit"]
+    output = host.run("adoption/agents", tmp_path / "unit", tmp_path / "env")[1]
+    assert output.split() == ["puppet.service", f"{tmp_path}/unit"]
 
 
 @runs("adoption/secure", "adoption/link_log", "adoption/end_record")

@@ -18,14 +18,14 @@ from tests.shells import runs, sh
 PUBLIC = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 
 
-def printed(name, *args, swapped=None, programs=""):
+def script_output(name, *args, swapped=None, programs=""):
     env = {"PATH": f"{programs}:{os.environ['PATH']}".lstrip(":")}
     return subprocess.run(
         sh(scripts.load(name), *args, swapped=swapped), env=env, capture_output=True, text=True, check=True
     ).stdout
 
 
-def program(path, text):
+def fake_program(path, text):
     path.write_text(f"#!/bin/sh\n{text}\n")
     path.chmod(0o755)
     return path
@@ -34,7 +34,7 @@ def program(path, text):
 @runs("attach/read")
 def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
     (tmp_path / "ca.pem").write_text(f"secret\n{PUBLIC}secret\n")
-    lines = printed(
+    lines = script_output(
         "attach/read", os.getuid(), 0, "certificates", tmp_path / "none", tmp_path / "ca.pem"
     ).splitlines()
     assert [base64.b64decode(line).decode() for line in lines] == ["", PUBLIC]
@@ -42,11 +42,11 @@ def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
 
 @runs("attach/read")
 def test_a_file_is_read_with_the_groups_that_the_unit_adds(tmp_path):
-    program(tmp_path / "id", '[ "$1" = -u ] && echo 0 || echo 990 4')
-    program(tmp_path / "getent", '[ "$3" = keys ] && echo keys:x:120:ops')
-    program(tmp_path / "setpriv", 'echo "$1 $2 $3"')
+    fake_program(tmp_path / "id", '[ "$1" = -u ] && echo 0 || echo 990 4')
+    fake_program(tmp_path / "getent", '[ "$3" = keys ] && echo keys:x:120:ops')
+    fake_program(tmp_path / "setpriv", 'echo "$1 $2 $3"')
     reader = Reader("etcd", ("keys", "", "77", "deleted", "bad:0"))
-    line = printed("attach/read", *reader.arguments, "whole", tmp_path / "id", programs=tmp_path)
+    line = script_output("attach/read", *reader.arguments, "whole", tmp_path / "id", programs=tmp_path)
     assert base64.b64decode(line) == b"--reuid=etcd --regid=990 --groups=990,4,77,120\n"
 
 
@@ -55,7 +55,7 @@ def test_certificates_are_listed_without_keys_links_and_old_copies(tmp_path):
     for name in ("app.crt", "app.key", "app.crt.old", "node.pem", "node-key.pem"):
         (tmp_path / name).touch()
     (tmp_path / "link.pem").symlink_to("node.pem")
-    listed = printed("attach/list_certificates", os.getuid(), tmp_path, tmp_path / "absent")
+    listed = script_output("attach/list_certificates", os.getuid(), tmp_path, tmp_path / "absent")
     assert listed.split() == [f"{tmp_path}/app.crt", f"{tmp_path}/node.pem"]
 
 
@@ -63,10 +63,10 @@ def test_certificates_are_listed_without_keys_links_and_old_copies(tmp_path):
 def test_the_etcdctl_beside_etcd_is_preferred_to_that_in_the_path(tmp_path):
     beside = tmp_path / "opt"
     beside.mkdir()
-    program(tmp_path / "etcdctl", ":")
-    assert printed("attach/find_etcdctl", beside, programs=tmp_path).split() == [f"{tmp_path}/etcdctl"]
-    program(beside / "etcdctl", ":")
-    assert printed("attach/find_etcdctl", beside, programs=tmp_path).split() == [f"{beside}/etcdctl"]
+    fake_program(tmp_path / "etcdctl", ":")
+    assert script_output("attach/find_etcdctl", beside, programs=tmp_path).split() == [f"{tmp_path}/etcdctl"]
+    fake_program(beside / "etcdctl", ":")
+    assert script_output("attach/find_etcdctl", beside, programs=tmp_path).split() == [f"{beside}/etcdctl"]
 
 
 @runs("attach/find")
@@ -74,13 +74,13 @@ def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     (tmp_path / "store.service").write_text("ExecStart=/opt/etcd --name a\n")
     show = "echo Id=store.service; echo MainPID=0; echo 'ExecStart={ argv[]=/opt/etcd --name a ; ignore_errors=no }'"
     show += """; echo 'Environment=ETCD_ROOT_PASSWORD=hidden "AWS_SECRET_KEY=also hidden" ETCD_DATA_DIR=/d'"""
-    program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
-    program(tmp_path / "docker", f"touch {tmp_path}/asked")
+    fake_program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
+    fake_program(tmp_path / "docker", f"touch {tmp_path}/asked")
     swapped = dict.fromkeys(("/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path)
-    output = printed("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)
+    output = script_output("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)
     assert b"hidden" not in base64.b64decode(output.partition("show=")[2])
-    (found,) = HostScan(output).candidates()
-    assert (str(found.runner), found.program, found.flags) == (
+    (candidate,) = HostScan(output).candidates()
+    assert (str(candidate.runner), candidate.program, candidate.flags) == (
         "store.service",
         "/opt/etcd",
         {"name": "a", "data-dir": "/d"},
@@ -92,9 +92,9 @@ def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
 def test_a_log_directory_may_have_any_name(tmp_path):
     (tmp_path / "log").mkdir()
     (tmp_path / "log/1-1.wal").write_text("records")
-    program(tmp_path / "systemctl", ":")
-    seen = parse("n1", printed("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
-    assert (seen.data, seen.unit.running) == (Data.MEMBER, False)
+    fake_program(tmp_path / "systemctl", ":")
+    state = parse("n1", script_output("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
+    assert (state.data, state.unit.running) == (Data.MEMBER, False)
 
 
 @runs("attach/host")
@@ -104,22 +104,24 @@ def test_the_room_that_etcd_adds_to_an_empty_database_does_not_count(tmp_path, l
     database.parent.mkdir(parents=True)
     database.write_bytes(b"x" * 4096)
     os.truncate(database, length)
-    program(tmp_path / "systemctl", ":")
-    seen = parse("n1", printed("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
-    assert (0 < seen.received <= EMPTY_DATABASE) == is_empty
+    fake_program(tmp_path / "systemctl", ":")
+    state = parse("n1", script_output("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
+    assert (0 < state.received <= EMPTY_DATABASE) == is_empty
 
 
 @runs("attach/find")
-def test_of_the_tokens_in_a_file_of_variables_only_the_clusters_is_read(tmp_path):
+def test_only_the_cluster_token_is_read_from_an_environment_file(tmp_path):
     (tmp_path / "store.service").write_text("ExecStart=/opt/etcd\n")
     (tmp_path / "env").write_text("ETCD_INITIAL_CLUSTER_TOKEN=shared\nETCD_DISCOVERY_TOKEN=hidden\n")
     show = "echo Id=store.service; echo 'ExecStart={ argv[]=/opt/etcd ; ignore_errors=no }'"
     show += f"; echo 'EnvironmentFiles={tmp_path}/env (ignore_errors=no)'"
-    program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
+    fake_program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
     swapped = dict.fromkeys(("/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path)
-    (found,) = HostScan(printed("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)).candidates()
-    assert found.flags["initial-cluster-token"] == "shared"
-    assert "hidden" not in found.flags.values()
+    (candidate,) = HostScan(
+        script_output("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)
+    ).candidates()
+    assert candidate.flags["initial-cluster-token"] == "shared"
+    assert "hidden" not in candidate.flags.values()
 
 
 @runs("attach/pod_log")
@@ -129,25 +131,27 @@ def test_the_log_of_a_pod_reaches_back_beyond_its_last_start(tmp_path):
     for at, (name, text) in enumerate({"9.log": "a\nb\n", "9.log.1.gz": "packed\n", "10.log": "c\n"}.items()):
         (folder / name).write_text(text)
         os.utime(folder / name, (at, at))
-    assert printed("attach/pod_log", 2, "", swapped={"/var/log/pods": tmp_path}) == "b\nc\n"
+    assert script_output("attach/pod_log", 2, "", swapped={"/var/log/pods": tmp_path}) == "b\nc\n"
 
 
 @runs("attach/container_log")
 def test_the_log_of_a_container_includes_its_standard_error(tmp_path):
-    engine = program(tmp_path / "docker", 'echo "$@" >&2')
-    assert printed("attach/container_log", 5, "", engine, "store") == "logs --timestamps --tail 5 store\n"
+    engine = fake_program(tmp_path / "docker", 'echo "$@" >&2')
+    assert (
+        script_output("attach/container_log", 5, "", engine, "store") == "logs --timestamps --tail 5 store\n"
+    )
 
 
 @runs("attach/version")
 def test_a_binary_is_asked_for_its_version_but_a_script_is_not_run(tmp_path):
-    assert "version" in printed("attach/version", os.getuid(), "/bin/bash")
-    assert printed("attach/version", os.getuid(), program(tmp_path / "etcd", "echo started")) == ""
+    assert "version" in script_output("attach/version", os.getuid(), "/bin/bash")
+    assert script_output("attach/version", os.getuid(), fake_program(tmp_path / "etcd", "echo started")) == ""
 
 
 @runs("lock/check")
-def test_a_change_through_the_api_is_held_back_once_the_time_of_its_gate_is_up():
+def test_a_change_through_the_api_is_refused_after_the_gates_deadline():
     guarded = scripts.joined(scripts.load("lock/due"), scripts.load("lock/check"))
-    assert printed("lock/check") == ""
+    assert script_output("lock/check") == ""
     assert subprocess.run(sh(guarded, 0, ""), check=False).returncode == 79
 
 
@@ -160,11 +164,13 @@ def test_a_manifest_comes_back_as_the_same_file_and_the_log_is_kept(tmp_path):
     (tmp_path / "kube-system_etcd-n1_1").write_text("log")
     inode = manifest.stat().st_ino
     for _ in range(2):
-        printed("attach/stop_pod", manifest, stopped, tmp_path / "logs", swapped={"/var/log/pods": tmp_path})
+        script_output(
+            "attach/stop_pod", manifest, stopped, tmp_path / "logs", swapped={"/var/log/pods": tmp_path}
+        )
     assert not manifest.exists()
     assert [path.read_text() for path in tmp_path.glob("logs/*/*")] == ["log"]
     for _ in range(2):
-        printed("attach/start_pod", manifest, stopped)
+        script_output("attach/start_pod", manifest, stopped)
     assert manifest.stat().st_ino == inode
 
 
@@ -181,16 +187,16 @@ def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
     for path in ("member/wal/old", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
     for verb in ("swap", "put_back", "put_back"):
-        printed(f"restore/{verb}", tmp_path, "", "", "kept", "made")
-    found = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("wal/*")}
-    assert found == {"member/wal/old", "made/member/wal/new"}
+        script_output(f"restore/{verb}", tmp_path, "", "", "kept", "made")
+    logs = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("wal/*")}
+    assert logs == {"member/wal/old", "made/member/wal/new"}
 
 
 @pytest.mark.parametrize(("verb", "in_place"), [("swap", "new"), ("put_back", "old")])
 def test_a_member_that_a_boot_made_between_the_renames_is_moved_aside_too(tmp_path, verb, in_place):
     for path in ("kept/member/wal/old", "member/wal/empty", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
-    printed(f"restore/{verb}", tmp_path, "", "", "kept", "made")
+    script_output(f"restore/{verb}", tmp_path, "", "", "kept", "made")
     assert (tmp_path / "member/wal" / in_place).exists()
     assert {path.name for path in tmp_path.rglob("wal/*")} == {"old", "empty", "new"}
 
@@ -203,16 +209,18 @@ def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
     for name, text in (strays | others).items():
         (tmp_path / name).write_text(text)
     manifests = [tmp_path / name for name in ("etcd.yaml", "none", "api.yaml", "none")]
-    said = read_encoded_values(
-        printed("attach/before_restore", tmp_path, 0, "", 2379, *manifests, 0).splitlines()
+    facts = read_encoded_values(
+        script_output("attach/before_restore", tmp_path, 0, "", 2379, *manifests, 0).splitlines()
     )
-    assert set(said["strays"].split()) == {str(tmp_path / name) for name in strays}
-    assert said["api_server"] == ""
+    assert set(facts["strays"].split()) == {str(tmp_path / name) for name in strays}
+    assert facts["api_server"] == ""
 
 
 def test_the_open_database_proves_the_data_directory(tmp_path):
     def other_database(data):
-        output = printed("attach/before_restore", data, 0, "", 2379, *[tmp_path / "none"] * 4, os.getpid())
+        output = script_output(
+            "attach/before_restore", data, 0, "", 2379, *[tmp_path / "none"] * 4, os.getpid()
+        )
         return read_encoded_values(output.splitlines())["other_database"].strip()
 
     database = tmp_path / "member/snap/db"
@@ -224,7 +232,7 @@ def test_the_open_database_proves_the_data_directory(tmp_path):
 
 @runs("attach/container")
 def test_a_container_does_not_inherit_the_lock_and_a_failure_is_passed_on(tmp_path):
-    engine = program(tmp_path / "podman", "[ -e /proc/self/fd/9 ] || exit 3")
+    engine = fake_program(tmp_path / "podman", "[ -e /proc/self/fd/9 ] || exit 3")
     with_lock = ("sh", "-c", '"$@" 9</dev/null', "sh")
     start = sh(scripts.load("attach/container"), engine, "start", "store")
     assert subprocess.run([*with_lock, *start], check=False).returncode == 3
@@ -232,9 +240,9 @@ def test_a_container_does_not_inherit_the_lock_and_a_failure_is_passed_on(tmp_pa
 
 @runs("attach/stop_container_unit")
 def test_the_unit_stops_before_its_container_which_may_be_gone(tmp_path):
-    program(tmp_path / "systemctl", f'echo "unit $1" >>{tmp_path}/calls')
-    program(tmp_path / "docker", f'echo "container $1" >>{tmp_path}/calls; exit 1')
-    printed("attach/stop_container_unit", "store.service", "docker", "store", programs=tmp_path)
+    fake_program(tmp_path / "systemctl", f'echo "unit $1" >>{tmp_path}/calls')
+    fake_program(tmp_path / "docker", f'echo "container $1" >>{tmp_path}/calls; exit 1')
+    script_output("attach/stop_container_unit", "store.service", "docker", "store", programs=tmp_path)
     assert (tmp_path / "calls").read_text() == "unit stop\nunit reset-failed\ncontainer stop\n"
 
 
@@ -242,4 +250,4 @@ def test_the_unit_stops_before_its_container_which_may_be_gone(tmp_path):
 def test_the_highest_version_in_a_database_counts(tmp_path):
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").write_bytes(b"\xffclusterVersion3.5.0\0\0clusterVersion3.0.0\0")
-    assert printed("attach/stored_version", tmp_path) == "3.5\n"
+    assert script_output("attach/stored_version", tmp_path) == "3.5\n"

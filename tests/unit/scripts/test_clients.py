@@ -33,7 +33,7 @@ def roots_folder():
     shutil.rmtree(folder)
 
 
-def observed(host, folder, group="root"):
+def observe_client(host, folder, group="root"):
     code, out, _ = host.run("clients/observe", folder, group)
     assert code == 0
     return out, sections(out)
@@ -48,16 +48,20 @@ def test_a_clients_files_are_listed_and_its_secrets_only_hashed(host, roots_fold
     (roots_folder / "abc/client.key").chmod(0o640)
     (roots_folder / "current").symlink_to("abc")
     (roots_folder / "loaded").symlink_to("older")
-    out, said = observed(host, roots_folder)
-    found = delivered.read(said)
-    assert (found.current, found.loaded, found.texts["ca.crt"]) == ("abc", "older", b"text of ca.crt")
-    key = found.files["client.key"]
+    out, answer = observe_client(host, roots_folder)
+    delivery = delivered.read(answer)
+    assert (delivery.current, delivery.loaded, delivery.texts["ca.crt"]) == (
+        "abc",
+        "older",
+        b"text of ca.crt",
+    )
+    key = delivery.files["client.key"]
     assert (key.mode, key.owner, key.sha256) == (
         0o640,
         "root",
         hashlib.sha256(b"text of client.key").hexdigest(),
     )
-    assert [text for text in found.texts.values() if text] == [b"text of ca.crt"]
+    assert [text for text in delivery.texts.values() if text] == [b"text of ca.crt"]
     assert "text of" not in out
 
 
@@ -66,11 +70,11 @@ def test_a_clients_files_are_listed_and_its_secrets_only_hashed(host, roots_fold
 def test_nothing_is_read_below_a_directory_that_others_can_change(host, roots_folder):
     (roots_folder / "app/current").mkdir(parents=True)
     roots_folder.chmod(0o777)
-    _, said = observed(host, roots_folder / "app", "no-such-group")
-    assert ("".join(said["open"]), said["group"], "current" in said) == (f"{roots_folder}/", [], False)
+    _, answer = observe_client(host, roots_folder / "app", "no-such-group")
+    assert ("".join(answer["open"]), answer["group"], "current" in answer) == (f"{roots_folder}/", [], False)
 
 
-def deliver(host, folder, number, *more):
+def deliver(host, folder, number, *extra_files):
     """Write a set whose files hold its number.
 
     The script looks for the set's name in all mounts of this machine, so no other test may use the same name.
@@ -78,7 +82,7 @@ def deliver(host, folder, number, *more):
     name = hashlib.sha256(f"{folder} {number}".encode()).hexdigest()[:16]
     specs = [
         FileSpec(f"{folder}/{name}/{file}", b"%d" % number, 0o640, "root", "daemon")
-        for file in ("client.key", *more)
+        for file in ("client.key", *extra_files)
     ]
     dirs = [DirSpec(f"{folder}/{name}", 0o755)]
     links = [LinkSpec(f"{folder}/current", name)]
@@ -107,10 +111,10 @@ def texts(folder):
 def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
     deliver(host, roots_folder, 1)
     with container(roots_folder) as inside:
-        for number, *more in ((2, "password"), (1,), (3,), (4,)):
-            deliver(host, roots_folder, number, *more)
-            wanted = dict.fromkeys(("client.key", *more), str(number))
-            assert texts(inside) == texts(roots_folder / "current") == wanted
+        for number, *extra_files in ((2, "password"), (1,), (3,), (4,)):
+            deliver(host, roots_folder, number, *extra_files)
+            expected = dict.fromkeys(("client.key", *extra_files), str(number))
+            assert texts(inside) == texts(roots_folder / "current") == expected
         key = inside / "client.key"
         assert (key.stat().st_mode & 0o777, key.group()) == (0o640, "daemon")
     deliver(host, roots_folder, 5)
@@ -122,19 +126,19 @@ def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
 @as_root
 @runs("clients/write", "clients/observe")
 def test_outdated_mounts_are_seen_and_those_of_other_users_get_no_key(host, roots_folder):
-    def seen():
-        found = delivered.read(observed(host, roots_folder)[1])
-        return found.outdated_mount, found.deleted_mount
+    def mount_flags():
+        delivery = delivered.read(observe_client(host, roots_folder)[1])
+        return delivery.outdated_mount, delivery.deleted_mount
 
     deliver(host, roots_folder, 11)
     with container(roots_folder) as inside:
         deliver(host, roots_folder, 12)
-        assert seen() == (False, False)
+        assert mount_flags() == (False, False)
         (inside / "client.key").write_text("11")
-        assert seen() == (True, False)
+        assert mount_flags() == (True, False)
         shutil.chown(inside, "nobody")
         deliver(host, roots_folder, 13)
-        assert (seen(), (inside / "client.key").exists()) == ((False, True), False)
+        assert (mount_flags(), (inside / "client.key").exists()) == ((False, True), False)
 
 
 MANIFEST = """metadata:
@@ -157,8 +161,8 @@ def test_each_reload_changes_the_manifest_and_fails_while_the_old_process_runs(h
         ["sh", "-c", "read _", f"--etcd-certfile={tmp_path}/client.crt"], stdin=subprocess.PIPE
     ):
         for _ in range(2):
-            code, _, said = host.run("clients/static_pod", tmp_path, manifest, 0)
-            assert (code, "kubelet has not replaced" in said) == (1, True)
+            code, _, stderr = host.run("clients/static_pod", tmp_path, manifest, 0)
+            assert (code, "kubelet has not replaced" in stderr) == (1, True)
             pod = yaml.safe_load(manifest.read_text())
             stamps.add(pod["metadata"]["annotations"].pop("etcdctl-remote/reloaded"))
     assert (len(stamps), pod["metadata"]["annotations"]) == (2, {"theirs": "kept"})
@@ -180,8 +184,8 @@ def test_a_manifest_stays_if_it_cannot_be_updated(host, tmp_path, text, endpoint
     manifest = tmp_path / "pod.yaml"
     manifest.write_text(text.format(tmp_path))
     (tmp_path / "endpoints").write_text(endpoints)
-    code, _, said = host.run("clients/static_pod", tmp_path, manifest, 0)
-    assert (code, why in said, manifest.read_text()) == (1, True, text.format(tmp_path))
+    code, _, stderr = host.run("clients/static_pod", tmp_path, manifest, 0)
+    assert (code, why in stderr, manifest.read_text()) == (1, True, text.format(tmp_path))
 
 
 @runs("clients/reload")
@@ -222,6 +226,6 @@ def test_connections_of_etcd_and_of_sshd_are_no_clients(host):
 0 0 $(reboot):1 10.0.0.1:2379
 """
     host.add("ss", f"cat <<'END'{lines}END")
-    found = read_connections(host.run("observe/connections", 2379)[1].splitlines())
-    clients = {end for ends in found for end in ends if end[1] != "2379"} - own_ends(found, 7)
+    connections = read_connections(host.run("observe/connections", 2379)[1].splitlines())
+    clients = {end for ends in connections for end in ends if end[1] != "2379"} - own_ends(connections, 7)
     assert clients == {("10.0.0.9", "1000"), ("127.0.0.1", "1003")}

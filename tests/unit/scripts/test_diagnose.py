@@ -63,23 +63,23 @@ def test_counters_of_this_process_are_read_twice(host):
     output = LocalHost("n1", host.path).run(
         Command(scripts.load("diagnose/sample"), ("0.05", "2380", "2379"))
     )
-    found = Samples.parse(unpacked(output.stdout))
-    assert found.rise("uptime") > 0
-    assert min(found[name] for name in ("ticks", "MemTotal:", "MemAvailable:")) > 0
-    assert found.second["stopped"] == 0
-    assert [found[f"peer.{name}:{ends}"] for name in ("rtt", "retrans", "minrtt")] == [1.5, 7, 0.2]
-    assert any(found.items("ticks"))
+    samples = Samples.parse(unpacked(output.stdout))
+    assert samples.rise("uptime") > 0
+    assert min(samples[name] for name in ("ticks", "MemTotal:", "MemAvailable:")) > 0
+    assert samples.second["stopped"] == 0
+    assert [samples[f"peer.{name}:{ends}"] for name in ("rtt", "retrans", "minrtt")] == [1.5, 7, 0.2]
+    assert any(samples.items("ticks"))
 
 
 @runs("diagnose/wal_size")
 def test_log_is_measured_with_its_prepared_file_and_a_missing_one_is_not_empty(host):
     paths = Layout(wal=str(host.folder))
-    there = LocalHost("n1", host.path)
+    local = LocalHost("n1", host.path)
     with pytest.raises(Failed, match="no log was found"):
-        wal_size.measure(paths.log, there)
+        wal_size.measure(paths.log, local)
     (log := host.folder / "wal").mkdir()
     for name in ("0-0.wal", "1-9.wal", "0.tmp"):
         (log / name).write_bytes(bytes(100))
     os.utime(log / "0-0.wal", (0, time.time() - 5000))
-    found = wal_size.measure(paths.log, there)
-    assert (found.size, found.age // 1000) == (300, 5)
+    measured = wal_size.measure(paths.log, local)
+    assert (measured.size, measured.age // 1000) == (300, 5)

@@ -50,7 +50,7 @@ def scan(host, folder):
     return output
 
 
-def found(host, folder):
+def discover_etcd(host, folder):
     (etcd,) = HostScan(scan(host, folder)).candidates()
     return etcd
 
@@ -61,7 +61,7 @@ def test_the_edited_files_decide_the_next_start(host, tmp_path):
     install(
         host, tmp_path, f"EnvironmentFile=-{tmp_path}/%p.env\nExecStart=/opt/etcd \\\n# why\n --name '%p'"
     )
-    etcd = found(host, tmp_path)
+    etcd = discover_etcd(host, tmp_path)
     assert (etcd.program, etcd.flags) == ("/opt/etcd", {"name": "store", "data-dir": "/other"})
     assert etcd.runner.reloads
 
@@ -69,7 +69,7 @@ def test_the_edited_files_decide_the_next_start(host, tmp_path):
 def test_a_new_drop_in_is_judged_although_systemd_has_not_noticed_it(host, tmp_path):
     drop_in = "ExecStart=\nExecStart=/opt/etcd --force-new-cluster"
     install(host, tmp_path, "ExecStart=/opt/etcd --name old", drop_in, noticed="no")
-    etcd = found(host, tmp_path)
+    etcd = discover_etcd(host, tmp_path)
     assert "name" not in etcd.flags
     assert "sets force-new-cluster" in str(next(overrides(etcd)))
 
@@ -79,7 +79,7 @@ def test_a_new_drop_in_is_judged_although_systemd_has_not_noticed_it(host, tmp_p
 )
 def test_files_that_were_not_judged_are_not_reloaded(host, tmp_path, name, noticed):
     install(host, tmp_path, f"ExecStart=/opt/etcd --name {name}", noticed=noticed)
-    etcd = found(host, tmp_path)
+    etcd = discover_etcd(host, tmp_path)
     assert (etcd.flags["name"], etcd.runner.reloads) == ("old", False)
 
 
@@ -89,16 +89,16 @@ def test_secrets_in_the_files_stay_on_the_host(host, tmp_path):
     )
     install(host, tmp_path, f"Environment={secrets}\nExecStart=/opt/etcd --data-dir /d")
     assert "hidden" not in read_encoded_values(scan(host, tmp_path).splitlines())["edited"]
-    assert found(host, tmp_path).flags["name"] == "new"
+    assert discover_etcd(host, tmp_path).flags["name"] == "new"
 
 
 @runs("attach/trial")
 @pytest.mark.parametrize(
-    ("more", "code"), [("EnvironmentFile=-/lost", NOT_LOADED), ("EnvironmentFile=/lost", 1)]
+    ("setting", "code"), [("EnvironmentFile=-/lost", NOT_LOADED), ("EnvironmentFile=/lost", 1)]
 )
-def test_the_trial_takes_the_edited_files(host, tmp_path, more, code):
+def test_the_trial_takes_the_edited_files(host, tmp_path, setting, code):
     place = tmp_path / "trial"
-    drop_in = f"{more}\nExecStart=\nExecStart={host.add('etcd')} --name new"
+    drop_in = f"{setting}\nExecStart=\nExecStart={host.add('etcd')} --name new"
     install(host, tmp_path, f"User={getpass.getuser()}\nExecStart=/gone/etcd", drop_in, noticed="no")
     host.add("mount")
     host.add("umount")

@@ -28,7 +28,7 @@ PROGRAMS = {name for name in TEXTS if not name.startswith("lib/")}
 
 @cache
 def sources() -> dict[str, ast.Module]:
-    """All Python of the package, but for the lab's, which reaches its own containers only."""
+    """Parse all modules of the package except `lab/`, which reaches only its own containers."""
     paths = (path.relative_to(PACKAGE) for path in PACKAGE.rglob("*.py"))
     return {
         str(path): tree_of((PACKAGE / path).read_text("utf-8")) for path in paths if path.parts[0] != "lab"
@@ -45,14 +45,14 @@ def calls(name: str) -> list[tuple[str, ast.Call]]:
     return [(file, call) for file, call in every_call() if name_of(call.func) == name]
 
 
-def loaded(node: ast.expr) -> str | None:
+def loaded_script_name(node: ast.expr) -> str | None:
     """The NAME of `scripts.load("NAME")`; None for any other expression."""
-    found = re.fullmatch(r"scripts\.load\('([\w/.]+)'\)", ast.unparse(node))
-    return found[1] if found else None
+    match = re.fullmatch(r"scripts\.load\('([\w/.]+)'\)", ast.unparse(node))
+    return match[1] if match else None
 
 
 def commands() -> Iterator[tuple[str, ast.Call]]:
-    """Find where a command for a host is made. The class of tasks has the same name."""
+    """Find the calls that create a `Command` for a host. Files that define a class of that name are skipped."""
     defines = {
         file for file, tree in sources().items() if "Command" in (getattr(n, "name", "") for n in tree.body)
     }
@@ -63,13 +63,17 @@ def commands() -> Iterator[tuple[str, ast.Call]]:
 
 
 def test_every_command_is_a_file_of_the_folder() -> None:
-    found = {f"{file}:{call.lineno}": loaded(call.args[0]) for file, call in commands()}
-    assert len(found) > 50
-    assert {where for where, name in found.items() if name not in PROGRAMS} == set()
+    script_names = {f"{file}:{call.lineno}": loaded_script_name(call.args[0]) for file, call in commands()}
+    assert len(script_names) > 50
+    assert {where for where, name in script_names.items() if name not in PROGRAMS} == set()
 
 
-def test_the_script_of_a_command_changes_only_by_another_before_it() -> None:
-    assert {loaded(call.args[0]) for _, call in calls("after") if call.args and loaded(call.args[0])} == {
+def test_a_commands_script_is_only_changed_by_prepending_another_script() -> None:
+    assert {
+        loaded_script_name(call.args[0])
+        for _, call in calls("after")
+        if call.args and loaded_script_name(call.args[0])
+    } == {
         "lock/under",
         "lock/beside",
         "lock/due",
@@ -106,14 +110,14 @@ def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
 
 def test_no_argument_is_a_program_for_a_shell() -> None:
     assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot", "ssh/wait"]
-    after = {
+    shell_programs = {
         file: node.elts[at + 2]
         for file, tree in sources().items()
         for node in find_all(tree, ast.Tuple, ast.List)
         for at in range(len(node.elts) - 2)
         if [getattr(word, "value", "") for word in node.elts[at : at + 2]] in (["sh", "-c"], ["bash", "-c"])
     }
-    assert {file: loaded(word) for file, word in after.items()} == {
+    assert {file: loaded_script_name(word) for file, word in shell_programs.items()} == {
         "remote/this_computer.py": None,  # the script of a `Command`
     }
 
@@ -147,15 +151,15 @@ def test_templates_contain_only_the_known_shell_code() -> None:
 
 
 def test_shellcheck_has_no_warning_for_the_rendered_scripts() -> None:
-    """`make lint` cannot read a template. They carry no directives: their bytes on nodes must stay as released."""
-    known = (
+    """`make lint` cannot read templates. They have no directives, because their bytes on nodes must stay as released."""
+    accepted = (
         "SC1007,SC1090,SC3012,SC3045"  # `a= b=`; a sourced variable; `\\<` and `ulimit -v`, which dash has
     )
     backup = schedule.files(parse_inventory(), schedule.Schedule(("n1",)), "n1")[0].data.decode()
     for text in (backup, render.etcdctl_sh(parse_inventory(), login=True)):
-        words = ["shellcheck", "--norc", "--shell=sh", "--severity=warning", f"--exclude={known}", "-"]
-        done = subprocess.run(words, input=text, capture_output=True, text=True, check=False)
-        assert (done.returncode, done.stdout) == (0, "")
+        words = ["shellcheck", "--norc", "--shell=sh", "--severity=warning", f"--exclude={accepted}", "-"]
+        process = subprocess.run(words, input=text, capture_output=True, text=True, check=False)
+        assert (process.returncode, process.stdout) == (0, "")
 
 
 # -- the files ---------------------------------------------------------------------------------
@@ -167,9 +171,9 @@ def code(name: str) -> str:
 
 
 def test_every_file_is_used() -> None:
-    by_python = {loaded(call) for _, call in calls("load")}
+    by_python = {loaded_script_name(call) for _, call in calls("load")}
     by_scripts = {
-        found for name in TEXTS for found in re.findall(r"(?:^\. |\(cat )(\S+)\.sh", code(name), re.M)
+        included for name in TEXTS for included in re.findall(r"(?:^\. |\(cat )(\S+)\.sh", code(name), re.M)
     }
     assert TEXTS.keys() - by_python - by_scripts == set()
 
@@ -191,7 +195,9 @@ def test_every_script_has_a_header() -> None:
 
 
 def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
-    reading = {loaded(call.args[0]) for _, call in commands() if "writes=False" in ast.unparse(call)}
+    reading = {
+        loaded_script_name(call.args[0]) for _, call in commands() if "writes=False" in ast.unparse(call)
+    }
     assert "observe/host" in reading
     assert {name for name in reading if "\n# Writes: nothing.\n" not in TEXTS[name]} == set()
 
@@ -207,16 +213,16 @@ def test_no_comment_is_sent_and_each_script_fits_in_an_argument() -> None:
 
 
 def test_dropping_comments_changes_no_program(tmp_path: Path) -> None:
-    def parsed(texts: list[str]) -> list[str]:
+    def parse_with_bash(texts: list[str]) -> list[str]:
         program = tmp_path / "functions.sh"  # from a pipe, bash reads one byte at a time
         program.write_text("".join(f"f() {{\n{text}}}\ndeclare -f f\n" for text in texts), "utf-8")
-        done = subprocess.run(["bash", program], capture_output=True, text=True, check=True)
-        return done.stdout.splitlines()
+        process = subprocess.run(["bash", program], capture_output=True, text=True, check=True)
+        return process.stdout.splitlines()
 
     sent = [scripts._UNSENT.sub("", text) for text in TEXTS.values()]
-    assert parsed(sent) == parsed(list(TEXTS.values()))
-    flat = parsed([scripts._INDENTATION.sub("", text) for text in sent])
-    assert [line.lstrip() for line in flat] == [line.lstrip() for line in parsed(sent)]
+    assert parse_with_bash(sent) == parse_with_bash(list(TEXTS.values()))
+    flat = parse_with_bash([scripts._INDENTATION.sub("", text) for text in sent])
+    assert [line.lstrip() for line in flat] == [line.lstrip() for line in parse_with_bash(sent)]
 
 
 def test_the_debug_log_tells_all_scripts_apart() -> None:

@@ -20,8 +20,8 @@ def join(data, etcd, patience=60):
 
 @runs("attach/join", "attach/join.owner")
 def test_a_learner_that_is_ready_is_stopped_and_its_data_stays(tmp_path):
-    done = join(tmp_path, 'echo "$@" >member; echo ready to serve client requests; exec sleep 60')
-    assert done.returncode == 0, done.stderr
+    process = join(tmp_path, 'echo "$@" >member; echo ready to serve client requests; exec sleep 60')
+    assert process.returncode == 0, process.stderr
     assert "--initial-cluster-state=existing" in (tmp_path / PREPARED / "member").read_text()
     with pytest.raises(ProcessLookupError):
         os.kill(int((tmp_path / PREPARED / "pid").read_text()), 0)
@@ -33,6 +33,6 @@ def test_a_learner_that_is_ready_is_stopped_and_its_data_stays(tmp_path):
     [("echo panic: no key", 60, "no key"), ("exec sleep 60", 0, "no data has arrived")],
 )
 def test_a_failed_start_leaves_only_the_old_data(tmp_path, etcd, patience, cause):
-    done = join(tmp_path, etcd, patience)
-    assert (done.returncode, cause in done.stderr) == (1, True)
-    assert [each.name for each in tmp_path.iterdir()] == ["member"]
+    process = join(tmp_path, etcd, patience)
+    assert (process.returncode, cause in process.stderr) == (1, True)
+    assert [path.name for path in tmp_path.iterdir()] == ["member"]

@@ -13,13 +13,13 @@ DATE = "20270101T000000"
 LATER = "20270202T000000"
 
 
-def make(root, *files):
+def touch_files(root, *files):
     for name in files:
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).touch()
 
 
-def listed(host, root, wal=""):
+def list_folders(host, root, wal=""):
     words = (str(root / "etcd"), wal and str(root / wal))
     code, text, *_ = host.run("data/list_aside", *words)
     assert code == 0
@@ -38,19 +38,23 @@ def listed(host, root, wal=""):
     ],
 )
 def test_a_folder_is_found_with_its_own_log_and_never_with_the_one_in_use(host, tmp_path, member, log, name):
-    make(tmp_path, "etcd/member/snap/db", "log/wal/0.wal", f"{member}/snap/db")
-    assert [(str(folder), folder.wal) for folder in listed(host, tmp_path, "log")] == [(f"n1:{name}", "")]
-    make(tmp_path, f"{log}/wal/0.wal")
-    assert [folder.wal for folder in listed(host, tmp_path, "log")] == [str(tmp_path / log)]
+    touch_files(tmp_path, "etcd/member/snap/db", "log/wal/0.wal", f"{member}/snap/db")
+    assert [(str(folder), folder.wal) for folder in list_folders(host, tmp_path, "log")] == [
+        (f"n1:{name}", "")
+    ]
+    touch_files(tmp_path, f"{log}/wal/0.wal")
+    assert [folder.wal for folder in list_folders(host, tmp_path, "log")] == [str(tmp_path / log)]
 
 
 @runs("data/list_aside")
-def test_the_last_written_is_first_and_a_folder_without_data_is_left_out(host, tmp_path):
+def test_the_newest_folder_comes_first_and_a_folder_without_data_is_left_out(host, tmp_path):
     undone = f"etcd/moved-aside.{DATE}-undone/member/snap/db"
     older = f"etcd.{LATER}/member/snap/db"
-    make(tmp_path, undone, older, f"etcd/moved-aside.{DATE}/whole", "etcd/moved-aside.a\nb/member/snap/db")
+    touch_files(
+        tmp_path, undone, older, f"etcd/moved-aside.{DATE}/whole", "etcd/moved-aside.a\nb/member/snap/db"
+    )
     os.utime(tmp_path / older, (1000, 1000))
-    first, second = listed(host, tmp_path)
+    first, second = list_folders(host, tmp_path)
     assert (first.name, second.name) == (f"moved-aside.{DATE}-undone", f"etcd.{LATER}")
     assert second.written.timestamp() == 1000
 

@@ -16,7 +16,7 @@ from .programs import Programs
 
 
 @contextmanager
-def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen[str]]:
+def hold_lock(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen[str]]:
     """Hold the lock during the block, as a run does."""
     with host.start("lock/hold", folder / "lock", folder / "busy", holder, 600) as process:
         assert process.stdout.readline() == "held\n"
@@ -25,16 +25,16 @@ def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen
 
 @runs("lock/hold")
 def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp_path: Path) -> None:
-    with held(host, tmp_path, "ann") as process:
-        found = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 600)
-    assert found == (EXIT_LOCK_TAKEN, "", f"ann\n{process.pid}\n")
+    with hold_lock(host, tmp_path, "ann") as process:
+        outcome = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 600)
+    assert outcome == (EXIT_LOCK_TAKEN, "", f"ann\n{process.pid}\n")
 
 
 @runs("lock/hold")
 def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Programs, tmp_path: Path) -> None:
     """That release reads a counter from the third line. Leftover text there, such as 089, would abort its shell."""
     (tmp_path / "lock").write_text("ann\n" + "089" * 9 + "\n")
-    with held(host, tmp_path, "bob") as process:
+    with hold_lock(host, tmp_path, "bob") as process:
         assert (tmp_path / "lock").read_text().split("\n")[:3] == ["bob", str(process.pid), ""]
 
 
@@ -45,7 +45,7 @@ def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -
     def under(holder: str) -> tuple[int, str, str]:
         return host.run("lock/under", tmp_path / "busy", tmp_path / "lock", holder, "restart etcd", "")
 
-    with held(host, tmp_path, "ann"):
+    with hold_lock(host, tmp_path, "ann"):
         assert under("ann") == (0, "", "")
         assert (tmp_path / "busy").read_text().endswith(" restart etcd\n")
         assert under("bob")[0] == EXIT_LOCK_TAKEN
@@ -57,7 +57,7 @@ def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) 
     values = (tmp_path / "busy", tmp_path / "lock", "listen")
     assert host.run("lock/beside", *values) == (0, "", "")
     assert (tmp_path / "busy").read_text().endswith(" listen\n")
-    with held(host, tmp_path, "ann"):
+    with hold_lock(host, tmp_path, "ann"):
         assert host.run("lock/beside", *values)[0] == EXIT_LOCK_TAKEN
 
 

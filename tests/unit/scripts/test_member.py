@@ -1,4 +1,4 @@
-"""The scripts that work on a member's files or run its etcdctl, if the tests of their steps do not run them."""
+"""The scripts that work on a member's files or run its etcdctl, and that no test of a step covers."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_database_file_arrives_with_its_checksum(tmp_path):
 
 @runs("etcdctl/health", "etcdctl/run")
 @pytest.mark.parametrize(
-    ("flag", "asked", "of_clients"),
+    ("flag", "run_address", "health_address"),
     [
         ("--listen-client-urls=https://10.0.0.1:1,https://127.0.0.1:1", "10.0.0.1", "10.0.0.1"),
         ("--listen-client-urls=https://[fd00::2]:1,https://127.0.0.1:1", "127.0.0.1", "[fd00::2]"),
@@ -57,15 +57,15 @@ def test_database_file_arrives_with_its_checksum(tmp_path):
     ],
 )
 def test_etcdctl_uses_the_address_that_the_member_listens_on(
-    host: Programs, flag: str, asked: str, of_clients: str
+    host: Programs, flag: str, run_address: str, health_address: str
 ) -> None:
     """TLS is always used. If the host has lost its address, `etcdctl` uses the loopback, but `health` must fail."""
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
     words = (host.add("etcdctl", 'echo "$1"'), "--endpoints=https://inventory:1")
     with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:
         host.add("systemctl", f"echo {process.pid}")
-        assert host.run("etcdctl/health", *words)[1].startswith(f"--endpoints=https://{of_clients}:1\n")
-        assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints=https://{asked}:1\n", "")
+        assert host.run("etcdctl/health", *words)[1].startswith(f"--endpoints=https://{health_address}:1\n")
+        assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints=https://{run_address}:1\n", "")
         assert host.run("etcdctl/run", "typed", *words)[1] == "--endpoints=https://inventory:1\n"
 
 
@@ -89,8 +89,8 @@ def test_the_v2_store_is_checked_as_etcds_user(host: Programs) -> None:
 def test_a_snapshot_is_printed_and_never_stored(host: Programs, tmp_path: Path) -> None:
     """etcdctl writes to NAME.part; what it prints itself is no part of the snapshot."""
     etcdctl = host.add("etcdctl", '[ "$1" = get ] || { printf snapshot >db.part; echo saved; }')
-    found = host.run("backups/snapshot", tmp_path / "XXXXXX", etcdctl)
-    assert found == (0, "snapshot", "saved\n")
+    outcome = host.run("backups/snapshot", tmp_path / "XXXXXX", etcdctl)
+    assert outcome == (0, "snapshot", "saved\n")
     assert list(tmp_path.iterdir()) == [host.folder]
 
 

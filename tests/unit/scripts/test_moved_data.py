@@ -9,7 +9,7 @@ from tests.shells import runs
 DATE = "20261121T062927"
 
 
-def member(place):
+def make_member_data(place):
     (place / "member/wal").mkdir(parents=True)
     (place / "etcdctl-remote.identity").write_text("whose\n")
     return place
@@ -17,10 +17,10 @@ def member(place):
 
 @runs("data/moved", "data/move_back")
 @pytest.mark.parametrize("aside", [f"etcd.{DATE}", f"etcd/moved-aside.{DATE}"])
-def test_data_comes_back_once_and_that_of_a_restore_is_not_listed(host, tmp_path, aside):
+def test_data_is_moved_back_once_and_data_kept_by_a_restore_is_not_listed(host, tmp_path, aside):
     host.add("systemctl", "echo inactive")
     data = tmp_path / "etcd"
-    (member(tmp_path / aside) / "moved-aside.20200101T000000/member/wal").mkdir(parents=True)
+    (make_member_data(tmp_path / aside) / "moved-aside.20200101T000000/member/wal").mkdir(parents=True)
     assert host.run("data/moved", data, "")[1] == f"{DATE} whose\n"
     for _ in range(2):
         assert host.run("data/move_back", data, DATE)[0] == 0
@@ -32,7 +32,7 @@ def test_data_comes_back_once_and_that_of_a_restore_is_not_listed(host, tmp_path
 
 @runs("data/move_back.owner")
 def test_another_file_of_the_same_name_stays_aside(host, tmp_path):
-    aside = member(tmp_path / f"etcd/moved-aside.{DATE}")
+    aside = make_member_data(tmp_path / f"etcd/moved-aside.{DATE}")
     (aside / "notes").write_text("old")
     (aside.parent / "notes").write_text("new")
     assert host.run("data/move_back.owner", aside)[0] == 0
@@ -45,8 +45,8 @@ def test_another_file_of_the_same_name_stays_aside(host, tmp_path):
 @pytest.mark.parametrize(("state", "code"), [("inactive", 1), ("active", 73)])
 def test_data_in_place_is_never_replaced(host, tmp_path, aside, state, code):
     host.add("systemctl", f"echo {state}")
-    (member(tmp_path / "etcd") / "member/newer").touch()
-    member(tmp_path / aside)
+    (make_member_data(tmp_path / "etcd") / "member/newer").touch()
+    make_member_data(tmp_path / aside)
     assert host.run("data/move_back", tmp_path / "etcd", DATE)[0] == code
     assert (tmp_path / "etcd/member/newer").exists()
     assert (tmp_path / aside / "member/wal").is_dir()
@@ -61,7 +61,7 @@ def names(folder):
 
 @pytest.fixture
 def home(host, tmp_path):
-    """A data directory with the files of others, and with an adopted `wal-dir` that has some too."""
+    """A data directory with an adopted `wal-dir`. Both also hold files that are not etcd's."""
     host.add("systemctl", "echo inactive")
     data = tmp_path / "etcd"
     for name in (
@@ -100,7 +100,7 @@ def test_only_etcds_files_are_deleted(host, home):
 
 @runs("data/delete.owner")
 def test_the_members_data_stays_until_its_old_copies_are_deleted(host, home):
-    member(home / f"moved-aside.{DATE}")
+    make_member_data(home / f"moved-aside.{DATE}")
     host.add("rm", 'case $3 in */moved-aside.*) exit 1 ;; esac; exec /bin/rm "$@"')
     assert host.run("data/delete.owner", home, "member")[0] == 1
     assert (home / "member").is_dir()

@@ -47,17 +47,17 @@ def test_connections_are_printed_without_ss_too(host: Programs) -> None:
     host.add("ss", "exit 127")
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        code, said, _ = host.run("preflight/connections", f"0100007F:{port:04X} 00000000:0000 0A", port)
-    assert (code, len(said.splitlines())) == (0, 1)
+        code, output, _ = host.run("preflight/connections", f"0100007F:{port:04X} 00000000:0000 0A", port)
+    assert (code, len(output.splitlines())) == (0, 1)
 
 
 @runs("preflight/dial", "preflight/dial.bash")
 def test_each_connection_has_its_outcome(host: Programs) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
-        ways = (f"0 127.0.0.1 {server.getsockname()[1]}", f"1 127.0.0.1 {free_port()}")
-        with host.start("preflight/dial", 600, int(PATIENCE), *ways) as process:
-            said = process.stdout.readline()
-    assert sorted(said.strip().split("|")) == ["0 open", "1 Connection refused", "dialled"]
+        targets = (f"0 127.0.0.1 {server.getsockname()[1]}", f"1 127.0.0.1 {free_port()}")
+        with host.start("preflight/dial", 600, int(PATIENCE), *targets) as process:
+            output = process.stdout.readline()
+    assert sorted(output.strip().split("|")) == ["0 open", "1 Connection refused", "dialled"]
 
 
 @runs("preflight/listen")

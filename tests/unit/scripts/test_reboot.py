@@ -12,14 +12,14 @@ from tests.simulation.fake_hosts import LocalHost
 
 @runs("reboot/look")
 @pytest.mark.parametrize("needed", [False, True])
-def test_the_boot_is_that_of_this_computer_and_needs_restarting_is_asked(host, tmp_path, needed):
+def test_boot_state_is_read_and_includes_the_answer_of_needs_restarting(host, tmp_path, needed):
     host.add("systemctl", "echo 5 etcd.service start waiting")
     host.add("needs-restarting", f"exit {int(needed)}")
     host.add("stat", "echo filesystem tmpfs")
     local = LocalHost("n1", host.path)
-    found = read_boot(local, (str(tmp_path),))
-    assert (found.id, found.booting, found.data_in_memory) == (own_boot(), True, True)
-    assert found.needs_reboot == (needed or read_boot(local).needs_reboot)
+    boot = read_boot(local, (str(tmp_path),))
+    assert (boot.id, boot.booting, boot.data_in_memory) == (own_boot(), True, True)
+    assert boot.needs_reboot == (needed or read_boot(local).needs_reboot)
 
 
 @runs("reboot/run")

@@ -17,8 +17,8 @@ from .programs import Programs
 @runs("ssh/boot")
 def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
     text = b"pwd; umask; cat; exit 7"
-    found = host.run("ssh/boot", "READY", len(text), "plain", given=text + b"data")
-    assert found == (7, "READY\n/\n0022\ndata", "READY\n")
+    outcome = host.run("ssh/boot", "READY", len(text), "plain", given=text + b"data")
+    assert outcome == (7, "READY\n/\n0022\ndata", "READY\n")
 
 
 @runs("ssh/wait")
@@ -29,17 +29,17 @@ def test_a_waiting_shell_runs_one_line_and_leaves_it_the_rest(host: Programs) ->
 
 @runs("ssh/before_sudo")
 def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
-    _, said, _ = host.run("ssh/before_sudo", "echo", "own")
-    own, given, printed, user = said.split()
-    assert (own, given[:5], printed[:5], user) == ("own", "pipe:", "pipe:", getpass.getuser())
+    _, output, _ = host.run("ssh/before_sudo", "echo", "own")
+    own, stdin, stdout, user = output.split()
+    assert (own, stdin[:5], stdout[:5], user) == ("own", "pipe:", "pipe:", getpass.getuser())
 
 
 @runs("ssh/recorded")
 def test_pipes_inserted_by_sudo_logging_are_detected(host: Programs) -> None:
     assert host.run("ssh/recorded") == (0, "", "")
     before = {"stdin": "pipe:[1]", "stdout": "pipe:[2]", "asks": "free", "login": "ops", "PATH": host.path}
-    done = subprocess.run(sh(scripts.load("ssh/recorded")), env=before, capture_output=True, check=True)
-    assert done.stdout == b"input free ops\noutput free ops\n"
+    process = subprocess.run(sh(scripts.load("ssh/recorded")), env=before, capture_output=True, check=True)
+    assert process.stdout == b"input free ops\noutput free ops\n"
 
 
 @runs("ssh/has_sudo")
@@ -80,7 +80,7 @@ def test_a_relay_carries_both_ways() -> None:
 
 @runs("ssh/relay")
 def test_a_relay_ends_when_the_server_closes(tmp_path, monkeypatch) -> None:
-    """Otherwise a member that hangs up would look like one that does not respond. Here bash is late to wait."""
+    """Otherwise a member that hangs up would look like one that does not respond. The test delays bash's `wait`."""
     (tmp_path / "late").write_text('wait() { /bin/sleep 0.2; builtin wait "$@"; }')
     monkeypatch.setenv("BASH_ENV", str(tmp_path / "late"))
     with socket.create_server(("127.0.0.1", 0)) as server:

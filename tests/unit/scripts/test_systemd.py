@@ -27,7 +27,7 @@ def write(host: Programs, by: Command, texts: dict[Path, str]) -> None:
     files.write(here, [FileSpec(str(path), text.encode()) for path, text in texts.items()], by=by)
 
 
-def of_systemctl(host: Programs) -> list[str]:
+def systemctl_calls(host: Programs) -> list[str]:
     return [call.removeprefix("systemctl ") for call in host.calls if call.startswith("systemctl ")]
 
 
@@ -45,10 +45,10 @@ def test_a_unit_is_linted_before_it_takes_its_place(
     unit.write_text("old")
     with pytest.raises(CommandFailed, match="systemd would ignore bad=1") as caught:
         write(host, units.replace_unit(), {unit: "bad=1\n"})
-    assert (caught.value.exit_status, unit.read_text(), of_systemctl(host)) == (units.BAD_UNIT, "old", [])
+    assert (caught.value.exit_status, unit.read_text(), systemctl_calls(host)) == (units.BAD_UNIT, "old", [])
     assert list(unit.parent.iterdir()) == [unit]
     write(host, units.replace_unit(["bad=1"]), {unit: "bad=1\n"})
-    assert (unit.read_text(), of_systemctl(host)) == ("bad=1\n", ["is-enabled etcd.service", loads])
+    assert (unit.read_text(), systemctl_calls(host)) == ("bad=1\n", ["is-enabled etcd.service", loads])
     assert list(unit.parent.iterdir()) == [unit]
 
 
@@ -78,7 +78,7 @@ def test_a_timer_starts_once_both_units_are_accepted(host: Programs, tmp_path: P
     assert list(timer.parent.iterdir()) == []
     write(host, units.replace_timer("b.timer"), {service: "A=1\n", timer: "B=1\n"})
     assert sorted(timer.parent.iterdir()) == [service, timer]
-    assert of_systemctl(host) == ["daemon-reload", "enable --quiet --now b.timer"]
+    assert systemctl_calls(host) == ["daemon-reload", "enable --quiet --now b.timer"]
 
 
 @runs("systemd/journal")
@@ -87,11 +87,11 @@ def test_journalctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
     assert host.run("systemd/journal", "-u", "etcd.service") == (3, "-u etcd.service\n", "")
 
 
-def trial(host: Programs, folder: Path, says: str) -> dict[str, object]:
+def fake_trial_systemd(host: Programs, folder: Path, output: str) -> dict[str, object]:
     """Fake a systemd whose trial unit prints `says`, and that keeps a copy of the unit. Return the paths to swap."""
     for name in ("mount", "umount", "journalctl"):
         host.add(name)
-    started = f"cp {folder}/system/t.service {folder}/started; printf '{says}' >{folder}/trial/said"
+    started = f"cp {folder}/system/t.service {folder}/started; printf '{output}' >{folder}/trial/said"
     host.add("systemctl", f'[ "$1" != start ] || {{ {started}; }}')
     (folder / "system/etcd.service.d").mkdir(parents=True)
     return {"/run/systemd/system": folder / "system"}
@@ -102,7 +102,7 @@ UNIT = f"[Unit]\nAfter=x\n[Service]\nUser={getpass.getuser()}\nSyslogIdentifier=
 
 @runs("install/trial")
 def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -> None:
-    swapped = trial(host, tmp_path, "@@0\\n")
+    swapped = fake_trial_systemd(host, tmp_path, "@@0\\n")
     place = tmp_path / "trial"
     place.mkdir()
     (place / "unit").write_text(UNIT)
@@ -124,7 +124,7 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
 
 @runs("install/rehearse")
 def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_path: Path) -> None:
-    swapped = trial(host, tmp_path, "no client\\n@@81\\n")
+    swapped = fake_trial_systemd(host, tmp_path, "no client\\n@@81\\n")
     place = tmp_path / "trial"
     sent = [FileSpec(f"{place}/unit", UNIT.encode()), FileSpec(f"{place}/last", b"")]
     by = Command(
