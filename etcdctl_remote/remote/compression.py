@@ -1,6 +1,6 @@
 """Send and receive snapshots, compressed where that is faster.
 
-The line is timed first, and on a slow one gzip is tried on a sample. Both ends recognise compressed data by gzip's
+The connection is timed first. If it is slow, gzip is tried on a sample. Both ends recognise compressed data by gzip's
 header, which no snapshot begins with. Callers see only the plain bytes.
 """
 
@@ -27,7 +27,7 @@ FAST_LINE = 20e6
 SAMPLE = 1 << 20
 """The most bytes with which the line is timed. A sample is at most a 64th of the snapshot."""
 MAX_TIME_RATIO = 0.8
-"""gzip's time, and its output's time on the line, must each be at most this part of the plain data's time."""
+"""Compressing, and sending the result, may each take at most this share of the time to send the plain data."""
 GZIP = 16 + zlib.MAX_WBITS
 FIRST_BYTE = b"\x1f"
 TIMING = "time the line"
@@ -50,9 +50,8 @@ def download(
 
     Raises `zlib.error` for damaged compressed data.
     """
-    speed = (
-        FAST_LINE if size is not None and size < SMALL else _measure_download_speed(host, _probe_size(size))
-    )
+    is_small = size is not None and size < SMALL
+    speed = FAST_LINE if is_small else _measure_download_speed(host, _probe_size(size))
     if speed < FAST_LINE:
         command = command.after(scripts.load("transfer/slow_line"), f"{speed:.0f}")
         out = _Decompressor(out).take
@@ -79,9 +78,8 @@ def _is_upload_faster_compressed(host: Host, file: BinaryIO, size: int) -> bool:
     probe = Command(scripts.load("transfer/probe_up"), about=TIMING, root=False, writes=False, timeout=600)
     microseconds = host.run(probe, bytes(len(sample)), check=False).text.strip()
     sending_seconds = (untrusted.seconds(microseconds) or 0.0) / 1e6
-    return (
-        sending_seconds > len(sample) / FAST_LINE and compressing_seconds <= MAX_TIME_RATIO * sending_seconds
-    )
+    is_line_slow = sending_seconds > len(sample) / FAST_LINE
+    return is_line_slow and compressing_seconds <= MAX_TIME_RATIO * sending_seconds
 
 
 def _measure_download_speed(host: Host, size: int) -> float:
@@ -104,7 +102,7 @@ def _measure_download_speed(host: Host, size: int) -> float:
 
 
 class _Compressed(io.RawIOBase):
-    """A file as gzip would print it."""
+    """A reader that compresses a file with gzip while it is read."""
 
     def __init__(self, file: BinaryIO, sent: Callable[[int], None] | None) -> None:
         self._file = file

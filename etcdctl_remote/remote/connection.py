@@ -30,12 +30,12 @@ logging.getLogger("paramiko").addHandler(logging.NullHandler())
 SESSION_WAIT = 30.0
 """Seconds to wait while a server is at its limit of open sessions (MaxSessions)."""
 PROHIBITED_WAIT = 2.0
-"""Seconds to wait while sessions are "prohibited". Old servers say so at their limit, which our spare shells may fill."""
+"""Seconds to retry a "prohibited" session. Old servers answer that at their limit, which our spare shells may fill."""
 NO_REASON = "Unable to open channel."
 """paramiko's message for a refused channel when another thread has taken the real reason: a transport keeps only one
 (`Transport.get_exception`). A retry gets its own reason."""
 NOT_SENT = ("open failed", "Permission denied")
-"""A server's words if its `connect` fails before it sends a packet: OpenSSH's for any cause, and others' for EACCES."""
+"""A server's errors for a `connect` that sent no packet: OpenSSH's for any cause, and that of other servers for EACCES."""
 LOOPBACK = "127.0.0.1"
 UNREAD = 64 << 20
 """The limit for unread bytes on all our channels. The protocol allows 2 MiB for each."""
@@ -91,16 +91,15 @@ class Link:
         bytes_received = self.counting_socket.received_bytes
         keepalive_thread: threading.Thread | None = None
         while not self._over.wait(tick) and self.transport.is_active():
-            heard = self.counting_socket.received_bytes != bytes_received
-            silent_seconds = 0.0 if heard else silent_seconds + tick
+            has_received = self.counting_socket.received_bytes != bytes_received
+            silent_seconds = 0.0 if has_received else silent_seconds + tick
             bytes_received = self.counting_socket.received_bytes
+            is_asking = keepalive_thread is not None and keepalive_thread.is_alive()
             if silent_seconds >= self.patience.lost_after:
                 self.give_up(f"no response for {self.patience.lost_after:g} s")
             elif self.unread > UNREAD:
                 self.give_up("the host sent more data than was requested")
-            elif silent_seconds >= self.patience.ask_after and not (
-                keepalive_thread and keepalive_thread.is_alive()
-            ):
+            elif silent_seconds >= self.patience.ask_after and not is_asking:
                 keepalive_thread = start_thread(f"ssh-ask-{self.host}", self.ask)
 
     @property
@@ -208,10 +207,10 @@ class Link:
     def dial(self, address: str, port: int, timeout: float) -> paramiko.Channel:
         """Connect from the host to an address; OSError if that fails, ConnectionLost if the link does.
 
-        PermissionError says nothing about the port: sshd does not forward, or may not.
+        PermissionError says nothing about the port: sshd forbids forwarding, or a policy forbids it to connect.
         """
         try:
-            return self._dial_for_a_reason(address, port, timeout)
+            return self._dial_until_answered(address, port, timeout)
         except paramiko.ChannelException as error:
             where = f"to {address} port {port}"
             if error.code == 1:
@@ -225,16 +224,16 @@ class Link:
             raise ConnectionRefusedError(errno.ECONNREFUSED, f"{where}: {error.text}") from error
 
     def _is_denied(self, port: int, timeout: float) -> bool:
-        """Tell a policy from a missing route, for which OpenSSH has the same words. Loopback always has a route."""
+        """Whether a policy blocks sshd. OpenSSH reports a missing route the same way, so try loopback: it has a route."""
         try:
-            self._dial_for_a_reason(LOOPBACK, port, timeout).close()
+            self._dial_until_answered(LOOPBACK, port, timeout).close()
         except paramiko.ChannelException as error:
             return error.text in NOT_SENT
         except (OSError, EOFError):
             return False
         return False
 
-    def _dial_for_a_reason(self, address: str, port: int, timeout: float) -> paramiko.Channel:
+    def _dial_until_answered(self, address: str, port: int, timeout: float) -> paramiko.Channel:
         """Try until the server's answer is known; see `NO_REASON`."""
         end = time.monotonic() + timeout
         while True:
@@ -292,7 +291,6 @@ class Link:
                 self.global_request("cancel-tcpip-forward", (address, port))
 
     def require_alive(self) -> None:
-        """Raise ConnectionLost if the connection has ended."""
         if not self.alive:
             raise self.give_up()
 
@@ -316,5 +314,4 @@ class Link:
 
 
 def pause(seconds: float) -> None:
-    """Wait before the next try."""
     threading.Event().wait(seconds)

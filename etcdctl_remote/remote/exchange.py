@@ -79,8 +79,6 @@ class ErrorTail:
 
 @dataclass
 class CapturedOutput:
-    """A command's output so far."""
-
     stdout: bytearray = field(default_factory=bytearray)
     stderr: bytearray = field(default_factory=bytearray)
 
@@ -138,13 +136,13 @@ def hang_up(channel: Closable) -> None:
         channel.close()
 
 
-def drain(channel: Channel, output: CapturedOutput, most: float = math.inf) -> bool:
-    """Take what has arrived, about `most` bytes at a time; say whether there was anything."""
+def drain(channel: Channel, output: CapturedOutput, max_bytes: float = math.inf) -> bool:
+    """Read what has arrived, up to about `max_bytes`. Return whether there was anything."""
     before = len(output.stdout) + len(output.stderr)
-    end = before + most
+    end = before + max_bytes
     while len(output.stdout) < end and channel.recv_ready():
         output.stdout += channel.recv(PIECE)
-    end = len(output.stderr) + most
+    end = len(output.stderr) + max_bytes
     while len(output.stderr) < end and channel.recv_stderr_ready():
         output.stderr += channel.recv_stderr(PIECE)
     return len(output.stdout) + len(output.stderr) > before
@@ -203,12 +201,12 @@ class Feed:
             return b""
 
 
-def feed(channel: Channel, stdin: bytes | BinaryIO, sent: Callable[[int], None] | None) -> Feed:
+def send_input(channel: Channel, stdin: bytes | BinaryIO, sent: Callable[[int], None] | None) -> Feed:
     """Send the input: at once if it is small, and otherwise from a thread while the outputs are read."""
     small = isinstance(stdin, bytes) and len(stdin) <= INLINE
-    feeding = Feed(channel, io.BytesIO(stdin) if isinstance(stdin, bytes) else stdin, sent)
+    sender = Feed(channel, io.BytesIO(stdin) if isinstance(stdin, bytes) else stdin, sent)
     if small:
-        feeding.run()
+        sender.run()
     else:
-        feeding.start()
-    return feeding
+        sender.start()
+    return sender

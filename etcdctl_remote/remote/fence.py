@@ -60,7 +60,7 @@ class Fence:
         """Put a command under the lock, unless it only reads or does not run as root."""
         if not (command.writes and command.root):
             return command
-        description = _described(command.about, now)
+        description = _describe_command(command.about, now)
         if ends:
             description += f", for {command.timeout:g} s at most"
         guard_args = (self.busy, self.lock, self.holder, description, "ends" if ends else "")
@@ -69,7 +69,7 @@ class Fence:
 
 @dataclass(frozen=True)
 class Beside:
-    """The terms for commands that stay open without the lock: no other run may be active, and a new run waits for them."""
+    """The terms for held commands of a task without the lock. They need an idle host, and a new run waits for them."""
 
     lock: str
     busy: str
@@ -79,7 +79,7 @@ class Beside:
         """Make a command exclusive, unless it ends by itself, only reads or does not run as root."""
         if ends or not (command.writes and command.root):
             return command
-        guard_args = (self.busy, self.lock, _described(f"{command.about} for {self.whose}", now))
+        guard_args = (self.busy, self.lock, _describe_command(f"{command.about} for {self.whose}", now))
         return command.after(scripts.load("lock/beside"), *guard_args)
 
 
@@ -103,7 +103,7 @@ class StartBy:
         return command.after(scripts.load("lock/due"), f"{self.by:.0f}", "halting" if self.halting else "")
 
 
-def _described(about: str, now: datetime) -> str:
+def _describe_command(about: str, now: datetime) -> str:
     return f"{' '.join(about.split())}, since {now.isoformat(timespec='seconds')}"
 
 
@@ -124,7 +124,7 @@ class FencedHost:
         sent: Callable[[int], None] | None = None,
     ) -> Result:
         """Run under the lock; Refused if another run has taken it meanwhile."""
-        guarded = self._under(command)
+        guarded = self._guard(command)
         has_guard = guarded is not command
         with self._explain_refusal(has_guard):
             result = self.host.run(guarded, stdin, check=check, sent=sent)
@@ -134,7 +134,7 @@ class FencedHost:
         return result
 
     def lines(self, command: Command) -> Iterator[str]:
-        return self.host.lines(self._under(command, ends=False))
+        return self.host.lines(self._guard(command, ends=False))
 
     def stream(
         self,
@@ -143,10 +143,10 @@ class FencedHost:
         out: Callable[[bytes], None],
         err: Callable[[bytes], None],
     ) -> int:
-        return self.host.stream(self._under(command, ends=False), stdin, out, err)
+        return self.host.stream(self._guard(command, ends=False), stdin, out, err)
 
     def hold(self, command: Command, stdin: bytes = b"") -> HeldCommand:
-        guarded = self._under(command, ends=False)
+        guarded = self._guard(command, ends=False)
         with self._explain_refusal(guarded is not command):
             return self.host.hold(guarded, stdin)
 
@@ -162,7 +162,7 @@ class FencedHost:
     def listen_back(self, address: str = "127.0.0.1") -> Listener:
         return self.host.listen_back(address)
 
-    def _under(self, command: Command, *, ends: bool = True) -> Command:
+    def _guard(self, command: Command, *, ends: bool = True) -> Command:
         return self.terms.apply_to(command, datetime.now(UTC), ends=ends)
 
     @contextmanager

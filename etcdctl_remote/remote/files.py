@@ -66,15 +66,15 @@ def build_write_command(
     by: Command = WRITE_ONLY,
 ) -> tuple[Command, bytes]:
     """Build the command that writes these files, and its input. `nonce` names the temporary directories."""
-    placed = [file.path for file in files] + [link.path for link in links]
-    for path in placed + [entry.path for entry in dirs]:
+    destinations = [file.path for file in files] + [link.path for link in links]
+    for path in destinations + [entry.path for entry in dirs]:
         require_absolute_path(path)
-    parents = dict.fromkeys(posixpath.dirname(path) for path in placed)
+    parents = dict.fromkeys(posixpath.dirname(path) for path in destinations)
     temporary_dirs = {parent: posixpath.join(parent, f".etcdctl-remote.{nonce}") for parent in parents}
-    payload = archive(files, links, temporary_dirs)
+    payload = build_tar(files, links, temporary_dirs)
     args = [
         f"sum={content_sum(files)}",
-        f"need={kib(len(payload))}",
+        f"need={kib_with_margin(len(payload))}",
         *script_arguments(files, dirs, links, temporary_dirs),
     ]
     has_secret = any(file.secret for file in files)
@@ -116,7 +116,7 @@ def temporary_path(path: str, temporary_dirs: dict[str, str]) -> str:
     return posixpath.join(temporary_dirs[parent], name)
 
 
-def archive(files: Sequence[FileSpec], links: Sequence[LinkSpec], temporary_dirs: dict[str, str]) -> bytes:
+def build_tar(files: Sequence[FileSpec], links: Sequence[LinkSpec], temporary_dirs: dict[str, str]) -> bytes:
     """A tar of everything under its temporary name, with its final mode and root as its owner."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT) as tar:
@@ -146,17 +146,15 @@ def content_sum(files: Sequence[FileSpec]) -> str:
     return digest.hexdigest()
 
 
-def kib(size: int) -> str:
-    """Return kibibytes, with a margin for the file system's overhead."""
+def kib_with_margin(size: int) -> str:
     return str(size // 1024 + 64)
 
 
 def describe_write(files: Sequence[FileSpec], dirs: Sequence[DirSpec], links: Sequence[LinkSpec]) -> str:
-    """Name what is written: the paths, or how many."""
     entries: tuple[FileSpec | LinkSpec | DirSpec, ...] = (*files, *links, *dirs)
     paths = [entry.path for entry in entries]
-    shown = ", ".join(paths[:3]) + (f" and {len(paths) - 3} more" if len(paths) > 3 else "")
-    return f"write {shown or 'nothing'}"
+    summary = ", ".join(paths[:3]) + (f" and {len(paths) - 3} more" if len(paths) > 3 else "")
+    return f"write {summary or 'nothing'}"
 
 
 def upload(
@@ -174,7 +172,7 @@ def upload(
     """
     require_absolute_path(remote)
     part = f"{remote}.part-{secrets.token_hex(6)}"
-    args = (remote, part, sha256, kib(local.stat().st_size))
+    args = (remote, part, sha256, kib_with_margin(local.stat().st_size))
     command = Command(
         scripts.load("files/upload"), args, about=f"send {local.name} to {remote}", timeout=UPLOAD_TIMEOUT
     )
@@ -188,7 +186,7 @@ def upload(
 def download(host: Host, url: str, login: Login | None, remote: str, sha256: str) -> str:
     """Have the host fetch a file itself, and keep it like `upload`. Return why it could not; "" if it has the file."""
     require_absolute_path(remote)
-    args = (remote, f"{remote}.part-{secrets.token_hex(6)}", sha256, kib(USUAL_SIZE))
+    args = (remote, f"{remote}.part-{secrets.token_hex(6)}", sha256, kib_with_margin(USUAL_SIZE))
     command = Command(
         scripts.load("files/download"),
         args,

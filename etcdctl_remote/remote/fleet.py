@@ -1,6 +1,6 @@
 """All hosts of a cluster in parallel: connect, do the same on each, close together.
 
-Every failure is kept: the second one is never lost. Threads are daemons, and closing the
+The failures of all hosts are reported, not only the first. Threads are daemons, and closing the
 connections unblocks whatever waits on them, so an interrupt ends within a second.
 """
 
@@ -81,7 +81,7 @@ class Fleet:
     ) -> tuple[Fleet, dict[str, Problem]]:
         """Connect to all nodes at once. Return the fleet, and the problem of each node that is not in it.
 
-        With `require_all` one unreachable host is an error that names every one of them.
+        With `require_all`, any unreachable host raises an error, which names all unreachable hosts.
         `password` is called for sudo's password and for passphrases, at most once each, for
         all hosts; without it there are no prompts. `patience` is for tests. `meanwhile` is called while the
         logins wait for the network. `called` is the word for these hosts on the screen.
@@ -114,10 +114,10 @@ class Fleet:
         Waits for all of them. If any failed, raises one error of the gravest kind with a line
         for each host that failed.
         """
-        chosen = {name: host for name, host in self.hosts.items() if hosts is None or name in hosts}
-        if missing := set(hosts or ()) - set(chosen):
+        selected_hosts = {name: host for name, host in self.hosts.items() if hosts is None or name in hosts}
+        if missing := set(hosts or ()) - set(selected_hosts):
             raise Failed(f"{doing}: not connected to {', '.join(sorted(missing))}")
-        outcomes = self.spread(chosen, do)
+        outcomes = self.spread(selected_hosts, do)
         if failures := {name: error for name, error in outcomes.items() if isinstance(error, Exception)}:
             raise gather(failures, doing)
         return {name: value for name, value in outcomes.items() if not isinstance(value, Exception)}
@@ -277,7 +277,6 @@ class _Connector:
         host.link = self._open_host(node).link
 
     def _open_host(self, node: NodeSpec) -> SshHost:
-        """Resolve the route, then connect."""
         ssh_route = route(node.ssh, node.host)
         if any(server.unchecked for server in (*ssh_route.hops, ssh_route.target)):
             self.unchecked.add(node.name)

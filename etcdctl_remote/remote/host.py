@@ -59,7 +59,7 @@ class Result:
 
 
 class HeldCommand(Protocol):
-    """A command kept running as long as we hold it: a lock. Ends with the connection."""
+    """A command that runs until we close it or the connection ends, such as the holder of a lock."""
 
     first_line: str
 

@@ -28,14 +28,13 @@ _appending = threading.Lock()
 
 @dataclass(frozen=True)
 class OfferedKey:
-    """The key a server proved to hold."""
+    """A host key whose private half the server has proved to hold."""
 
     kind: str
     blob: bytes
 
     @property
     def fingerprint(self) -> str:
-        """The key as `ssh-keygen -l` shows it."""
         return fingerprint(self.blob)
 
 
@@ -116,7 +115,7 @@ def is_complete_key(kind: str, blob: bytes) -> bool:
 
 
 def known_keys(server: Server) -> list[KnownKey]:
-    """Everything the files say about a server, in their order."""
+    """Return the server's keys from its known_hosts files, in their order, and then those in memory."""
     stored = [key for file in server.known_hosts for key in read(file) if covers(key, server.key_name)]
     return stored + [key for key in server.remembered or () if key.names == server.key_name]
 
@@ -143,7 +142,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
             return
         if valid_keys := [key for key in stored_keys if not key.revoked]:
             raise changed_key_error(valid_keys, offered, server, host)
-        if known_without_port(server, offered):
+        if is_known_without_port(server, offered):
             return
         if not server.accept_new:
             raise unknown_key_error(offered, server, host)
@@ -162,7 +161,6 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
 
 
 def refuse_revoked(stored_keys: Iterable[KnownKey], offered: OfferedKey, server: Server, host: str) -> None:
-    """Refuse a key that a `@revoked` line names."""
     for key in stored_keys:
         if key.revoked and key.blob == offered.blob:
             raise HostKeyRefused(
@@ -172,7 +170,7 @@ def refuse_revoked(stored_keys: Iterable[KnownKey], offered: OfferedKey, server:
             )
 
 
-def known_without_port(server: Server, offered: OfferedKey) -> bool:
+def is_known_without_port(server: Server, offered: OfferedKey) -> bool:
     """Whether the offered key is stored under the host's name without a port. OpenSSH accepts it then for any port."""
     if server.alias or server.port == 22:
         return False

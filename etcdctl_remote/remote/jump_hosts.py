@@ -15,8 +15,6 @@ from .wire import Timeouts
 
 @dataclass
 class Gateways:
-    """Jump hosts, each logged in to once for all the nodes behind it."""
-
     keyring: SshKeys
     patience: Timeouts
     _links: dict[tuple[Server, ...], Link | Problem] = field(default_factory=dict)
@@ -58,6 +56,5 @@ class Gateways:
 
 
 def open_route(ssh_route: Route, host: str, gateways: Gateways, patience: Timeouts) -> Link:
-    """Connect to a host through its hops."""
     via = gateways.reach(ssh_route.hops)
     return open_link(ssh_route.target, host, gateways.keyring, patience, via=via, hops=ssh_route.hops)

@@ -13,7 +13,7 @@ name. So a run that has lost the lock can change nothing more on that host.
 A command that a dead laptop started may continue for a while, such as an unpack or a stop. So every writing command
 holds a shared lock on a second file for as long as it lives, and the next run waits for that file too.
 
-A lock file would outlive a killed run, and people would learn to delete it. Hosts are locked in the order of their
+A plain lock file would outlive a killed run, and people would learn to delete it. Hosts are locked in the order of their
 names, so one of two runs gets them all.
 """
 
@@ -84,7 +84,6 @@ class Lock:
         _take(self, lambda line: None, host)
 
     def alive(self) -> bool:
-        """Whether every host still holds its lock for us."""
         return not any(held.ended() for held in self.held.values())
 
     def require(self) -> None:
@@ -103,7 +102,7 @@ def hold(
     path: str = Layout.LOCK,
     tell: Callable[[str], None] = lambda line: None,
 ) -> Iterator[Lock]:
-    """Take the lock on every host. Refused names the holder, its task, and when it started.
+    """Take the lock on every host. If another run has it, the error names its user, task and start time.
 
     The first host by name is locked first and alone. So if two runs start together, one gets
     every lock and the other none. `tell` shows the operator what the run waits for.
@@ -139,7 +138,7 @@ def hold_most(
             waiting = waiting[len(hosts) :]
             lock.left_out.update(_try_to_take(lock, fleet, hosts, tell))
         if 2 * len(lock.left_out) >= node_count:
-            raise _too_few(lock.left_out, node_count)
+            raise _no_majority_error(lock.left_out, node_count)
         yield lock
 
 
@@ -193,7 +192,7 @@ def _try_to_take(
     return {name: error for name, error in failures.items() if isinstance(error, Problem)}
 
 
-def _too_few(left_out: Mapping[str, Problem], node_count: int) -> Problem:
+def _no_majority_error(left_out: Mapping[str, Problem], node_count: int) -> Problem:
     problem = gather(left_out, "take the lock")
     if len(left_out) == 1:
         return problem

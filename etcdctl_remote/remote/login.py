@@ -1,4 +1,4 @@
-"""Log in with a key: the one the inventory names, the agent's, or those that OpenSSH would try."""
+"""Log in with a key: the inventory's, one from the agent, or one that OpenSSH would try."""
 
 from __future__ import annotations
 
@@ -34,7 +34,6 @@ from .ssh_config import Server
 
 
 def refuse_passphrase_prompt(path: Path) -> Secret:
-    """Fail instead of asking: there is no way to prompt."""
     raise LoginFailed(
         f"the key {path} needs a passphrase, but this run cannot ask for it",
         f"add it to the agent: ssh-add {shlex.quote(str(path))}",
@@ -155,7 +154,6 @@ def refuse_open_to_others(path: Path) -> None:
 
 
 def has_passphrase(path: Path) -> bool:
-    """Whether a file is a private key that needs a passphrase."""
     try:
         read_key(path, None)
     except TypeError:
@@ -180,7 +178,7 @@ def read_key(path: Path, password: bytes | None) -> paramiko.PKey:
         raise LoginFailed(f"the key {path} cannot be read: {error.strerror}", "fix `ssh.key`") from error
     except (ValueError, UnsupportedAlgorithm, paramiko.SSHException, paramiko.pkey.UnknownKeyType) as error:
         if is_public(path):
-            raise _private_key_needed(path) from error
+            raise _public_key_error(path) from error
         raise LoginFailed(
             f"{path} is not a private key in a supported format: {error}", "set `ssh.key` to another key"
         ) from error
@@ -200,7 +198,7 @@ def read_pkcs8(path: Path, password: bytes | None) -> paramiko.PKey:
     return key
 
 
-def _private_key_needed(path: Path) -> LoginFailed:
+def _public_key_error(path: Path) -> LoginFailed:
     """Say that the private key is needed, and which file that is."""
     private = path.with_suffix("") if path.suffix == ".pub" else None
     return LoginFailed(

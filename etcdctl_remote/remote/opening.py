@@ -44,7 +44,7 @@ LONGEST_PAUSE = 1.0
 """Seconds between two tries to connect, at most, while sshd drops connections at random (MaxStartups)."""
 SSH_RUNS = 5
 """How often ssh is started at most, if its connection is dropped by a server that did greet us."""
-_AT_A_TIME = threading.Semaphore(10)
+_SSH_SLOTS = threading.Semaphore(10)
 """Limits the runs of ssh at a time. Each logs in at the jump hosts again, where sshd drops logins beyond ten."""
 PROXY_RUNS = 5
 """How often a ProxyCommand is run at most. Each run may log in somewhere, prompt, or print an error."""
@@ -113,14 +113,14 @@ def _fall_back_to_ssh(
     if any(map(wants_touch, server.identities)):
         login.keyring.tell(f"{login.host}: logging in with ssh; if your security key blinks, touch it")
     greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)
-    way = _way_to(server, hops[-1] if hops else None)
+    way = _describe_route(server, hops[-1] if hops else None)
     with logged(login.host, f"login as {server} by ssh, {way}") as outcome:
         socket_or_error = _connect_by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
         outcome.result = "failed" if isinstance(socket_or_error, str) else "ok"
         return socket_or_error
 
 
-def _way_to(server: Server, last_hop: Server | None) -> str:
+def _describe_route(server: Server, last_hop: Server | None) -> str:
     """Say how a server is reached. A ProxyCommand is not quoted, because it may hold a password."""
     if last_hop:
         return f"through {last_hop}"
@@ -131,7 +131,7 @@ def _connect_by_ssh(
     server: Server, hops: Sequence[Server], patience: Timeouts, runs: int
 ) -> socket.socket | str:
     """Have ssh log in. Retry if the connection was only dropped, at the host or at a jump host."""
-    with _AT_A_TIME:
+    with _SSH_SLOTS:
         socket_or_error = log_in_with_ssh(server, hops, patience)
     if runs == 1 or not isinstance(socket_or_error, str) or not DROPPED.search(socket_or_error):
         return socket_or_error
@@ -148,11 +148,10 @@ def _connect_by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) 
     server = login.server
     host = login.host
     deadline = time.monotonic() + patience.connect
+    way = _describe_route(server, via.server if via else None)
     for attempt in itertools.count():
         try:
-            with logged(
-                host, f"login as {server} by paramiko, {_way_to(server, via.server if via else None)}"
-            ):
+            with logged(host, f"login as {server} by paramiko, {way}"):
                 return _open(login, patience, via)
         except (ConnectionResetError, BrokenPipeError, EOFError) as error:
             last_error: Exception = error

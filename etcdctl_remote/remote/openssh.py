@@ -55,7 +55,7 @@ MAX_LOGIN_SECONDS = 120.0
 
 
 def log_in_with_ssh(server: Server, hops: Sequence[Server], patience: Timeouts) -> socket.socket | str:
-    """Return a socket that speaks the connection protocol with a server, or what ssh said when it could not."""
+    """Return a socket that carries SSH's connection protocol to a server, or ssh's error message."""
     with (
         tempfile.TemporaryDirectory(prefix="etcdctl-remote-", dir=SOCKET_PARENT) as folder,
         tempfile.TemporaryFile() as stderr,
@@ -158,7 +158,6 @@ def _open_proxy(path: Path, patience: Timeouts) -> SocketWithCleanup:
 
 
 def _connect_control(path: Path, patience: Timeouts) -> SocketWithCleanup:
-    """Connect to a control socket."""
     control = SocketWithCleanup(socket.AF_UNIX)
     try:
         control.settimeout(patience.connect)

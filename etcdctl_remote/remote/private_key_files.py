@@ -1,4 +1,4 @@
-"""Read what can be known of a private key file without its passphrase."""
+"""Read the public parts of a private key file, which need no passphrase."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ def public_blob(path: Path) -> bytes | None:
     This lets us use the agent's copy of a key that is encrypted, or that only the agent has.
     """
     if is_public(path):
-        return _from_pub(path)
-    return _from_pub(path.with_name(path.name + ".pub")) or _from_private(path)
+        return _blob_of_public_file(path)
+    return _blob_of_public_file(path.with_name(path.name + ".pub")) or _blob_of_private_file(path)
 
 
-def _from_pub(path: Path) -> bytes | None:
+def _blob_of_public_file(path: Path) -> bytes | None:
     try:
         return base64.b64decode(read_bounded(path).decode("ascii").split()[1], validate=True)
     except (OSError, ValueError, IndexError, binascii.Error):
@@ -44,24 +44,24 @@ def _from_pub(path: Path) -> bytes | None:
 
 def is_public(path: Path) -> bool:
     """Whether the file is a public key: `<kind> <base64> …`, where the base64 begins with the same kind."""
-    blob = _from_pub(path)
+    blob = _blob_of_public_file(path)
     if blob is None:
         return False
     kind = read_bounded(path).decode("ascii").split()[0].encode()
     return blob.startswith(len(kind).to_bytes(4, "big") + kind)
 
 
-def _from_private(path: Path) -> bytes | None:
+def _blob_of_private_file(path: Path) -> bytes | None:
     try:
         text = read_bounded(path).decode("ascii")
         body = "".join(line for line in text.splitlines() if line and not line.startswith("-----"))
         data = base64.b64decode(body, validate=True)
     except (OSError, ValueError, binascii.Error):
         return None
-    return _first_public(data.removeprefix(MAGIC)) if data.startswith(MAGIC) else None
+    return _first_public_blob(data.removeprefix(MAGIC)) if data.startswith(MAGIC) else None
 
 
-def _first_public(data: bytes) -> bytes | None:
+def _first_public_blob(data: bytes) -> bytes | None:
     """Return the first public key of an OpenSSH key file. It follows the cipher, the KDF, the KDF's options and a count."""
     for _ in range(3):
         data = data[4 + int.from_bytes(data[:4], "big") :]

@@ -76,8 +76,6 @@ class Stoppable(Runner):
 
 @dataclass(frozen=True)
 class Unit(Stoppable):
-    """A systemd service."""
-
     name: str
     edited: bool = field(default=False, compare=False)
     """Whether the member's next settings were read from files that systemd has not loaded yet."""
@@ -172,7 +170,7 @@ class StaticPod(Stoppable):
             writes=False,
             timeout=WEEK if follow else 60,
         )
-        return _entries(_whole_lines(host.lines(command)), since)
+        return _journal_entries(_whole_lines(host.lines(command)), since)
 
     def advise_start(self, node: str) -> str:
         if self.stopped:
@@ -214,7 +212,7 @@ class Container(Stoppable):
             writes=False,
             timeout=WEEK if follow else 60,
         )
-        return _entries(host.lines(command), since)
+        return _journal_entries(host.lines(command), since)
 
     def advise_start(self, node: str) -> str:
         return f"run `sudo {self.engine} start {self.name}` on {node}"
@@ -326,7 +324,7 @@ def _whole_lines(lines: Iterable[str]) -> Iterator[str]:
                 whole_line = ""
 
 
-def _entries(lines: Iterable[str], since: int) -> Iterator[str]:
+def _journal_entries(lines: Iterable[str], since: int) -> Iterator[str]:
     """Turn lines `TIME TEXT` into journald's JSON entries. With `since`, drop those older than that many seconds."""
     oldest = time.time() - since if since else 0
     for line in lines:

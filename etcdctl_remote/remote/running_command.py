@@ -13,8 +13,6 @@ from .sudo import mark, prompt
 
 @dataclass
 class RunningCommand:
-    """A running command."""
-
     host: str
     command: Command
     channel: Channel
@@ -37,7 +35,6 @@ class RunningCommand:
 
     @property
     def password_prompts(self) -> int:
-        """How often sudo asked for a password."""
         return self.output.stderr.count(prompt(self.nonce))
 
     @property
@@ -51,8 +48,8 @@ class RunningCommand:
         _, marked, after = bytes(self.output.stderr).partition(mark(self.nonce))
         if marked:  # only the mark on standard output is still on its way
             return after
-        _, asked, after = bytes(self.output.stderr).rpartition(prompt(self.nonce))
-        if asked and after.startswith(b"]"):
+        _, prompted, after = bytes(self.output.stderr).rpartition(prompt(self.nonce))
+        if prompted and after.startswith(b"]"):
             _, _, after = after.partition(b"\n")
         return after
 

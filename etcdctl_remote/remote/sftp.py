@@ -38,9 +38,7 @@ class RemoteFile:
     """Seconds of the epoch, by the server's clock."""
 
 
-def _logged(method: Callable[Concatenate[Sftp, P], T]) -> Callable[Concatenate[Sftp, P], T]:
-    """Put each call of a method into the debug log."""
-
+def _log_calls(method: Callable[Concatenate[Sftp, P], T]) -> Callable[Concatenate[Sftp, P], T]:
     @wraps(method)
     def call(session: Sftp, /, *args: P.args, **options: P.kwargs) -> T:
         with logged(session.host, f"SFTP {method.__name__}"):
@@ -58,16 +56,15 @@ class Sftp:
     openssh: bool
     host: str
 
-    @_logged
+    @_log_calls
     def files(self, folder: str) -> dict[str, RemoteFile]:
-        """List the regular files of a folder."""
         return {
             entry.filename: RemoteFile(entry.st_size or 0, entry.st_mtime or 0)
             for entry in self.client.listdir_attr(folder)
             if S_ISREG(entry.st_mode or 0)
         }
 
-    @_logged
+    @_log_calls
     def size(self, path: str) -> int | None:
         """Return the size of a file, or of a folder; None if there is none."""
         try:
@@ -75,23 +72,23 @@ class Sftp:
         except FileNotFoundError:
             return None
 
-    @_logged
+    @_log_calls
     def make(self, folder: str) -> None:
         """Make a folder for its owner only."""
         self.client.mkdir(folder, 0o700)
 
-    @_logged
+    @_log_calls
     def remove(self, path: str) -> None:
         """Delete a file. A missing file is not an error."""
         with suppress(FileNotFoundError):
             self.client.remove(path)
 
-    @_logged
+    @_log_calls
     def rename(self, old: str, new: str) -> None:
         """Rename a file. Raises OSError if a file with the new name exists."""
         self.client.rename(old, new)
 
-    @_logged
+    @_log_calls
     def write(self, path: str, start: int, piece: Callable[[int], bytes]) -> None:
         """Write pieces until one is empty. If `start` is 0, create a private file; otherwise write into the existing one."""
         with self.client.open(path, "r+b" if start else "wb") as file:
@@ -110,7 +107,7 @@ class Sftp:
             with suppress(OSError):  # not every server can sync a file; OpenSSH can
                 self.client._request(_EXTENDED, "fsync@openssh.com", file.handle)
 
-    @_logged
+    @_log_calls
     def read(self, path: str, start: int, take: Callable[[bytes], object]) -> None:
         """Pass on a file from `start` to its end."""
         with self.client.open(path, "rb") as file:

@@ -27,7 +27,6 @@ class SpareShells:
         self._lock = threading.Lock()
 
     def fill(self) -> None:
-        """Start the shells that are missing."""
         with self._lock:
             while len(self._spares) < self._wanted:
                 self._spares.append(start_in_background(self._start_or_give_up))
@@ -50,7 +49,7 @@ class SpareShells:
             self._spares = deque()
             self._wanted = 0
         for spare in spares:
-            spare.add_done_callback(_end)
+            spare.add_done_callback(_close_spare)
 
     def _start_or_give_up(self) -> Channel | None:
         shell = self._start()
@@ -59,6 +58,6 @@ class SpareShells:
         return shell
 
 
-def _end(spare: Future[Channel | None]) -> None:
+def _close_spare(spare: Future[Channel | None]) -> None:
     if shell := spare.result():
         hang_up(shell)

@@ -1,6 +1,6 @@
 """Find out how a host is reached: the inventory first, then the operator's own OpenSSH.
 
-`ssh -G` is asked rather than ~/.ssh/config parsed: only OpenSSH itself gets Include, Match
+We run `ssh -G` instead of parsing ~/.ssh/config: only OpenSSH itself gets Include, Match
 and the defaults right. It costs about 5 ms and opens no connection.
 """
 
@@ -26,7 +26,7 @@ DEFAULT_KNOWN_HOSTS = (Path("~/.ssh/known_hosts"), Path("/etc/ssh/ssh_known_host
 TOKEN = re.compile(r"%(.)|\$\{(\w+)\}")
 NOWHERE = Path(os.devnull)
 """The known_hosts file of a configuration that keeps no keys."""
-DEPTH = 8
+MAX_JUMP_DEPTH = 8
 """The depth of nested jump hosts at which the configuration counts as a loop."""
 
 
@@ -79,7 +79,6 @@ class Server:
 
     @property
     def key_name(self) -> str:
-        """The name this server has in a known_hosts file."""
         name = self.alias or self.host.lower()
         return name if self.alias or self.port == 22 else f"[{name}]:{self.port}"
 
@@ -133,7 +132,7 @@ def resolve_hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Se
     """Resolve jump hosts. As in OpenSSH, only the first one may itself need a jump host."""
     if not jump:
         return ()
-    if depth >= DEPTH:
+    if depth >= MAX_JUMP_DEPTH:
         raise UsageError(f"ProxyJump forms a loop at {jump[0]}", "fix ~/.ssh/config")
     servers: list[Server] = []
     for number, text in enumerate(jump):
@@ -154,8 +153,9 @@ def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> S
     port = spec.port or int(first(config, "port") or 22)
     user = spec.user or first(config, "user") or getpass.getuser()
     token_values = tokens(name, host, port, user, jump=first(config, "proxyjump") or "")
-    alias = expanded(first(config, "hostkeyalias") or "", token_values) or None
+    alias = expand_tokens(first(config, "hostkeyalias") or "", token_values) or None
     token_values["k"] = alias or name
+    proxy_command = expand_tokens(first(config, "proxycommand") or "", token_values, environment=False)
     required = spec.key.expanduser() if spec.key else None
     identities = []
     by_hand_options = []
@@ -181,7 +181,7 @@ def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> S
         known_hosts=known_hosts_of(spec, config, token_values),
         accept_new=accepts_new(spec, config),
         alias=alias,
-        proxy_command=expanded(first(config, "proxycommand") or "", token_values, environment=False) or None,
+        proxy_command=proxy_command or None,
         source=first(config, "bindaddress"),
         revocations=first(config, "revokedhostkeys") is not None,
         shared=next(iter(paths(config, "controlpath", token_values)), None),
@@ -191,7 +191,6 @@ def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> S
 
 
 def _user_and_port(user: str | None, port: int | None) -> list[str]:
-    """Return ssh's arguments for a user and a port, as far as they are given."""
     arguments = []
     if user:
         arguments += ["-l", user]
@@ -228,7 +227,7 @@ def tokens(name: str, host: str, port: int, user: str, jump: str) -> dict[str, s
     }
 
 
-def expanded(value: str, token_values: Mapping[str, str], *, environment: bool = True) -> str:
+def expand_tokens(value: str, token_values: Mapping[str, str], *, environment: bool = True) -> str:
     """Expand tokens and variables. Unknown ones stay as they are."""
 
     def replacement(match: re.Match[str]) -> str:
@@ -247,10 +246,10 @@ def paths(
 ) -> tuple[Path, ...]:
     """Return the files that a keyword names, with their paths expanded."""
     values = (value for value in config.get(keyword, ()) if value not in ("none", ""))
-    return tuple(home(expanded(value, token_values)) for value in values)
+    return tuple(expand_home(expand_tokens(value, token_values)) for value in values)
 
 
-def home(path: str) -> Path:
+def expand_home(path: str) -> Path:
     """Expand `~`. The path stays as it is if the user is unknown."""
     try:
         return Path(path).expanduser()
@@ -311,7 +310,7 @@ def jump_of(config: Mapping[str, Sequence[str]], name: str) -> tuple[str, ...]:
         "p": first(config, "port") or "",
         "r": first(config, "user") or "",
     }
-    jump = expanded(first(config, "proxyjump") or "", token_values, environment=False)
+    jump = expand_tokens(first(config, "proxyjump") or "", token_values, environment=False)
     return tuple(hop.strip() for hop in jump.split(",") if hop.strip())
 
 
@@ -331,7 +330,7 @@ def parse_hop(text: str) -> tuple[str | None, str, int | None]:
 
 
 def identities_of(config: Mapping[str, Sequence[str]], token_values: Mapping[str, str]) -> tuple[Path, ...]:
-    """Return the keys of the configuration, or those that OpenSSH looks for where there is no OpenSSH to ask."""
+    """Return the configuration's key files, or OpenSSH's default ones if ssh is not installed."""
     default = tuple(Path.home() / ".ssh" / name for name in DEFAULT_IDENTITIES)
     return paths(config, "identityfile", token_values) if config else default
 
@@ -376,12 +375,12 @@ def paths_in_line(
     files = list[Path]()
     while words:
         ends = range(len(words), 0, -1)
-        longest = next((end for end in ends if _file(words[:end], token_values).exists()), 1)
+        longest = next((end for end in ends if _path_of(words[:end], token_values).exists()), 1)
         if words[0] != "none":
-            files.append(_file(words[:longest], token_values))
+            files.append(_path_of(words[:longest], token_values))
         del words[:longest]
     return tuple(files)
 
 
-def _file(words: Sequence[str], token_values: Mapping[str, str]) -> Path:
-    return home(expanded(" ".join(words), token_values))
+def _path_of(words: Sequence[str], token_values: Mapping[str, str]) -> Path:
+    return expand_home(expand_tokens(" ".join(words), token_values))

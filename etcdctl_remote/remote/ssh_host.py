@@ -14,11 +14,11 @@ from .. import scripts
 from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused, SudoFailed, TimedOut
 from ..local.debug_log import log, logged
 from .connection import Link
-from .exchange import Channel, Feed, Late, feed, hang_up
+from .exchange import Channel, Feed, Late, hang_up, send_input
 from .host import Command, HeldCommand, Listener, Result, Tunnel
 from .resolver import Resolver
 from .running_command import RunningCommand
-from .sudo import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, script, streaming, sudo_error
+from .sudo import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, script, stream_script, sudo_error
 from .sudo_log import DETECT_RECORDING, recording
 from .tunnels import SshListener, SshTunnel
 
@@ -54,7 +54,6 @@ class SshHost:
         check: bool = True,
         sent: Callable[[int], None] | None = None,
     ) -> Result:
-        """Run to the end; see `Host.run`."""
         with logged(self.name, command.log_name) as outcome:
             result = self._run(command, stdin, check, sent)
             outcome.exited(result.exit)
@@ -65,25 +64,24 @@ class SshHost:
     ) -> Result:
         began = time.monotonic()
         running = self._begin(command, script(command), command.timeout)
-        feeding = feed(running.channel, stdin, sent)
+        sender = send_input(running.channel, stdin, sent)
         try:
             running.until(lambda: False)
-            self._require_input(command, feeding)
+            self._require_input(command, sender)
             return self._finish(running, check, time.monotonic() - began)
         except Late as late:
             raise self._timeout_error(running) from late
         finally:
             hang_up(running.channel)
-            feeding.end()
+            sender.end()
 
     def lines(self, command: Command) -> Iterator[str]:
-        """Yield lines as they come; see `Host.lines`."""
         with logged(self.name, command.log_name) as outcome:
             yield from self._lines(command)
             outcome.exited(0)
 
     def _lines(self, command: Command) -> Iterator[str]:
-        running = self._begin(command, streaming(command), None)
+        running = self._begin(command, stream_script(command), None)
         try:
             with suppress(OSError, EOFError):  # the exit code reports the failure
                 running.channel.sendall(NO_MORE)
@@ -119,11 +117,11 @@ class SshHost:
         out: Callable[[bytes], None],
         err: Callable[[bytes], None],
     ) -> int:
-        running = self._begin(command, streaming(command), None)
+        running = self._begin(command, stream_script(command), None)
         try:
             running.deadline = time.monotonic() + FOREVER
-            feeding = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=NO_MORE)
-            feeding.start()  # not waited for: a terminal's pipe may never end
+            sender = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=NO_MORE)
+            sender.start()  # not waited for: a terminal's pipe may never end
             ended = False
             while not ended:
                 ended = not running.until(
@@ -131,13 +129,12 @@ class SshHost:
                 )
                 if running.ready:
                     running.pass_output(out, err)
-            self._require_input(command, feeding)
+            self._require_input(command, sender)
             return self._finish(running, check=False, took=0.0).exit
         finally:
             hang_up(running.channel)
 
     def hold(self, command: Command, stdin: bytes = b"") -> HeldCommand:
-        """Start a command and keep it; see `Host.hold`."""
         with logged(self.name, command.log_name) as outcome:
             held = self._hold(command, stdin)
             outcome.result = "answered, and is held"
@@ -163,7 +160,6 @@ class SshHost:
             raise
 
     def refuse_recorded(self) -> None:
-        """Refuse to send a secret through a sudo that records it; see `Host.refuse_recorded`."""
         if self._unrecorded or not self.sudo:
             return
         recorded = recording(self.run(DETECT_RECORDING).text.splitlines())
@@ -172,7 +168,6 @@ class SshHost:
         self._unrecorded = True
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
-        """Open a TCP connection from this host; see `Host.dial`."""
         with logged(self.name, f"connect to {address} port {port}"):
             return SshTunnel(self.link.dial(self._resolver.target(self, address), port, timeout), self.name)
 
@@ -190,7 +185,6 @@ class SshHost:
         return SshTunnel(running.channel, self.name)
 
     def listen_back(self, address: str = "127.0.0.1") -> Listener:
-        """Have this host listen on a free port and bring the connections here."""
         with logged(self.name, f"listen on {address}"):
             return SshListener(self.link, address)
 
@@ -308,10 +302,10 @@ class SshHost:
                 raise self._timeout_error(running) from error
             raise
 
-    def _require_input(self, command: Command, feeding: Feed) -> None:
+    def _require_input(self, command: Command, sender: Feed) -> None:
         """Fail if the local input could not be read. In that case we closed the channel, and the connection still works."""
-        if feeding.error:
-            raise Failed(f"{self.name}: {command.about}: cannot read the data to send: {feeding.error}")
+        if sender.error:
+            raise Failed(f"{self.name}: {command.about}: cannot read the data to send: {sender.error}")
 
     def _finish(self, running: RunningCommand, check: bool, took: float) -> Result:
         """Turn a finished command into a result, or raise the matching error."""
@@ -369,7 +363,6 @@ class SshHeld:
     """What the command has written to standard error so far."""
 
     def ended(self) -> str:
-        """Say why the command has ended; see `HeldCommand.ended`."""
         if not self.link.alive:
             return f"the SSH connection was lost: {self.link.ending or 'it was closed'}"
         if self.channel.status_event.is_set():
@@ -380,7 +373,6 @@ class SshHeld:
         return "its session was closed" if self.channel.closed else ""
 
     def beat(self) -> None:
-        """Send the command a heartbeat; see `HeldCommand.beat`."""
         with suppress(Exception):  # `ended` reports why the command is gone
             self.channel.sendall(b"\n")
 

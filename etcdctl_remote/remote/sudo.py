@@ -1,4 +1,4 @@
-"""Build the one line a login shell sees, and become root by sudo.
+"""Build the command line for the login shell, which becomes root by sudo.
 
 Any login shell (bash, dash, fish, tcsh) reads that line, so it holds no newline, backslash,
 `!` or single quote inside its one quoted word. Script, arguments and data travel on standard
@@ -48,7 +48,7 @@ def line(mode: Mode, nonce: str, size: int, limit: float | None, *, detects_log:
     """The command line: it reads `size` bytes of shell script from standard input and runs them.
 
     `limit` is in seconds; the host kills a command that takes longer, even when we are gone.
-    With `detects_log`, $stdin and $stdout tell the script what these were before sudo. They are empty without sudo.
+    With `detects_log`, $stdin and $stdout name the two streams as they were before sudo. They are empty without sudo.
     """
     # Not `sudo -S`: the `env` of older uutils takes that option for its own.
     sudo = {
@@ -56,18 +56,18 @@ def line(mode: Mode, nonce: str, size: int, limit: float | None, *, detects_log:
         "free": f" sudo -n -- {ENVIRONMENT}",
         "password": f" sudo --stdin -p {prompt(nonce).decode()} -- {ENVIRONMENT}",
     }[mode]
-    note_streams = f" sh -c {_word(scripts.load('ssh/before_sudo'))} sh" if detects_log and sudo else ""
+    note_streams = f" sh -c {_as_word(scripts.load('ssh/before_sudo'))} sh" if detects_log and sudo else ""
     timeout_prefix = "" if limit is None else f" timeout -k {KILL_AFTER} {math.ceil(limit)}"
-    boot = f"sh -c {_word(scripts.load('ssh/boot'))} sh {mark(nonce).decode().strip()} {size} {mode}"
+    boot = f"sh -c {_as_word(scripts.load('ssh/boot'))} sh {mark(nonce).decode().strip()} {size} {mode}"
     return f"exec {ENVIRONMENT}{note_streams}{sudo}{timeout_prefix} {boot}"
 
 
 def waiting_line() -> str:
     """The command line of a shell that reads a `line` from standard input, and runs it."""
-    return f"exec {ENVIRONMENT} sh -c {_word(scripts.load('ssh/wait'))}"
+    return f"exec {ENVIRONMENT} sh -c {_as_word(scripts.load('ssh/wait'))}"
 
 
-def _word(text: scripts.Script) -> str:
+def _as_word(text: scripts.Script) -> str:
     """Quote a script of simple commands as one word without a newline."""
     return shlex.quote("; ".join(text.splitlines()))
 
@@ -81,7 +81,7 @@ def script(command: Command) -> bytes:
     return text.encode("utf-8", "surrogateescape")
 
 
-def streaming(command: Command) -> bytes:
+def stream_script(command: Command) -> bytes:
     """The script for a command that may run for ever. It stops the command when we close the channel's input.
 
     The command's own input is sent in pieces that `piece` encodes, and ends with `NO_MORE`. The command is not
@@ -101,7 +101,6 @@ def piece(data: bytes) -> bytes:
 
 
 def refuse_password_prompt() -> Secret:
-    """Fail instead of asking: there is no way to prompt."""
     raise SudoFailed(
         "sudo needs a password, but this run cannot ask for it", "allow NOPASSWD, or run in a terminal"
     )
@@ -114,7 +113,7 @@ RETYPE = (
 
 @dataclass
 class SudoPassword:
-    """One password for all hosts: asked once, kept in memory, typed once.
+    """The sudo password of all hosts. It is asked for once and kept in memory, and sudo gets one try with it.
 
     Until one host has accepted it, the others wait: a mistyped password must count as one
     failed login, not as one on each host.
@@ -127,7 +126,6 @@ class SudoPassword:
     _secret: Secret | None = None
 
     def get(self) -> Secret:
-        """The password; asks for it the first time."""
         if self.rejected:
             raise SudoFailed(self.rejected, RETYPE)
         if self._secret is None:
@@ -147,7 +145,7 @@ class SudoPassword:
         return SudoFailed(f"{host}: {reason}", RETYPE)
 
 
-def in_sudoers(user: str) -> str:
+def sudoers_name(user: str) -> str:
     """Write a user's name as a sudoers rule needs it. Unquoted, `OPS` would be an alias, and a space would end the name."""
     return user if re.fullmatch(r"[a-z_][\w.@+-]*", user) else f'"{user}"'
 
@@ -159,7 +157,7 @@ def sudo_error(host: str, user: str, message: str, missing: bool) -> SudoFailed:
             f"{host}: {user} is not root, and sudo is not installed",
             "install sudo on the host, or log in as root with `ssh: {user: root}`",
         )
-    name = in_sudoers(user)
+    name = sudoers_name(user)
     rule = shlex.quote(f"{name} ALL=(ALL) NOPASSWD: ALL")
     return SudoFailed(
         f"{host}: sudo does not let {user} run commands as root: {message or 'no message'}",

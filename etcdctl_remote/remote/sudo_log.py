@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from .. import scripts
 from .host import Command
-from .sudo import SUDOERS, in_sudoers
+from .sudo import SUDOERS, sudoers_name
 
 DETECT_RECORDING = Command(
     scripts.load("ssh/recorded"),
@@ -24,8 +24,6 @@ DETECT_RECORDING = Command(
 
 @dataclass(frozen=True)
 class Recording:
-    """What sudo records."""
-
     records_input: bool = False
     """Whether sudo records the input, which includes keys."""
     records_output: bool = False
@@ -51,7 +49,7 @@ def recording(lines: Iterable[str]) -> Recording | None:
         return None
     streams = {stream for stream, _, _ in rows}
     _, sudo_mode, login = rows[0]
-    user = in_sudoers(login) if re.fullmatch(r"[\w.@+-]{1,64}", login) else "USER"
+    user = sudoers_name(login) if re.fullmatch(r"[\w.@+-]{1,64}", login) else "USER"
     no_password_tag = "" if sudo_mode == "password" else "NOPASSWD: "
     rule = f"{user} ALL=(root) {no_password_tag}NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env"
     return Recording("input" in streams, "output" in streams, rule)

@@ -24,7 +24,7 @@ class ThisComputer:
 
     def run(self, command: Command) -> Result:
         """Run to the end; CommandFailed on a non-zero exit."""
-        with _running(command) as outcome:
+        with _log_script(command) as outcome:
             process = subprocess.run(  # noqa: S603
                 _argv(command), cwd=self.folder, capture_output=True, timeout=command.timeout, check=False
             )
@@ -41,7 +41,7 @@ def run_guarded(command: Command, folder: Path) -> Result:
     argv = _argv(command.after(scripts.load("local/guard")))
     pipe = subprocess.PIPE
     our_end, guards_end = socket.socketpair()
-    with _running(command) as outcome, our_end:
+    with _log_script(command) as outcome, our_end:
         with guards_end:
             process = subprocess.Popen(  # noqa: S603
                 argv, cwd=folder, stdin=guards_end.fileno(), stdout=pipe, stderr=pipe, start_new_session=True
@@ -67,7 +67,7 @@ def _argv(command: Command) -> list[str]:
 
 
 @contextmanager
-def _running(command: Command) -> Iterator[LoggedWork]:
+def _log_script(command: Command) -> Iterator[LoggedWork]:
     """Log a script, and explain its timeout."""
     with logged(HERE, command.log_name) as outcome:
         try:

@@ -22,9 +22,9 @@ KEX_FIRST = (CURVE, f"{CURVE}@libssh.org", "ecdh-sha2-nistp256")
 CIPHERS_FIRST = ("aes256-gcm@openssh.com", "aes128-gcm@openssh.com")
 """Authenticated, and with AES-NI the cheapest in CPU of all that OpenSSH offers by default."""
 WEAK = ("-cbc", "hmac-md5", "hmac-sha1")
-PACKET = 1 << 20
+MAX_PACKET_BYTES = 1 << 20
 """Bytes of one packet at most: OpenSSH takes and sends 256 KiB."""
-GREETING = 64 << 10
+MAX_GREETING_BYTES = 64 << 10
 """Bytes before the first packet at most: a server may say a few lines there (RFC 4253, 4.2)."""
 CHANNEL_MESSAGES = frozenset({93, 94, 95, 96, 98, 99, 100})
 """Messages that need an open channel (RFC 4254, 9): window, data, extended data, end, request, success, failure."""
@@ -67,14 +67,14 @@ class CloseSafeTransport(paramiko.Transport):
         self._refusal = ""
 
     def _parse_channel_open_failure(self, m: paramiko.Message) -> None:
-        """Keep the server's words for a refused channel: paramiko only logs them."""
+        """Keep the server's reason for refusing a channel: paramiko only logs it."""
         refusal = paramiko.Message(m.get_remainder())
         refusal.get_bytes(8)  # the channel's number, and the code
         self._refusal = untrusted.line(refusal.get_binary().decode("utf-8", "replace"), 200)
         super()._parse_channel_open_failure(m)  # type: ignore[misc]
 
     def get_exception(self) -> Exception | None:
-        """Take the last error. A refused channel has the server's words, if there were any."""
+        """Take the last error. For a refused channel, it includes the server's reason, if it gave one."""
         error = super().get_exception()
         if isinstance(error, paramiko.ChannelException):
             return paramiko.ChannelException(error.code, self._refusal or error.text)
@@ -126,7 +126,7 @@ class BoundedPacketizer(Packetizer):
 
     def read_all(self, n: int, check_rekey: bool = False) -> bytes:
         """Read `n` bytes, up to a limit: paramiko would trust a packet that claims to have 4 GiB."""
-        if n > PACKET:
+        if n > MAX_PACKET_BYTES:
             raise paramiko.SSHException(f"the server announced an oversized packet of {n} bytes")
         return super().read_all(n, check_rekey)
 
@@ -134,7 +134,7 @@ class BoundedPacketizer(Packetizer):
         """Read a piece of the greeting. A real greeting is short."""
         data: bytes = super()._read_timeout(timeout)  # type: ignore[misc]
         self._greeting_bytes += len(data)
-        if self._greeting_bytes > GREETING:
+        if self._greeting_bytes > MAX_GREETING_BYTES:
             raise EndlessGreeting
         return data
 
@@ -192,7 +192,6 @@ class SharedTransport(CloseSafeTransport):
             self._handler_table[kind](message)  # type: ignore[attr-defined]
 
     def _wake_waiters(self) -> None:
-        """Wake whatever waits for an answer."""
         self.active = False
         self.packetizer.close()
         for channel in list(self._channels.values()):  # type: ignore[attr-defined]
@@ -207,14 +206,14 @@ def transport(sock: Any, server: Server, patience: Timeouts, options: dict[str, 
     ssh_transport = CloseSafeTransport(sock, packetizer_class=BoundedPacketizer, **options)
     ssh_transport.handshake_timeout = patience.connect
     algorithms = ssh_transport.get_security_options()
-    algorithms.kex = ordered(algorithms.kex, KEX_FIRST)
-    algorithms.ciphers = ordered(algorithms.ciphers, CIPHERS_FIRST)
-    algorithms.digests = ordered(algorithms.digests, ())
-    algorithms.key_types = ordered(algorithms.key_types, host_key_types(server))
+    algorithms.kex = rank_algorithms(algorithms.kex, KEX_FIRST)
+    algorithms.ciphers = rank_algorithms(algorithms.ciphers, CIPHERS_FIRST)
+    algorithms.digests = rank_algorithms(algorithms.digests, ())
+    algorithms.key_types = rank_algorithms(algorithms.key_types, host_key_types(server))
     return ssh_transport
 
 
-def ordered(offered: Any, first: tuple[str, ...]) -> tuple[str, ...]:
+def rank_algorithms(offered: Any, first: tuple[str, ...]) -> tuple[str, ...]:
     """Return the algorithms without the weak ones, and with those of `first` in front."""
     strong = [name for name in offered if not any(weak in name for weak in WEAK)]
     preferred = [name for name in first if name in strong]

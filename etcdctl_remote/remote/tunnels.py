@@ -53,7 +53,6 @@ class SshListener:
         self.port = link.listen(address, self._arrived.put)
 
     def accept(self, timeout: float) -> Tunnel:
-        """The next connection; see `Listener.accept`."""
         try:
             return SshTunnel(self._arrived.get(timeout=timeout), self._link.host)
         except queue.Empty as empty:

@@ -1,4 +1,4 @@
-"""Commands for systemd: built here, run elsewhere."""
+"""Build the commands for systemd. The callers run them."""
 
 from __future__ import annotations
 

@@ -139,7 +139,6 @@ def stalled_error(server: Server, host: str, patience: Timeouts, *, greeted: boo
 
 
 def connection_error(error: Exception, server: Server, host: str) -> Unreachable:
-    """Say what was tried and seen, and what usually helps."""
     hints = {
         ConnectionRefusedError: "nothing listens on that port: check that sshd is running, and check `ssh.port`",
         TimeoutError: "the host is down, or a firewall drops packets; raise `ssh.timeout` to wait longer",
