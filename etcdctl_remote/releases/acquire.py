@@ -101,7 +101,7 @@ def planned(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     )
 
 
-def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
+def find_cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
     """Return the verified archive if it is on this computer already. Uses no network."""
     if release.archive:
         try:
@@ -214,17 +214,17 @@ def _fetch_sum(sums: Download, path: Path) -> str:
             "use a mirror that stays on https",
         )
     text = content.getvalue().decode("utf-8", "replace")
-    listed = names.parse_sums(text)
-    if path.name in listed:
+    sums_by_file = names.parse_sums(text)
+    if path.name in sums_by_file:
         with durable.atomic(path.with_name(names.SUMS)) as file:
             file.write(text.encode())
-        return listed[path.name]
-    if listed and text.endswith("\n") and sums.measured:
+        return sums_by_file[path.name]
+    if sums_by_file and text.endswith("\n") and sums.measured:
         raise UsageError(
             f"{sums.url}: has no checksum for {path.name}; nothing was changed",
             f"check that this version exists for that architecture, {BY_HAND}",
         )
-    defect = "may be cut off" if listed else "is cut off, or is not a list of checksums"
+    defect = "may be cut off" if sums_by_file else "is cut off, or is not a list of checksums"
     raise Failed(
         f"{sums.url}: the answer ({content.tell()} bytes) {defect}: {path.name} is not in it",
         f"run the task again; if it still fails, open that URL to see what the mirror or a proxy sends, {BY_HAND}",

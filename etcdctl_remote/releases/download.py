@@ -40,13 +40,13 @@ LOGIN_HINT = (
     "put the login in `release.url` (https://user:password@host/…; write an @ as %40) or in ~/.netrc "
     f"(machine HOST login USER password PASSWORD), and a proxy's login in $https_proxy; {BY_HAND}"
 )
-PROXY = "use http://user:password@host:port; in the password, write @ as %40, / as %2F and # as %23"
-TRUST = (
+PROXY_HINT = "use http://user:password@host:port; in the password, write @ as %40, / as %2F and # as %23"
+TRUST_HINT = (
     "if a proxy inspects TLS or the mirror has a private CA, run `export SSL_CERT_FILE=FILE` with that CA's "
     "certificate; python.org's Python on macOS has no CAs until you run `export SSL_CERT_FILE=/etc/ssl/cert.pem`; "
     f"if the certificate is not valid now, check this computer's clock; {BY_HAND}"
 )
-_CUT = (
+_CUT_ERRORS = (
     ConnectionResetError,
     ConnectionAbortedError,
     BrokenPipeError,
@@ -103,7 +103,7 @@ class Download:
             sleep(pause)
             failures += 1
 
-    def _append(self, file: IO[bytes], most: float) -> None:
+    def _append(self, file: IO[bytes], max_bytes: float) -> None:
         """Fetch what the file lacks, or all of it from a server that does not resume."""
         with self._open(file.tell()) as answer:
             if not answer.headers.get("Content-Range", "").startswith(f"bytes {file.tell()}-"):
@@ -112,7 +112,7 @@ class Download:
             total = file.tell() + answer.length if answer.length else answer.length
             reported_at = monotonic()
             self.measured = total is not None or bool(answer.chunked)
-            while file.tell() < most and (piece := answer.read1(CHUNK)):
+            while file.tell() < max_bytes and (piece := answer.read1(CHUNK)):
                 file.write(piece)
                 self._furthest = max(self._furthest, file.tell())
                 if monotonic() - reported_at > PROGRESS_GAP:
@@ -120,7 +120,7 @@ class Download:
                     name = self.url.rpartition("/")[2]
                     of_total = f" of {size(total)}" if total else ""
                     self.say(f"{name}: {size(file.tell())}{of_total}")
-            if total and file.tell() < min(total, most):
+            if total and file.tell() < min(total, max_bytes):
                 raise http.client.IncompleteRead(b"", total - file.tell())
 
     def _open(self, start: int) -> http.client.HTTPResponse:
@@ -139,7 +139,7 @@ class Download:
         if code := _status(error):
             return code in (408, 429) or code >= 500
         lost = isinstance(error, OSError) and self._furthest > 0
-        return lost or isinstance(_cause(error), _CUT)
+        return lost or isinstance(_cause(error), _CUT_ERRORS)
 
     def _problem(self, error: Exception) -> Problem:
         """Describe a failure. A missing file or login is a usage error; anything else may be temporary."""
@@ -149,14 +149,16 @@ class Download:
         other_host = host_of(last_url) if host_of(last_url) != host_of(self.url) else ""
         if isinstance(error, http.client.InvalidURL) or "unknown url type" in str(cause):
             # `url` was checked, so the proxy is at fault; the error's text would quote its address
-            return UsageError(f"{self.url}: the address in $https_proxy or $http_proxy is not valid", PROXY)
+            return UsageError(
+                f"{self.url}: the address in $https_proxy or $http_proxy is not valid", PROXY_HINT
+            )
         redirect = f" redirects to {other_host}" if other_host else ""
         message = f"{self.url}{redirect}{mirror.proxy_note(last_url)}: {_describe_error(error)}"
         version_hint = (
             f"check that this version is published there (see `version` and `release.url`), {BY_HAND}"
         )
         if isinstance(cause, ssl.SSLCertVerificationError):
-            return Failed(message, TRUST)
+            return Failed(message, TRUST_HINT)
         if code in NEEDS_LOGIN or (code in ABSENT and isinstance(error, HTTPError)):
             login_hint = f"check the password in `release.url`, or {LOGIN_HINT}" if self.login else LOGIN_HINT
             return unchanged(UsageError(message, login_hint if code in NEEDS_LOGIN else version_hint))

@@ -26,8 +26,6 @@ AHEAD = 3
 
 @dataclass(frozen=True)
 class PublishedPatches:
-    """What the release site said."""
-
     url: str
     newer: tuple[Version, ...] = ()
     """Of each minor version, the newest patch that was found and that the table lacks."""
