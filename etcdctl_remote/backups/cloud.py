@@ -85,7 +85,6 @@ class Bucket:
             raise UsageError(f"{self.url}: {str(error).partition(chr(10))[0]}", CREDENTIALS) from error
 
     def sizes(self) -> dict[str, int]:
-        """List the objects."""
         import obstore
 
         objects = self._request(
@@ -94,7 +93,6 @@ class Bucket:
         return visible_files({metadata["path"]: metadata["size"] for metadata in objects})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file; see `BackupStore.put`."""
         with source.open("rb") as file:
             upload = Upload(file, sent, os.fstat(file.fileno()).st_size)
             just_uploaded = self._head(name) is None and self._try_upload(name, upload)
@@ -108,7 +106,6 @@ class Bucket:
         )
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
-        """Fetch an object; see `BackupStore.get`."""
         size = self._size(name)
         with open_new_file(into) as file:
             self._read(name, size, piece_writer(file, into, sent, check))
@@ -120,7 +117,6 @@ class Bucket:
         return checksum.hexdigest()
 
     def remove(self, name: str) -> None:
-        """Delete an object; see `BackupStore.remove`."""
         import obstore
 
         with suppress(Missing):
@@ -129,7 +125,6 @@ class Bucket:
             )
 
     def version(self, name: str) -> str | None:
-        """Return an object's version ID, if it has one."""
         metadata = self._head(name)
         return metadata["version"] if metadata else None
 
@@ -310,7 +305,6 @@ class Upload:
         return max(PART, -(-self.size // PARTS))
 
     def read(self, size: int = -1) -> bytes:
-        """Read the next part."""
         if self.over.is_set():
             raise InterruptedError("the run is being interrupted")
         piece = self.file.read(size)

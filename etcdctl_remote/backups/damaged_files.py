@@ -15,7 +15,7 @@ from .retention import ALWAYS, BEFORE_LOSS, Decision
 from .store import BackupStore
 
 RELIED_ON = ALWAYS | {BEFORE_LOSS}
-"""The reasons that make a backup the best of its kind. To read all that stay would take too long."""
+"""Only backups that are kept for these reasons are checked. Reading all kept backups would take too long."""
 
 
 def without_damaged(
@@ -24,9 +24,9 @@ def without_damaged(
     """Move damaged backups to `unknown`, until those that the policy relies on are intact."""
     sizes = store.sizes()
     checked: set[Manifest] = set()
-    while unchecked := [each for each in _relied_on(decide(listing.manifests)) if each not in checked]:
+    while unchecked := [backup for backup in _relied_on(decide(listing.manifests)) if backup not in checked]:
         checked.update(unchecked)
-        damage = {backup.name: why for backup in unchecked for why in _damage(store, sizes, backup)}
+        damage = {backup.name: why for backup in unchecked for why in _find_damage(store, sizes, backup)}
         listing = replace(
             listing,
             manifests=tuple(backup for backup in listing.manifests if backup.name not in damage),
@@ -36,14 +36,14 @@ def without_damaged(
 
 
 def _relied_on(decisions: Sequence[Decision]) -> list[Manifest]:
-    """List the backups for whose sake others are deleted; none if nothing is deleted."""
+    """List the kept backups that justify deleting others; none if nothing is deleted."""
     if all(decision.reasons for decision in decisions):
         return []
     best = (decision.manifest for decision in decisions if RELIED_ON.intersection(decision.reasons))
     return [backup for backup in best if not backup.failed]
 
 
-def _damage(store: BackupStore, sizes: Mapping[str, int], backup: Manifest) -> Iterator[str]:
+def _find_damage(store: BackupStore, sizes: Mapping[str, int], backup: Manifest) -> Iterator[str]:
     """Say which files of a backup are not as they were stored. Unsigned manifests have no checksum of the certificates."""
     checksums = {backup.name: backup.stored_sha256}
     if backup.pki:

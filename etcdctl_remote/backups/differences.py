@@ -78,13 +78,13 @@ def differences(first: History, second: History, reached: int = 0) -> Iterator[D
             del suspects[key]
         if same or revision > end:
             continue
-        having = first if first.node in messages else second
-        lacking = second if having is first else first
+        holder = first if first.node in messages else second
+        lacking = second if holder is first else first
         if lacking.node in messages:
             yield Difference(key, revision)
         elif revision > lacking.compacted:
             yield Difference(key, revision, lacking.node)
-        elif key and len(name) == _PUT_NAME_BYTES and having.last >= lacking.compacted:
+        elif key and len(name) == _PUT_NAME_BYTES and holder.last >= lacking.compacted:
             suspects[key] = Difference(key, revision, lacking.node)
     yield from suspects.values()
 

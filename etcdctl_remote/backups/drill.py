@@ -58,8 +58,6 @@ class NoRoom(Failed):
 
 @dataclass(frozen=True)
 class DrillResult:
-    """What a test restore has found in a snapshot."""
-
     content: Content
     alarms: tuple[str, ...]
     """The alarms in the snapshot, as `alarm list` prints them."""
@@ -109,7 +107,7 @@ def _space_needed(snapshot: Path) -> int:
 
 
 def _explain_failure(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
-    """Say whether the snapshot or the place is at fault."""
+    """Build an error that says whether the snapshot is at fault, or the machine that restored it."""
     if code == EXIT_UNRESTORABLE:
         return Unrestorable(
             f"{snapshot.name} cannot be restored ({where}): {main_error_line(stderr)}",

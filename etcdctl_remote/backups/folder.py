@@ -24,7 +24,7 @@ from .local_files import (
 )
 from .store import Check, Sent, visible_files
 
-_READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
+_READ_FLAGS = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
 """A listed file may have become a link or a pipe since. Do not follow the link, and do not block on the pipe."""
 
 
@@ -69,12 +69,12 @@ class Folder:
                     sent(len(piece))
                 _drop_from_cache(file)
                 if not _same_content(file, origin):
-                    raise _bad_disk(target)
+                    raise _bad_disk_error(target)
         except OSError as error:
             raise write_error(target, error) from error
 
     def take_over(self, source: Path, sha256: str, sent: Sent) -> None:
-        """Store a private file that the caller needs no more. On the same file system, it is not copied."""
+        """Store a private file that the caller no longer needs. On the same file system, it is not copied."""
         if self._try_link(source, sha256):
             sent(source.stat().st_size)
         else:
@@ -94,7 +94,7 @@ class Folder:
             with source.open("r+b") as file:
                 _drop_from_cache(file)
                 if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
-                    raise _bad_disk(target)
+                    raise _bad_disk_error(target)
             try:
                 os.link(source, target)
             except OSError:  # no hard links here, or the name is taken
@@ -105,23 +105,20 @@ class Folder:
         return True
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
-        """Copy a file out; see `BackupStore.get`."""
         with open_new_file(into) as file, explain_errors(f"{self.url}: {name} cannot be read"):
             take = piece_writer(file, into, sent, check)
-            with os.fdopen(os.open(self.path / name, _READING), "rb") as origin:
+            with os.fdopen(os.open(self.path / name, _READ_FLAGS), "rb") as origin:
                 while piece := origin.read(PIECE):
                     take(piece)
 
     def checksum(self, name: str) -> str:
-        """Hash a file in place; see `BackupStore.checksum`."""
         with (
             explain_errors(f"{self.url}: {name} cannot be read"),
-            os.fdopen(os.open(self.path / name, _READING), "rb") as file,
+            os.fdopen(os.open(self.path / name, _READ_FLAGS), "rb") as file,
         ):
             return hashlib.file_digest(file, "sha256").hexdigest()
 
     def remove(self, name: str) -> None:
-        """Delete a file; see `BackupStore.remove`."""
         with explain_errors(
             f"{self.url}: {name} cannot be deleted", "check the owner and permissions of the folder"
         ):
@@ -162,7 +159,7 @@ def _same_content(file: BinaryIO, other: BinaryIO) -> bool:
     return not other.read(1)
 
 
-def _bad_disk(target: Path) -> Failed:
+def _bad_disk_error(target: Path) -> Failed:
     return Failed(
         f"{target}: the data read back from the disk differs from what was written", "replace the disk"
     )

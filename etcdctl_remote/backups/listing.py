@@ -28,8 +28,6 @@ MANIFEST = r"(?:\.[0-9]{1,9})?\.json"
 
 @dataclass(frozen=True)
 class Listing:
-    """The backups of one cluster in one store."""
-
     manifests: tuple[Manifest, ...] = ()
     """The manifests of the backups that exist, newest first."""
     manifest_files: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -151,7 +149,6 @@ def store_manifest(store: BackupStore, manifest: Manifest) -> None:
 
 
 def backup_pattern(cluster: str) -> re.Pattern[str]:
-    """Match the names of a cluster's backups."""
     return re.compile(rf"{re.escape(cluster)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(?:\.age)?")
 
 

@@ -72,7 +72,6 @@ def piece_writer(
 
 
 def write_error(path: Path, error: OSError) -> Failed:
-    """Say why a file could not be written."""
     fix = f"check that {path.parent} exists and that you can write to it"
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
         fix = "free some space there, then run the task again"
@@ -80,7 +79,6 @@ def write_error(path: Path, error: OSError) -> Failed:
 
 
 def name_taken_error(where: str, name: str) -> Refused:
-    """Say that a different file already has this name."""
     return Refused(f"{where}: a different file named {name} already exists; it was not overwritten")
 
 

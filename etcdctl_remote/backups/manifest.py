@@ -35,9 +35,9 @@ from .manifest_fields import (
     Sha256,
     Time,
     format_time,
-    having,
-    matching,
+    full_match,
     require_keys,
+    with_keys,
 )
 
 PLAIN = 1
@@ -100,8 +100,6 @@ class Content:
 
 @dataclass(frozen=True)
 class KeyCount:
-    """How many keys a cluster had, and its revision."""
-
     revision: Count
     keys: Count
 
@@ -111,14 +109,14 @@ class KeyCount:
 class Manifest:
     """One backup. Sizes in bytes; sums are SHA-256 in hex."""
 
-    name: Annotated[str, matching("[A-Za-z0-9][A-Za-z0-9._-]{0,199}")]
+    name: Annotated[str, full_match("[A-Za-z0-9][A-Za-z0-9._-]{0,199}")]
     """The backup's file name: `CLUSTER-STAMP.db`, plus `.age` if it is encrypted."""
-    cluster: Annotated[str, matching(NAME.pattern)]
+    cluster: Annotated[str, full_match(NAME.pattern)]
     cluster_id: Hex
     node: NodeName
     """The node that the snapshot came from. `member_id` is its member."""
     member_id: Hex
-    version: Annotated[str, matching(RELEASE.pattern)]
+    version: Annotated[str, full_match(RELEASE.pattern)]
     """The etcd version on `node`. Earlier releases of this program kept a distributor's suffix."""
     taken_at: Time
     size: Count
@@ -129,19 +127,19 @@ class Manifest:
     """The checksum of the stored file. It differs from `sha256` if the file is encrypted."""
     content: Content | None = None
     """None if the backup was never restored."""
-    drills: tuple[Annotated[Drill, having("said")], ...] = ()
+    drills: tuple[Annotated[Drill, with_keys("said")], ...] = ()
     """Oldest first."""
     seconds: Seconds = 0.0
     """How long it took to save the snapshot and to compare the members."""
     pki: str = ""
     """The encrypted file beside the backup that has the certificates and keys of the cluster; empty if there is none."""
-    pki_sha256: Annotated[str, matching(f"|{SHA256.pattern}")] = ""
+    pki_sha256: Annotated[str, full_match(f"|{SHA256.pattern}")] = ""
     """The checksum of the file `pki`. It is written only in a signed manifest."""
-    signature: Annotated[str, matching("|[0-9a-f]{128}")] = ""
+    signature: Annotated[str, full_match("|[0-9a-f]{128}")] = ""
     """The Ed25519 signature of `text`, in hex; empty if it is unsigned."""
-    agreement: Annotated[Agreement | None, having("others", "why")] = None
+    agreement: Annotated[Agreement | None, with_keys("others", "why")] = None
     """None before format 3, and for the backups that hosts take on their own."""
-    last_change: Annotated[str, matching("[ -~]*")] = ""
+    last_change: Annotated[str, full_match("[ -~]*")] = ""
     """The hosts' record at `taken_at`, as `observed/host/change_record.py` encodes it; empty if they had none."""
     counted: KeyCount | None = None
     """The key count of a backup stored without `content`. It is read from the file; a host's timer asks its member."""
@@ -314,5 +312,4 @@ def pki_of(name: str) -> str:
 
 
 def name_of(cluster: str, taken_at: datetime) -> str:
-    """Name the snapshot of a cluster that was taken at a time."""
     return f"{cluster}-{taken_at:{STAMP}}.db"

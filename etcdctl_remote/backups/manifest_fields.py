@@ -16,8 +16,7 @@ YEARS = range(2000, 9000)
 """Years that are safe for date arithmetic: adding an hour at the end of the calendar would overflow."""
 
 
-def matching(pattern: str) -> StringConstraints:
-    """Accept a text that matches in full."""
+def full_match(pattern: str) -> StringConstraints:
     return StringConstraints(pattern=re.compile(rf"\A(?:{pattern})\Z"))
 
 
@@ -30,7 +29,7 @@ def require_keys(document: object, *keys: str) -> dict[str, Any]:
     return document
 
 
-def having(*keys: str) -> BeforeValidator:
+def with_keys(*keys: str) -> BeforeValidator:
     """Require these keys in a document, although its class has defaults for them."""
     return BeforeValidator(lambda document: require_keys(document, *keys))
 
@@ -47,8 +46,8 @@ Hex = Annotated[int, BeforeValidator(lambda text: int(untrusted.matching(untrust
 Time = Annotated[
     AwareDatetime, BeforeValidator(lambda text: datetime.fromisoformat(str(text))), AfterValidator(_in_utc)
 ]
-NodeName = Annotated[str, matching(untrusted.MEMBER.pattern)]
-Sha256 = Annotated[str, matching(untrusted.SHA256.pattern)]
+NodeName = Annotated[str, full_match(untrusted.MEMBER.pattern)]
+Sha256 = Annotated[str, full_match(untrusted.SHA256.pattern)]
 Message = Annotated[str, BeforeValidator(lambda text: untrusted.line(text, MESSAGE_LENGTH))]
 
 

@@ -49,12 +49,10 @@ class OnNode:
 
     @property
     def invalid(self) -> int:
-        """How many manifests were skipped."""
         return len(self.skipped_manifests)
 
     @property
     def failed(self) -> bool:
-        """Whether the last run failed."""
         return self.result not in ("", "success")
 
 

@@ -15,7 +15,7 @@ Digests = dict[bytes, bytes]
 
 @dataclass(frozen=True)
 class OtherKeys:
-    """What is lost if one database is given up for another. Falsy if nothing is."""
+    """The keys that are lost if one database is replaced by another. Falsy if there are none."""
 
     missing: tuple[bytes, ...]
     different: tuple[bytes, ...]
@@ -45,7 +45,7 @@ def read_digests(database: Path) -> Digests:
     return digests
 
 
-def other_keys(given_up: Digests, kept: Digests) -> OtherKeys:
-    missing = sorted(given_up.keys() - kept.keys())
-    different = sorted(key for key in given_up.keys() & kept.keys() if given_up[key] != kept[key])
+def other_keys(given_up: Digests, retained: Digests) -> OtherKeys:
+    missing = sorted(given_up.keys() - retained.keys())
+    different = sorted(key for key in given_up.keys() & retained.keys() if given_up[key] != retained[key])
     return OtherKeys(tuple(missing), tuple(different))

@@ -54,8 +54,6 @@ T = TypeVar("T")
 
 
 class _File(NamedTuple):
-    """A file in an archive."""
-
     name: str
     open: Callable[[], IO[bytes]]
 
@@ -104,10 +102,10 @@ def _untar(path: Path, sent: Sent) -> None:
 
 
 def _list_within_limit(path: Path, entries: Iterable[T]) -> list[T]:
-    listed = list(islice(entries, ENTRIES + 1))
-    if len(listed) > ENTRIES:
+    first_entries = list(islice(entries, ENTRIES + 1))
+    if len(first_entries) > ENTRIES:
         raise _unreadable(path, f"holds more than {ENTRIES} files")
-    return listed
+    return first_entries
 
 
 def _take_snapshot(path: Path, files: Sequence[_File], sent: Sent) -> None:

@@ -15,7 +15,7 @@ from typing import IO
 from ..desired.host.build_host_spec import programs
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed, UsageError
-from ..releases.acquire import Archive, acquire, cached
+from ..releases.acquire import Archive, acquire, find_cached
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 """etcd's name for each architecture, by its name on Linux or macOS."""
@@ -35,7 +35,7 @@ def unpack_local_programs(
     if system is None or arch is None:
         return None
     release = replace(release, system=system)
-    archive = cached(release, version, arch, cache)
+    archive = find_cached(release, version, arch, cache)
     if archive is None and download:
         archive = _fetch(release, version, arch, cache, download)
     if archive is None:

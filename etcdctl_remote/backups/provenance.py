@@ -33,7 +33,6 @@ class Provenance:
 
     @property
     def has_key(self) -> bool:
-        """Whether there is a key that could have signed."""
         return bool(self.signer.keys)
 
     def unproven(self, doubted: Iterable[str]) -> frozenset[str]:
@@ -68,5 +67,4 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
 
 
 def signed(manifest: Manifest, signer: Signer) -> Manifest:
-    """Return a manifest with its signature."""
     return replace(manifest, signature=signer.sign(manifest.text))

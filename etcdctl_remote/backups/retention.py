@@ -38,14 +38,12 @@ BEFORE_LOSS = "last before a loss"
 AFTER_LOSS = "first after a loss"
 UNCOUNTED = "last without a key count"
 
-_Kept = dict[str, list[Manifest]]
+_KeptByReason = dict[str, list[Manifest]]
 """The backups that one pass keeps, by the reason why."""
 
 
 @dataclass(frozen=True)
 class Decision:
-    """What becomes of one backup."""
-
     manifest: Manifest
     reasons: tuple[str, ...]
     """Why it is kept; empty if it is deleted."""
@@ -87,7 +85,7 @@ def decide_retention(
     return (*of_unknown_age, *_decide(by_date, passes))
 
 
-def _decide(backups: list[Manifest], passes: list[_Kept]) -> Iterator[Decision]:
+def _decide(backups: list[Manifest], passes: list[_KeptByReason]) -> Iterator[Decision]:
     """Keep a backup for every reason that any pass gives."""
     names_by_reason: dict[str, set[str]] = {}
     for kept_by_reason in passes:
@@ -98,26 +96,26 @@ def _decide(backups: list[Manifest], passes: list[_Kept]) -> Iterator[Decision]:
         yield Decision(backup, tuple(reasons))
 
 
-def _around_losses(newest_first: list[Manifest], now: datetime) -> _Kept:
+def _around_losses(newest_first: list[Manifest], now: datetime) -> _KeptByReason:
     """Keep the last backup before each loss and, if that one does not count, also the last earlier one that does.
 
     The first backup after a loss stays too, because it shows the loss to the next run.
     """
-    kept: _Kept = {BEFORE_LOSS: [], AFTER_LOSS: []}
+    by_reason: _KeptByReason = {BEFORE_LOSS: [], AFTER_LOSS: []}
     for loss in recent_losses(newest_first, now):
         earlier = newest_first[newest_first.index(loss.before) :]
         counting = [backup for backup in earlier if backup.counts]
-        kept[BEFORE_LOSS] += [loss.before, *counting[:1]]
-        kept[AFTER_LOSS].append(loss.after)
+        by_reason[BEFORE_LOSS] += [loss.before, *counting[:1]]
+        by_reason[AFTER_LOSS].append(loss.after)
     # Releases before 0.5.0 counted keys only in a drill, so a loss after such a backup would not show.
     uncounted = [backup for backup in newest_first if not (backup.key_count or backup.failed)]
-    kept[UNCOUNTED] = [backup for backup in uncounted[:1] if is_recent(backup, now)]
-    return kept
+    by_reason[UNCOUNTED] = [backup for backup in uncounted[:1] if is_recent(backup, now)]
+    return by_reason
 
 
 def _policy_passes(
     newest_first: list[Manifest], keep: KeepSpec, unproven: Collection[str]
-) -> Iterator[_Kept]:
+) -> Iterator[_KeptByReason]:
     """Apply the policy to all backups and to the proven ones, each time also without those that have a known fault."""
     yield _apply_policy(newest_first, keep)
     yield _apply_policy([backup for backup in newest_first if not backup.failed], keep)
@@ -144,19 +142,18 @@ def _certificates_down_to_proven(
                 return
 
 
-def _apply_policy(newest_first: list[Manifest], keep: KeepSpec) -> _Kept:
-    """List what stays, by the reason why."""
+def _apply_policy(newest_first: list[Manifest], keep: KeepSpec) -> _KeptByReason:
     counting = [backup for backup in newest_first if backup.counts]
     with_certificates = [backup for backup in newest_first if backup.pki]
-    kept = {
+    by_reason = {
         NEWEST: newest_first[:1],
         DRILLED: counting[:1],
         CERTIFICATES: with_certificates[:1],
         "last": newest_first[: keep.last],
     }
     for period in PERIODS:
-        kept[period] = list(_one_per_period(period, newest_first, count=getattr(keep, period)))
-    return kept
+        by_reason[period] = list(_one_per_period(period, newest_first, count=getattr(keep, period)))
+    return by_reason
 
 
 def _one_per_period(period: str, newest_first: list[Manifest], count: int) -> Iterator[Manifest]:

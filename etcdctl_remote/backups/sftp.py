@@ -39,7 +39,7 @@ RESENT_BYTES = 32 << 20
 """Bytes that are sent again after a lost connection: more than can be in flight at a time."""
 HASH_SECONDS = 600.0
 """Seconds that a server may take to hash a file. After that, the file is read back instead."""
-ANSWER = 1 << 16
+MAX_HASH_OUTPUT = 1 << 16
 """Bytes of output that are read: a checksum, and whatever the login shell prints before it."""
 _SUM = re.compile(r"^([0-9a-f]{64})\b", re.M)
 
@@ -65,19 +65,19 @@ class SftpFolder:
 
     def sizes(self) -> dict[str, int]:
         """List the files; where there is no folder yet, there are none."""
-        with self._reporting("its files cannot be listed"):
+        with self._explain_errors("its files cannot be listed"):
             files = self._run_with_retries(self._files)
             return visible_files({name: file.size for name, file in files.items()})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         """Store a file; see `BackupStore.put`. After a lost connection it resumes near where it stopped."""
-        with self._reporting(f"{name} cannot be stored"), source.open("rb") as file:
+        with self._explain_errors(f"{name} cannot be stored"), source.open("rb") as file:
             upload = SftpUpload(file, sent)
             self._run_with_retries(lambda server: self._put(server, name, upload), lambda: upload.furthest)
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch a file; see `BackupStore.get`. After a lost connection it resumes where it stopped."""
-        with open_new_file(into) as file, self._reporting(f"{name} cannot be fetched"):
+        with open_new_file(into) as file, self._explain_errors(f"{name} cannot be fetched"):
             take = piece_writer(file, into, sent, check)
             path = posixpath.join(self.folder, name)
             self._run_with_retries(lambda server: server.read(path, file.tell(), take), file.tell)
@@ -85,12 +85,11 @@ class SftpFolder:
     def checksum(self, name: str) -> str:
         """Hash a file, on the server if it can; see `BackupStore.checksum`."""
         path = posixpath.join(self.folder, name)
-        with self._reporting(f"{name} cannot be read"):
+        with self._explain_errors(f"{name} cannot be read"):
             return self._run_with_retries(lambda server: self._hash_file(server, path))
 
     def remove(self, name: str) -> None:
-        """Delete a file; see `BackupStore.remove`."""
-        with self._reporting(f"{name} cannot be deleted"):
+        with self._explain_errors(f"{name} cannot be deleted"):
             self._run_with_retries(lambda server: server.remove(posixpath.join(self.folder, name)))
 
     def _files(self, server: Sftp) -> dict[str, RemoteFile]:
@@ -134,7 +133,7 @@ class SftpFolder:
                 channel.settimeout(HASH_SECONDS)
                 channel.shutdown_write()
                 with channel.makefile("rb") as output:
-                    match = _SUM.search(output.read(ANSWER).decode("utf-8", "replace"))
+                    match = _SUM.search(output.read(MAX_HASH_OUTPUT).decode("utf-8", "replace"))
         except (Unreachable, OSError):
             if not self._link.alive:
                 raise
@@ -176,8 +175,7 @@ class SftpFolder:
                 self._link = open_route(ssh_route, self.place.host, gateways, gateways.patience)
             return self._link
 
-    def _reporting(self, failure: str) -> AbstractContextManager[None]:
-        """Report a server's error together with what was tried."""
+    def _explain_errors(self, failure: str) -> AbstractContextManager[None]:
         return explain_errors(
             f"{self.url}: {failure}",
             "check that you can write to the folder on the server, and that its disk has free space",
@@ -186,8 +184,6 @@ class SftpFolder:
 
 @dataclass
 class SftpUpload:
-    """A file being uploaded, and its progress."""
-
     file: BinaryIO
     sent: Sent
     begun: bool = False

@@ -23,7 +23,7 @@ _HELD = "held"
 def spool(place: Path) -> Iterator[Path]:
     """Create a private folder below `place`, and remove it afterwards. Folders of killed runs are removed first.
 
-    A run holds a lock file in its folder as long as it lives. The file gets its name only once it is locked.
+    A run holds a lock file in its folder as long as it lives. The file is renamed to `held` only once it is locked.
     """
     try:
         place.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -55,18 +55,18 @@ class BackupStore(Protocol):
         ...
 
     def sizes(self) -> Mapping[str, int]:
-        """List the whole files by name, with their sizes in bytes; Failed if the store cannot be asked."""
+        """Return the size in bytes of each complete file, by name; Failed if the store cannot be listed."""
         ...
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file under a name that is free: whole and verified, or not at all.
+        """Store a file under a new name. It is stored completely and verified, or not at all.
 
         Refused if a different file has that name. An identical file is fine.
         """
         ...
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
-        """Fetch a file to a path that is free: whole, or Failed and nothing there."""
+        """Fetch a file to a new path. If that fails, raise Failed and leave no file there."""
         ...
 
     def checksum(self, name: str) -> str:

@@ -46,10 +46,10 @@ class TimerFolder:
         return checksum.hexdigest()
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        raise self._only_timer()
+        raise self._read_only_error()
 
     def remove(self, name: str) -> None:
-        raise self._only_timer()
+        raise self._read_only_error()
 
     def _read(self, name: str, take: Callable[[bytes], None]) -> None:
         command = Command(scripts.load("backups/send"), (self.path, name), f"send {name}", writes=False)
@@ -58,7 +58,7 @@ class TimerFolder:
             message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"
             raise unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
 
-    def _only_timer(self) -> Refused:
+    def _read_only_error(self) -> Refused:
         return Refused(f"{self.url}: only the timer changes {self.path}")
 
 

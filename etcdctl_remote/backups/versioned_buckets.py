@@ -34,7 +34,6 @@ class HiddenBackup:
 
     @property
     def advice(self) -> str:
-        """How to get the backup back."""
         return f"to get it back, run `{self.command}`"
 
 
