@@ -49,11 +49,11 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     return parser.parse_args(argv)
 
 
-def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
+def measure(options: argparse.Namespace) -> dict[str, table.Samples]:
     """Measure each round on new nodes: on those that have been reset many times, etcd starts more and more slowly."""
 
     def say(line: str) -> None:
-        if not wanted.quiet:
+        if not options.quiet:
             print(f"· {line}", file=sys.stderr, flush=True)
 
     archive = releases.ensure(VERSION, say=say)
@@ -66,36 +66,36 @@ def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
         return Bench(watch, Program(CHECKOUT, watch.lab.inventory), floor, say, sizes)
 
     owners.sweep(say)
-    for number in range(1, wanted.rounds + 1):
-        say(f"round {number} of {wanted.rounds}")
-        if wanted.part not in ("sizes", "kubernetes"):
+    for number in range(1, options.rounds + 1):
+        say(f"round {number} of {options.rounds}")
+        if options.part not in ("sizes", "kubernetes"):
             with _new_lab(say) as watch:
                 program = Program(CHECKOUT, watch.lab.inventory)
                 _measure_round(
-                    Bench(watch, program, floor_of(watch, archive), say, near, far), wanted, number
+                    Bench(watch, program, floor_of(watch, archive), say, near, far), options, number
                 )
-        if wanted.part in (None, "sizes"):
+        if options.part in (None, "sizes"):
             with _new_lab(say) as watch:
-                measure_sizes(large(watch), wanted.sizes)
-        for members in wanted.members if wanted.part in (None, "kubernetes") else ():
+                measure_sizes(large(watch), options.sizes)
+        for members in options.members if options.part in (None, "kubernetes") else ():
             with _new_lab(say, members) as watch:
                 if members == 1:
                     kubernetes.measure_plans(large(watch))
-                kubernetes.measure_restore(large(watch), wanted.sizes[-1])
+                kubernetes.measure_restore(large(watch), options.sizes[-1])
     return {"near": near.by_name, "far": far.by_name, "sizes": sizes.by_name}
 
 
-def _measure_round(bench: Bench, wanted: argparse.Namespace, number: int) -> None:
-    if wanted.part == "daily":
+def _measure_round(bench: Bench, options: argparse.Namespace, number: int) -> None:
+    if options.part == "daily":
         bench.daily()
-    if wanted.part in (None, "last-release"):
+    if options.part in (None, "last-release"):
         compare_with_last_release(bench)
-    if wanted.part in (None, "near"):
+    if options.part in (None, "near"):
         bench.round()
-    if wanted.part in (None, "far"):
+    if options.part in (None, "far"):
         bench.far_round()
-    if wanted.padded and wanted.part in (None, "near") and number == wanted.rounds:
-        bench.big_archive(bench.watch.folder, wanted.padded << 20)
+    if options.padded and options.part in (None, "near") and number == options.rounds:
+        bench.big_archive(bench.watch.folder, options.padded << 20)
 
 
 @contextmanager
@@ -110,15 +110,15 @@ def _new_lab(say: Callable[[str], None], nodes: int = 3) -> Iterator[Stopwatch]:
 
 def main() -> int:
     """Print the table. Exits 0 whatever it says: a slow machine is not a failed test."""
-    wanted = arguments()
+    options = arguments()
     try:
-        samples = measure(wanted)
+        samples = measure(options)
     except Problem as problem:
         print(problem, file=sys.stderr)
         return problem.exit_code
     print(table.text(samples))
-    if wanted.json:
-        wanted.json.write_text(json.dumps(table.document(samples), indent=1) + "\n", "utf-8")
+    if options.json:
+        options.json.write_text(json.dumps(table.document(samples), indent=1) + "\n", "utf-8")
     return 0
 
 

@@ -44,7 +44,7 @@ class Floor:
 
     def deploy(self) -> Script:
         """Log in once to each node: unpack one tar, start etcd, and check its health."""
-        return self._parallel(self._deployed)
+        return self._parallel(self._deploy_line)
 
     def upload(self, file: Path) -> Script:
         """Copy a file to one node after the other, as a loop of scp does."""
@@ -87,19 +87,19 @@ class Floor:
             f"mv {data}/new/member {data}",
             f"rmdir {data}/new",
             f"chown -R {self.cluster.user}: {data}",
-            self._restarted(node),
+            self._restart_line(node),
         )
         return " && ".join(commands)
 
     def restart(self) -> Script:
         """Restart one member after the other, and ask each for its health until it has any."""
-        lines = [self._as_root(node, self._restarted(node)) for node in self.lab.nodes]
+        lines = [self._as_root(node, self._restart_line(node)) for node in self.lab.nodes]
         return ("bash", "-c", " && ".join(lines))
 
-    def _restarted(self, node: LabNode) -> str:
+    def _restart_line(self, node: LabNode) -> str:
         return f"systemctl restart etcd && until {self._health(node)} 2>/dev/null; do sleep 0.1; done"
 
-    def _deployed(self, node: LabNode) -> str:
+    def _deploy_line(self, node: LabNode) -> str:
         user = self.cluster.user
         data = self.cluster.paths.data
         script = (

@@ -19,25 +19,25 @@ MEMBERS = (1, 3)
 """The sizes of the clusters. Only that of one member plans an outage for a restart."""
 
 
-def restored(size: str, members: int) -> str:
+def restore_label(size: str, members: int) -> str:
     """Return the end of the names of a restore's samples."""
     return f"{size} of objects on {members}"
 
 
 def measure_plans(bench: Bench) -> None:
     """Measure the dry runs. On a single member, all that the node sends is downloaded."""
-    database = _filled(bench, PLANS, PLAN_KEYS)
+    database = _new_database(bench, PLANS, PLAN_KEYS)
     database.measure("restart -n", (*bench.program.restart(), "--dry-run"))
     database.measure("restore -n", (*bench.program.restore(), "--dry-run"))
 
 
 def measure_restore(bench: Bench, size: str) -> None:
     """Measure a restore, and before it the plain one."""
-    database = _filled(bench, restored(size, len(bench.watch.lab.nodes)), KEYS[size])
+    database = _new_database(bench, restore_label(size, len(bench.watch.lab.nodes)), KEYS[size])
     database.measure("restore", bench.program.restore())
 
 
-def _filled(bench: Bench, name: str, keys: int) -> Database:
+def _new_database(bench: Bench, name: str, keys: int) -> Database:
     """Make a new cluster with a backup. Our tasks then run at a terminal."""
     database = Database(bench, name)
     database.deploy()

@@ -13,7 +13,7 @@ import sys
 import time
 
 
-def started() -> int:
+def count_processes() -> int:
     """Count the processes and threads that this machine has started since its boot, those of lab nodes included."""
     with open("/proc/stat", encoding="ascii") as file:  # noqa: PTH123 (pathlib would cost memory)
         return next(int(line.split()[1]) for line in file if line.startswith("processes "))
@@ -31,23 +31,23 @@ def watch_memory(pid: int) -> int:
 
 def main(result: str, argv: list[str]) -> None:
     """Run `argv` to its end; its output stays where ours goes."""
-    before = started()
+    before = count_processes()
     began = time.monotonic()
     # A user's Python compiles a module once, whatever this shell says.
     env = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     pid = os.posix_spawnp(argv[0], argv, env)
     own_peak = watch_memory(pid)
-    _, status, used = os.wait4(pid, 0)
-    found = {
+    _, status, usage = os.wait4(pid, 0)
+    figures = {
         "seconds": time.monotonic() - began,
-        "cpu": used.ru_utime + used.ru_stime,
-        "peak": used.ru_maxrss * 1024,
+        "cpu": usage.ru_utime + usage.ru_stime,
+        "peak": usage.ru_maxrss * 1024,
         "own_peak": own_peak,
-        "started": started() - before,
+        "started": count_processes() - before,
         "exit": os.waitstatus_to_exitcode(status),
     }
     with open(result, "w", encoding="ascii") as file:  # noqa: PTH123 (pathlib would cost memory)
-        json.dump(found, file)
+        json.dump(figures, file)
 
 
 main(sys.argv[1], sys.argv[2:])

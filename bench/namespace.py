@@ -33,24 +33,27 @@ OWNERS = {"shop": (), "tenant": (TENANT,)}
 
 def objects_of(namespace: str) -> list[Stored]:
     """Return 600 objects with owners, and some of each kind that the plan checks."""
-    found = [Stored("Namespace", namespace), service("web", f"10.96.0.{len(namespace)}", namespace=namespace)]
+    objects = [
+        Stored("Namespace", namespace),
+        service("web", f"10.96.0.{len(namespace)}", namespace=namespace),
+    ]
     for number in range(300):
         padding = {"padding": "x" * VALUE}
         widget = Stored("Widget", f"part-{number}", namespace, owners=OWNERS[namespace], body=padding)
         part = widget.but(kind="ConfigMap", owners=(widget,))
-        found += [widget, part, part.but(kind="Secret", encrypted="key1")]
-    return [*found, *claim_and_volume(namespace, namespace=namespace)]
+        objects += [widget, part, part.but(kind="Secret", encrypted="key1")]
+    return [*objects, *claim_and_volume(namespace, namespace=namespace)]
 
 
 def pairs() -> Iterator[tuple[bytes, bytes]]:
-    for each in (
+    for stored in (
         Stored("Namespace", "kube-system"),
         definition(),
         TENANT,
         *objects_of("shop"),
         *objects_of("tenant"),
     ):
-        yield each.key, each.value
+        yield stored.key, stored.value
     resources = (b"pods", b"configmaps", b"secrets", b"replicasets")
     for number in range(KEYS["1GiB"]):
         key = b"/registry/%s/team-%d/object-%010d" % (resources[number % 4], number // 1000, number)
@@ -74,15 +77,13 @@ def list_usage(watch: Stopwatch) -> tuple[float, float]:
     return usage.seconds, usage.cpu
 
 
-def namespaced(namespace: str) -> list[Stored]:
-    return [each for each in objects_of(namespace) if each.kind != "PersistentVolume"]
+def objects_in(namespace: str) -> list[Stored]:
+    return [stored for stored in objects_of(namespace) if stored.kind != "PersistentVolume"]
 
 
 def delete_and_restore(watch: Stopwatch, namespace: str) -> tuple[float, float, float]:
     """Return the seconds of the restore without its wait, its CPU seconds, and its MiB."""
-    prefixes = {
-        each.key.decode().removesuffix(each.name if each.home else "") for each in namespaced(namespace)
-    }
+    prefixes = {obj.key.decode().removesuffix(obj.name if obj.home else "") for obj in objects_in(namespace)}
     for prefix in prefixes:
         execute(watch.lab.nodes[0], 'etcdctl.sh del --prefix "$1"', prefix)
     restore = run_task(watch, "restore", "--from", "latest", "--namespace", namespace, "-y")
@@ -98,7 +99,7 @@ def measure(watch: Stopwatch, source: Path) -> Iterator[str]:
     for namespace, outside in OWNERS.items():
         seconds, cpu, memory = medians(partial(delete_and_restore, watch, namespace))
         yield (
-            f"{len(namespaced(namespace))} objects{' with an owner outside' if outside else ''}: "
+            f"{len(objects_in(namespace))} objects{' with an owner outside' if outside else ''}: "
             f"{seconds:.1f} s without the wait ({cpu:.1f} s of CPU), {memory:.0f} MiB. "
             f"Ratio: {seconds / usage_seconds:.2f}"
         )

@@ -24,7 +24,7 @@ class Noise:
         return piece
 
 
-def padded(archive: Path, folder: Path, size: int) -> Path:
+def pad_archive(archive: Path, folder: Path, size: int) -> Path:
     """Copy a release archive, made to about `size` bytes, with SHA256SUMS beside it."""
     path = folder / archive.name
     ballast = max(0, size - archive.stat().st_size)

@@ -25,9 +25,9 @@ LINE = 19
 MARGIN = 14
 
 
-def svg(shown: str) -> str:
+def svg(screen_text: str) -> str:
     """Draw a terminal's text with its colours. Each piece is put at its column, whatever font the reader has."""
-    lines = Text.from_ansi(re.sub(r"(\n(\x1b\[[0-9;]*m)*\$?\s*)+$", "", shown)).split()
+    lines = Text.from_ansi(re.sub(r"(\n(\x1b\[[0-9;]*m)*\$?\s*)+$", "", screen_text)).split()
     width = COLUMNS * CELL + 2 * MARGIN
     height = len(lines) * LINE + 2 * MARGIN
     return "\n".join(
@@ -69,21 +69,21 @@ def record(folder: Path) -> None:
 
     run("lab.up", "--name", "prod")
     try:
-        with screen(folder / ".lab/prod", COLUMNS, 50) as shown:
-            shown.type("etcdctl-remote deploy", "Enter")
-            shown.wait_for("[y/N]")
-            shown.type("y", "Enter")
-            shown.wait_for("every member is healthy")
-            (DOCS / "deploy.svg").write_text(svg(shown.text(colours=True)), "utf-8")
+        with screen(folder / ".lab/prod", COLUMNS, 50) as terminal:
+            terminal.type("etcdctl-remote deploy", "Enter")
+            terminal.wait_for("[y/N]")
+            terminal.type("y", "Enter")
+            terminal.wait_for("every member is healthy")
+            (DOCS / "deploy.svg").write_text(svg(terminal.text(colours=True)), "utf-8")
             run("backup", "-i", inventory)
-            shown.type("etcdctl-remote status --watch", "Enter")
+            terminal.type("etcdctl-remote status --watch", "Enter")
             time.sleep(10)
             run("restart", "-i", inventory, "--node", "n3", "-y")
             with suppress(
                 subprocess.CalledProcessError
             ):  # it is only load: 150 writes a second, for a minute
                 run("etcdctl", "-i", inventory, "-c", "check perf --load=s")
-            (DOCS / "watch.svg").write_text(svg(shown.text(colours=True)), "utf-8")
+            (DOCS / "watch.svg").write_text(svg(terminal.text(colours=True)), "utf-8")
     finally:
         run("lab.down", "--name", "prod")
 

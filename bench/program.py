@@ -62,7 +62,7 @@ class Program:
         name = inventory.load(self.inventory).name
         return (*self.argv, "restore", "--from", "latest", "--confirm", name, "-i", str(self.inventory))
 
-    def streamed(self) -> tuple[float, int]:
+    def snapshot_transfer(self) -> tuple[float, int]:
         """Seconds in which the last backup brought its snapshot, and the bytes that came."""
         newest = self._newest()[1]
         return newest.seconds, newest.size
@@ -78,8 +78,8 @@ class Program:
 
     def knows(self, task: str) -> bool:
         """Whether it has a task."""
-        listed = subprocess.run((*self.argv, "--list"), capture_output=True, text=True, check=True)
-        return re.search(rf"^ +{task}\b", listed.stdout, re.M) is not None
+        listing = subprocess.run((*self.argv, "--list"), capture_output=True, text=True, check=True)
+        return re.search(rf"^ +{task}\b", listing.stdout, re.M) is not None
 
     def help(self) -> tuple[str, ...]:
         return (*self.argv, "--help")
@@ -89,16 +89,16 @@ class Program:
         shutil.rmtree(self.inventory.parent / "certs", ignore_errors=True)
         beside(self.inventory).unlink(missing_ok=True)
 
-    def turned(self) -> float:
+    def first_turn_time(self) -> float:
         """When the last upgrade turned to its first member, in seconds since 1970."""
-        stages = (entry for entry in self._noted() if entry["event"] == "stage")
+        stages = (entry for entry in self._last_run_entries() if entry["event"] == "stage")
         return next(
             datetime.fromisoformat(entry["at"]).timestamp()
             for entry in stages
             if entry["title"].startswith("Prepare")
         )
 
-    def _noted(self) -> list[dict[str, str]]:
+    def _last_run_entries(self) -> list[dict[str, str]]:
         """The journal of the last run."""
         entries = [json.loads(line) for line in beside(self.inventory).read_text("utf-8").splitlines()]
         return [entry for entry in entries if entry["run"] == entries[-1]["run"]]

@@ -30,7 +30,7 @@ from tests.lab import faults, writer
 from tests.lab.downloads import lend, mirror_of
 
 from .floor import Floor, pack
-from .padded import padded
+from .padded import pad_archive
 from .program import CHECKOUT, Program
 from .timing import Sample, Stopwatch
 
@@ -76,16 +76,16 @@ class Bench:
     def round(self) -> None:
         """Measure everything once."""
         self.daily()
-        self._gap()
-        self._rolling()
-        self._saving()
+        self._measure_write_gap()
+        self._measure_upgrade()
+        self._measure_streaming()
 
     def daily(self) -> None:
         """Measure the first deploy, the short tasks, and restarts on idle and on busy hosts."""
         self.first_deploy()
-        self._short()
+        self._measure_short_tasks()
         self._behind_closed_ports()
-        self._restarts()
+        self._measure_restarts()
         with faults.busy(self.watch.lab.nodes):
             self.measure("ssh true, busy hosts", self.floor.true())
             self.measure("restart, busy hosts", self.program.restart())
@@ -94,7 +94,7 @@ class Bench:
         """Measure the floor of the first deploy, and then the first deploy."""
         self.reset_nodes()
         self.measure("ssh deploy", self.floor.deploy())
-        self._from_nothing("deploy")
+        self._deploy_from_scratch("deploy")
 
     def far_round(self) -> None:
         """Measure once over the slow line."""
@@ -104,22 +104,22 @@ class Bench:
             watch = replace(self.watch, line=line)
             floor = replace(self.floor, ports=line.ports)
             far = replace(self, watch=watch, floor=floor, samples=self.far)
-            far._from_nothing("deploy")
+            far._deploy_from_scratch("deploy")
             far._random()
             drive.edit(lab, release=f'{{archive: "{releases.pattern()}", url: "{mirror.url}", fetch: hosts}}')
-            far._from_nothing("deploy, hosts download", "curl")
-            far._short()
-            far._restarts()
+            far._deploy_from_scratch("deploy, hosts download", "curl")
+            far._measure_short_tasks()
+            far._measure_restarts()
             far._text()
 
-    def _from_nothing(self, name: str, program: str = "") -> None:
+    def _deploy_from_scratch(self, name: str, program: str = "") -> None:
         self.reset_nodes()
         if program:
             each(self.watch.lab.nodes, lambda node: lend(node, program))
         self.program.forget()
         self.measure(name, self.program.deploy())
 
-    def _short(self) -> None:
+    def _measure_short_tasks(self) -> None:
         self.measure("ssh true", self.floor.true())
         self.measure("health", self.program.health())
         self.measure("status", self.program.status())
@@ -139,7 +139,7 @@ class Bench:
         faults.rejoin(lab)
         each(lab.nodes, lambda node: execute(node, "timeout 60 systemctl start etcd"))
 
-    def _restarts(self) -> None:
+    def _measure_restarts(self) -> None:
         self.measure("ssh restarts", self.floor.restart())
         self.measure("restart", self.program.restart())
 
@@ -175,7 +175,7 @@ class Bench:
         node = self.watch.lab.nodes[0]
         return closing(GatewayClient(node, trusted(node, self.watch.folder)))
 
-    def _rolling(self) -> None:
+    def _measure_upgrade(self) -> None:
         """Save and restore the members; upgrade them, if the program can."""
         self._text()
         if not self.program.knows("upgrade"):
@@ -192,12 +192,12 @@ class Bench:
         sample = self.measure("upgrade", older.upgrade(NEWER))
         away = max(int(seconds) for seconds in each(lab.nodes, lambda node: execute(node, AWAY)))
         self.samples.add("stop to ready, upgrade", Sample(away / 1e6, 0.0, 0.0, 0))
-        turns = max(map(float, each(lab.nodes, lambda node: execute(node, READY)))) - older.turned()
+        turns = max(map(float, each(lab.nodes, lambda node: execute(node, READY)))) - older.first_turn_time()
         self.samples.add(
             "members' turns, 1 s each less", replace(sample, seconds=turns - len(lab.nodes) * SPARED)
         )
 
-    def _saving(self) -> None:
+    def _measure_streaming(self) -> None:
         """Save 100 MB that do not shrink much.
 
         What streams them is held against a plain copy of as many bytes, over a link that is the narrowest part: etcd
@@ -206,28 +206,28 @@ class Bench:
         execute(self.watch.lab.nodes[0], FILL)
         with faults.slowed(self.watch.lab.nodes, LINK):
             sample = self.measure("backup, not drilled", self.program.backup("--no-drill"))
-            seconds, size = self.program.streamed()
+            seconds, size = self.program.snapshot_transfer()
             self.samples.add("snapshot streamed", replace(sample, seconds=seconds))
             login = self.watch.run(self.floor.login())
             copied = self.watch.run(self.floor.cat(size))
             self.samples.add("ssh cat", replace(copied, seconds=copied.seconds - login.seconds))
 
-    def _gap(self) -> None:
+    def _measure_write_gap(self) -> None:
         """Renew all leaves once more while applications write, for their longest wait alone."""
         folder = self.watch.folder / "clients"
         writer.equip(self.watch.lab, folder)
-        with writer.writing(self.watch.lab, folder) as found:
+        with writer.writing(self.watch.lab, folder) as clients:
             self.watch.run(self.program.rotate())
-        for mode, seen in found.items():
-            if seen.failed:
-                raise Failed(f"rotate-certs: a write failed: {seen.failed[0]}")
-            self.samples.add(f"longest gap, {mode}", Sample(seen.longest_gap, 0.0, 0.0, 0))
+        for mode, client in clients.items():
+            if client.failed:
+                raise Failed(f"rotate-certs: a write failed: {client.failed[0]}")
+            self.samples.add(f"longest gap, {mode}", Sample(client.longest_gap, 0.0, 0.0, 0))
 
     def big_archive(self, folder: Path, size: int) -> None:
         """Deploy an archive of `size` bytes once, for its memory alone."""
         self.say(f"memory: an archive of {size >> 20} MiB")
         lab = self.watch.lab
-        archive = padded(self.floor.archive, folder, size)
+        archive = pad_archive(self.floor.archive, folder, size)
         path = lab.state / "big.yaml"
         text = access.inventory(lab, str(self.floor.cluster.version))
         path.write_text(text.replace(releases.pattern(), str(archive)), "utf-8")
@@ -249,8 +249,8 @@ def floor_of(watch: Stopwatch, archive: Path) -> Floor:
     """Make the floor's scripts, with certificates like the ones that a deploy issues."""
     cluster = reader.load(watch.lab.inventory)
     generation = Store(watch.folder / "certs").prepare(cluster, datetime.now(UTC))
-    want = DesiredState(cluster, generation, {})
+    desired = DesiredState(cluster, generation, {})
     for node in cluster.nodes:
-        spec = want.spec(node, HostState(node.name), formed=False)
+        spec = desired.spec(node, HostState(node.name), formed=False)
         pack(spec, watch.folder / f"{node.name}.tar.gz", archive, Layout.release(cluster.version))
     return Floor(watch.lab, cluster, archive, watch.folder)

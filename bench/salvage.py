@@ -51,10 +51,10 @@ def measure(folder: Path) -> tuple[float, float, float]:
 
     flags = ("--from", str(past.data), "--out", "saved.db", "--etcd", str(programs), "-o", "json")
     command = [sys.executable, "-IS", str(LAUNCH), "used.json", *CHECKOUT, "salvage", *flags]
-    result = json.loads(subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE).stdout)
-    used = json.loads((folder / "used.json").read_text())
-    print(f"{result['outcome']}, {result['keys']:,} keys", flush=True)
-    return used["seconds"], used["own_peak"] / 2**20, plain
+    report = json.loads(subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE).stdout)
+    figures = json.loads((folder / "used.json").read_text())
+    print(f"{report['outcome']}, {report['keys']:,} keys", flush=True)
+    return figures["seconds"], figures["own_peak"] / 2**20, plain
 
 
 def measure_in_new_folder() -> tuple[float, float, float]:

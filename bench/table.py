@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass
 from statistics import median
 from typing import Any
 
-from .kubernetes import MEMBERS, PLANS, restored
+from .kubernetes import MEMBERS, PLANS, restore_label
 from .last_release import LAST_RELEASE, TASKS, THIS_VERSION
 from .sizes import KEYS
 from .timing import Sample
@@ -38,12 +38,12 @@ class Target:
     def value(self, samples: Samples) -> float:
         """Of memory and of silence, the worst run counts."""
         if self.of not in UNITS:
-            return middle(samples[self.task], self.compared) / middle(samples[self.of], self.compared)
+            return median_of(samples[self.task], self.compared) / median_of(samples[self.of], self.compared)
         key, unit = UNITS[self.of]
         return (
             float(
                 (max if key in ("peak", "silence") else median)(
-                    [getattr(one, key) for one in samples[self.task]]
+                    [getattr(run, key) for run in samples[self.task]]
                 )
             )
             / unit
@@ -65,11 +65,13 @@ def _kubernetes_targets() -> Iterator[Target]:
         yield Target(f"{task}, {PLANS}", 5, "s of silence")
     for members in MEMBERS:
         yield Target(
-            f"restore, {restored('1GiB', members)}", 1.75, f"ssh restore, {restored('1GiB', members)}"
+            f"restore, {restore_label('1GiB', members)}",
+            1.75,
+            f"ssh restore, {restore_label('1GiB', members)}",
         )
         for size in KEYS:
-            yield Target(f"backup, {restored(size, members)}", 5, "s of silence")
-            yield Target(f"restore, {restored(size, members)}", 5, "s of silence")
+            yield Target(f"backup, {restore_label(size, members)}", 5, "s of silence")
+            yield Target(f"restore, {restore_label(size, members)}", 5, "s of silence")
 
 
 TARGETS = {
@@ -119,11 +121,11 @@ TARGETS = {
 }
 
 
-def middle(found: Sequence[Sample], key: str) -> float:
-    return float(median(getattr(one, key) for one in found))
+def median_of(runs: Sequence[Sample], key: str) -> float:
+    return float(median(getattr(run, key) for run in runs))
 
 
-def judged(samples: Mapping[str, Samples]) -> Iterator[tuple[str, Target, float]]:
+def evaluate(samples: Mapping[str, Samples]) -> Iterator[tuple[str, Target, float]]:
     """Yield each target that was measured: where, and its value."""
     for where, targets in TARGETS.items():
         for target in targets:
@@ -134,7 +136,7 @@ def judged(samples: Mapping[str, Samples]) -> Iterator[tuple[str, Target, float]
 def text(samples: Mapping[str, Samples]) -> str:
     """Lay out the medians, and below them the targets."""
     lines = [*_task_rows(samples["near"], samples["far"]), *_size_rows(samples["sizes"])]
-    for where, target, value in judged(samples):
+    for where, target, value in evaluate(samples):
         unit = target.of if target.of in UNITS else f"× {target.of} ({target.compared})"
         missed = "   MISSED" if value > target.most else ""
         lines.append(f"{where:6}{target.task:32}{value:7.2f} {unit}, target {target.most:g}{missed}")
@@ -146,8 +148,8 @@ def _task_rows(near: Samples, far: Samples) -> Iterator[str]:
         return
     yield f"{'':30}  near s  CPU here  on nodes  started |   far s   MB up  MB down  round trips"
     for name in {**near, **far}:
-        left = _near(near[name]) if name in near else ""
-        right = _far(far[name]) if name in far else ""
+        left = _near_columns(near[name]) if name in near else ""
+        right = _far_columns(far[name]) if name in far else ""
         yield f"{name:30}{left:37} |{right}"
     yield ""
 
@@ -157,8 +159,8 @@ def _size_rows(samples: Samples) -> Iterator[str]:
         return
     yield f"{'':36}       s  CPU here  on nodes  started   MB up  MB down  own MiB"
     for name, runs in samples.items():
-        up, down, peak = (middle(runs, key) for key in ("up", "down", "own_peak"))
-        row = f"{name:36}{_near(runs)}{up / 1e6:8.0f}{down / 1e6:9.1f}{peak / 2**20:9.0f}"
+        up, down, peak = (median_of(runs, key) for key in ("up", "down", "own_peak"))
+        row = f"{name:36}{_near_columns(runs)}{up / 1e6:8.0f}{down / 1e6:9.1f}{peak / 2**20:9.0f}"
         if writes := sum(run.writes for run in runs):
             failed = sum(run.failed_writes for run in runs)
             gap = max(run.longest_gap for run in runs)
@@ -167,13 +169,13 @@ def _size_rows(samples: Samples) -> Iterator[str]:
     yield ""
 
 
-def _near(found: Sequence[Sample]) -> str:
-    seconds, cpu, nodes, started = (middle(found, key) for key in ("seconds", "cpu", "nodes", "started"))
+def _near_columns(runs: Sequence[Sample]) -> str:
+    seconds, cpu, nodes, started = (median_of(runs, key) for key in ("seconds", "cpu", "nodes", "started"))
     return f"{seconds:8.2f}{cpu:10.2f}{nodes:10.2f}{started:9.0f}"
 
 
-def _far(found: Sequence[Sample]) -> str:
-    seconds, up, down, trips = (middle(found, key) for key in ("seconds", "up", "down", "round_trips"))
+def _far_columns(runs: Sequence[Sample]) -> str:
+    seconds, up, down, trips = (median_of(runs, key) for key in ("seconds", "up", "down", "round_trips"))
     return f"{seconds:8.2f}{up / 1e6:8.2f}{down / 1e6:9.2f}{trips:13.0f}"
 
 
@@ -181,10 +183,10 @@ def document(samples: Mapping[str, Samples]) -> dict[str, Any]:
     """Everything for scripts, every sample included."""
     return {
         "targets": [
-            {"where": where, **asdict(target), "value": value} for where, target, value in judged(samples)
+            {"where": where, **asdict(target), "value": value} for where, target, value in evaluate(samples)
         ],
         "samples": {
-            where: {name: [asdict(one) for one in found] for name, found in each.items()}
-            for where, each in samples.items()
+            where: {name: [asdict(run) for run in runs] for name, runs in by_name.items()}
+            for where, by_name in samples.items()
         },
     }

@@ -70,29 +70,29 @@ class Stopwatch:
 
     def run(self, argv: Sequence[str]) -> Sample:
         """Run a program to its end. Unless it exits with 0, fail with the end of its output."""
-        result = self.folder / "result.json"
-        said = self.folder / "said.txt"
-        before = self._burnt()
+        result_file = self.folder / "result.json"
+        output_file = self.folder / "said.txt"
+        before = self._nodes_cpu()
         if self.line:
             self.line.clear()
-        launch = [sys.executable, "-IS", str(LAUNCH), str(result), *argv]
+        launch = [sys.executable, "-IS", str(LAUNCH), str(result_file), *argv]
         silence = 0.0
-        with said.open("wb") as output:
+        with output_file.open("wb") as output:
             if self.at_terminal:
                 silence = _longest_silence(launch, output)
             else:
                 subprocess.run(launch, stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=True)
-        found = json.loads(result.read_text("ascii"))
-        if found["exit"]:
-            tail = "\n".join(said.read_text("utf-8", "replace").splitlines()[-20:])
-            raise Failed(f"{' '.join(argv)[:200]}: exit {found['exit']}\n{tail}")
+        figures = json.loads(result_file.read_text("ascii"))
+        if figures["exit"]:
+            tail = "\n".join(output_file.read_text("utf-8", "replace").splitlines()[-20:])
+            raise Failed(f"{' '.join(argv)[:200]}: exit {figures['exit']}\n{tail}")
         sample = Sample(
-            found["seconds"],
-            found["cpu"],
-            self._burnt() - before,
-            found["peak"],
-            started=found["started"],
-            own_peak=found["own_peak"],
+            figures["seconds"],
+            figures["cpu"],
+            self._nodes_cpu() - before,
+            figures["peak"],
+            started=figures["started"],
+            own_peak=figures["own_peak"],
             silence=silence,
         )
         if self.line is None:
@@ -101,9 +101,9 @@ class Stopwatch:
         down = self.line.down.counted.total()
         return replace(sample, up=up, down=down, round_trips=self.line.chain.round_trips)
 
-    def _burnt(self) -> float:
+    def _nodes_cpu(self) -> float:
         """CPU seconds all nodes have used since they were made."""
-        return sum(each(self.lab.nodes, _burnt))
+        return sum(each(self.lab.nodes, _cpu_seconds))
 
 
 def _longest_silence(argv: Sequence[str], output: BinaryIO) -> float:
@@ -134,7 +134,7 @@ def _longest_silence(argv: Sequence[str], output: BinaryIO) -> float:
     return max(later - earlier for earlier, later in pairwise(moments))
 
 
-def _burnt(node: LabNode) -> float:
+def _cpu_seconds(node: LabNode) -> float:
     """Read the CPU seconds of a container's cgroup, of either generation; 0 if it is not found."""
     id = node.handle().id or ""
     for place in (f"cpuacct/docker/{id}", f"docker/{id}", f"system.slice/docker-{id}.scope"):

@@ -69,11 +69,11 @@ def measure(folder: Path, path: Path) -> str:
     ]
     runs = []
     for _ in range(ROUNDS):
-        found = json.loads(subprocess.run(words, cwd=folder, check=True, capture_output=True).stdout)
+        report = json.loads(subprocess.run(words, cwd=folder, check=True, capture_output=True).stdout)
         runs.append(json.loads((folder / "result.json").read_text()))
     seconds = statistics.median(run["seconds"] for run in runs)
     peak = max(run["peak"] for run in runs)
-    database = f"{found['size'] / 2**30:.2f} GiB, {found['tree']['revisions']:,} revisions"
+    database = f"{report['size'] / 2**30:.2f} GiB, {report['tree']['revisions']:,} revisions"
     return f"usage of {database}: {seconds:.1f} s, {peak / 2**20:.0f} MiB"
 
 

@@ -45,10 +45,10 @@ def usage(pid: int) -> tuple[float, int, float]:
 
 def watch(folder: Path, seconds: float) -> tuple[float, float, float, float]:
     """Watch `inventory.yaml` on a terminal. Return the share of a core, bytes a second, and the MiB before and after."""
-    with screen(folder, 120) as shown:
-        shown.type("exec etcdctl-remote status --watch", "Enter")
-        shown.wait_for("certificates:")
-        pid = int(shown.tmux("display", "-p", "#{pane_pid}"))
+    with screen(folder, 120) as terminal:
+        terminal.type("exec etcdctl-remote status --watch", "Enter")
+        terminal.wait_for("certificates:")
+        pid = int(terminal.tmux("display", "-p", "#{pane_pid}"))
         before = usage(pid)
         time.sleep(seconds)
         after = usage(pid)
