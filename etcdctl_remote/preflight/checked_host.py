@@ -17,8 +17,6 @@ GIB = 1 << 30
 
 @dataclass(frozen=True)
 class CheckedHost:
-    """One host, with everything that its checks need."""
-
     cluster: ClusterSpec
     node: NodeSpec
     facts: Facts
@@ -43,7 +41,6 @@ class CheckedHost:
         return formed is not None and self.facts.written_by == formed.cluster_id
 
     def finding(self, check: str, result: Grade, message: str) -> Finding:
-        """Make a finding for this node."""
         return Finding(self.node.name, check, result, message)
 
 

@@ -34,7 +34,6 @@ Sent = Callable[[int], None]
 
 @contextmanager
 def ignore_progress(what: str, size: int) -> Iterator[Sent]:
-    """Report no progress."""
     yield lambda count: None
 
 
@@ -67,25 +66,25 @@ def run(
     A host that fails to answer is a finding.
     """
     with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
-        gathered = _gather_facts(cluster, fleet, sent)
-    findings = [*gathered.failed, *check_hosts(cluster, generation, gathered.facts)]
-    findings += names(cluster, gathered.facts)
-    for name in scope.joining.keys() & gathered.facts.keys():
-        findings += room_to_join(cluster, gathered.facts[name], scope.joining[name])
-    to_lint = {name: host for name, host in gathered.facts.items() if name in scope.units}
+        facts, findings = _gather_facts(cluster, fleet, sent)
+    findings += check_hosts(cluster, generation, facts)
+    findings += names(cluster, facts)
+    for name in scope.joining.keys() & facts.keys():
+        findings += room_to_join(cluster, facts[name], scope.joining[name])
+    to_lint = {name: host for name, host in facts.items() if name in scope.units}
     if to_lint:
         with scope.part("verify the systemd unit", len(to_lint)) as sent:
             findings += lint(cluster, generation, fleet, to_lint, progress_counter(sent))
-    if scope.network and gathered.facts and not _untrusted(cluster, generation, gathered.facts.values()):
-        findings += _check_network(cluster, generation, fleet, gathered.facts, scope)
+    if scope.network and facts and not _lacks_cluster_ca(cluster, generation, facts.values()):
+        findings += _check_network(cluster, generation, fleet, facts, scope)
     if scope.disk:
-        answering = {name: host for name, host in fleet.hosts.items() if name in gathered.facts}
+        answering = {name: host for name, host in fleet.hosts.items() if name in facts}
         with scope.part("measure the disks", len(answering)) as sent:
             findings += measure(cluster, replace(fleet, hosts=answering), progress_counter(sent))
     if scope.cache and cluster.release.distribution:
-        findings += check_offers(cluster, fleet, gathered.facts)
+        findings += check_offers(cluster, fleet, facts)
     elif scope.cache:
-        findings += check_archives(cluster, gathered.facts.values(), scope.cache)
+        findings += check_archives(cluster, facts.values(), scope.cache)
     order = {node.name: number for number, node in enumerate(cluster.nodes)}
     return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order.get(finding.node, len(order))))
 
@@ -99,17 +98,17 @@ def _check_network(
     }
     with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
         probed = probe(cluster, generation, fleet, facts, progress_counter(sent))
-    facts = _with_rules(fleet, facts, probed.trials)
+    facts = _with_firewalls(fleet, facts, probed.trials)
     return [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
 
 
-def _untrusted(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
+def _lacks_cluster_ca(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
     """Whether members would reject our certificates because their CA is missing here. No probe is possible then."""
     return generation.new_authorities and any(host_facts.marker == cluster.name for host_facts in facts)
 
 
-def blocking(findings: Iterable[Finding]) -> tuple[Finding, ...]:
-    """Keep what makes a deploy pointless or unsafe: every failure."""
+def failed_checks(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    """Return the failures. Each makes a deploy pointless or unsafe."""
     return tuple(finding for finding in findings if finding.result is Grade.FAIL)
 
 
@@ -129,7 +128,7 @@ def refuse_failing(
     findings = run(cluster, generation, fleet, scope)
     failures = [
         finding
-        for finding in blocking(findings)
+        for finding in failed_checks(findings)
         if finding.check not in scope.ignored.get(finding.node, ())
         and not _is_ignored(finding, cleared, leaving)
     ]
@@ -141,7 +140,7 @@ def refuse_failing(
             Refused(
                 f"{cluster.name} cannot be deployed because host checks failed",
                 "fix the problems listed above; `check` shows the results of all checks",
-                {node: "\n      ".join(lines) for node, lines in by_node.items()},
+                {node: "\n      ".join(messages) for node, messages in by_node.items()},
             )
         )
     return findings
@@ -156,7 +155,7 @@ def _is_ignored(failure: Finding, cleared: Collection[str], leaving: Collection[
     return failure.node in leaving and failure.check != NETWORK
 
 
-def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
+def _with_firewalls(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
     """Read the firewall rules at both ends of each blocked connection."""
     blocked = [trial.conn for trial in trials if trial.outcome in ("refused", "lost")]
     ends = [end for conn in blocked for end in (conn.target, conn.source)]
@@ -165,12 +164,6 @@ def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial
         name: replace(host_facts, rules=rules.get(name, host_facts.rules))
         for name, host_facts in facts.items()
     }
-
-
-@dataclass(frozen=True)
-class _Gathered:
-    facts: dict[str, Facts]
-    failed: tuple[Finding, ...]
 
 
 def progress_counter(sent: Sent) -> Callable[[], None]:
@@ -184,7 +177,7 @@ def progress_counter(sent: Sent) -> Callable[[], None]:
     return count_one
 
 
-def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> _Gathered:
+def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> tuple[dict[str, Facts], list[Finding]]:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
 
     count_host = progress_counter(sent)
@@ -197,10 +190,8 @@ def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> _Gathered:
 
     answers = fleet.spread(fleet.hosts, ask, HOSTS)
     facts = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}
-    failed = tuple(
-        _failure(name, answer) for name, answer in answers.items() if isinstance(answer, Exception)
-    )
-    return _Gathered(facts, failed)
+    failures = [_failure(name, answer) for name, answer in answers.items() if isinstance(answer, Exception)]
+    return facts, failures
 
 
 def _failure(node: str, error: Exception) -> Finding:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
@@ -22,6 +23,8 @@ from ..values import untrusted
 from .facts_command import FIREWALLS, command
 from .needrestart import restarts_etcd
 from .packages import Package, read_packages
+
+Sections = Mapping[str, list[str]]
 
 
 @dataclass(frozen=True)
@@ -66,7 +69,6 @@ class OccupiedDirectory:
 
     @property
     def state(self) -> PathState:
-        """Return it as a `PathState`."""
         mode, _, whose = self.rights.partition(" ")
         owner, _, group = whose.partition(":")
         return PathState("directory", int(mode, 8), owner, group, foreign_entries=self.names)
@@ -110,7 +112,7 @@ class Facts:
     token: str | None = None
     data_dir_overrides: tuple[DataDirOverride, ...] = ()
     marker: str | None = None
-    """The cluster the host says it is a member of; empty if that cannot be read."""
+    """The cluster that the host's marker names; empty if that cannot be read."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
     written_by: int | None = None
@@ -127,13 +129,13 @@ class Facts:
     closed: tuple[str, ...] = ()
     """Directories at or above our paths that etcd's user cannot pass, links resolved."""
     dropins: tuple[tuple[str, str], ...] = ()
-    """What drop-ins of the unit say of its sandbox: option and value, in order."""
+    """The sandbox options in the unit's drop-ins: option and value, in order."""
     memory: Mapping[str, int] = field(default_factory=dict)
     """Bytes: MemTotal, MemAvailable."""
     files: int | None = None
-    """How many files systemd itself may open, and so give to a service; None: no limit."""
+    """systemd's own limit of open files, which no service can exceed; None if there is no limit."""
     addresses: tuple[tuple[str, str], ...] = ()
-    """Interface (`-` if not known) and address with its prefix length if known."""
+    """Pairs of an interface (`-` if unknown) and its address, with the prefix length if known."""
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """What host names of the inventory resolve to here."""
     hosts: tuple[tuple[int, str], ...] = ()
@@ -154,7 +156,6 @@ class Facts:
 
     @property
     def runs_our_etcd(self) -> bool:
-        """Whether an etcd that this tool installed runs here."""
         return self.unit.running and bool(self.unit.digest)
 
     @property
@@ -165,16 +166,15 @@ class Facts:
         return self.unit.enabled.startswith("enabled") or self.unit.active not in ("inactive", "failed")
 
     def serves(self, port: int, address: str = "") -> bool:
-        """Whether our own etcd listens on this port, of this address if one is given."""
-        wanted = as_address(address)
+        """Whether our own etcd listens on this port. With an `address`, it must listen at that address."""
+        ip = as_address(address)
         return self.runs_our_etcd and any(
             self._owner(socket).pid == self.unit.pid
-            and (wanted is None or socket.local.address == wanted or socket.local.address.is_unspecified)
+            and (ip is None or socket.local.address == ip or socket.local.address.is_unspecified)
             for socket in self.on(port)
         )
 
     def on(self, port: int) -> tuple[Socket, ...]:
-        """The listening sockets of this port."""
         return tuple(socket for socket in self.listening if socket.local.port == port)
 
     def _owner(self, socket: Socket) -> Process:
@@ -193,7 +193,6 @@ class Facts:
 
 
 def ask(cluster: ClusterSpec, node: NodeSpec, host: Host) -> Facts:
-    """Collect the facts of one host."""
     began = time.time()
     text = host.run(command(cluster)).text
     took = time.time() - began
@@ -209,64 +208,101 @@ def read(cluster: ClusterSpec, node: str, output: str) -> Facts:
         raise ValueError(f"cannot parse the host's response ({why})") from error
 
 
-def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Facts:
+def _read(cluster: ClusterSpec, node: str, raw: Sections) -> Facts:
+    facts = _basic_facts(cluster, node, raw)
+    by_section = defaultdict[str, list[str]](list)
+    for name, lines in raw.items():
+        by_section[name] = [line for line in map(untrusted.clean, lines) if line.strip()]
+    facts = _with_system(facts, by_section)
+    facts = _with_installation(facts, cluster, by_section)
+    facts = _with_resources(facts, cluster, by_section)
+    return _with_network(facts, by_section)
+
+
+def _basic_facts(cluster: ClusterSpec, node: str, raw: Sections) -> Facts:
+    """Read the sections that every observation of a host has."""
     state = basics(node, raw)
-    by_section = {name: [line for line in map(untrusted.clean, raw[name]) if line.strip()] for name in raw}
-    lines = by_section.get
-    ids = lines("id", [])
-    system = lines("os", [])
-    init = lines("init", [])
-    firewall_states = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
-    enforce = _first_line(by_section, "selinux")
-    version_words = init[1].split() if len(init) > 1 else []  # systemd 252 (252.38-1)
     marker = None
     if state.marker:
         marker = state.marker.cluster
-    elif "marker" in by_section:
+    elif "marker" in raw:
         marker = ""
     return Facts(
         node,
         clock=state.clock,
+        unit=state.unit,
+        installed=str(cluster.version) in state.releases,
+        marker=marker,
+        data=state.data,
+        wal=state.wal,
+        written_by=state.written_by[0] if state.written_by else None,
+    )
+
+
+def _with_system(facts: Facts, by_section: Sections) -> Facts:
+    """Add the login, the operating system, its commands and its policies."""
+    ids = by_section["id"]
+    system = by_section["os"]
+    init = by_section["init"]
+    version_words = init[1].split() if len(init) > 1 else []  # systemd 252 (252.38-1)
+    enforce = _first_line(by_section, "selinux")
+    return replace(
+        facts,
         uid=untrusted.digits(ids[0]) if ids else None,
-        recorded=recording(lines("recorded", [])),
-        packages=read_packages(cluster, lines("packaged", [])),
         user_exists=len(ids) > 1,
-        last_pid=_number(_first_line(by_section, "last") or "") or 0,
+        recorded=recording(by_section["recorded"]),
         os=system[0] if system else "",
         machine=_first_line(by_section, "host") or "",
         kernel=system[1] if len(system) > 1 else "",
         init=init[0] if init else "",
         systemd=_number(version_words[1]) if len(version_words) > 1 else None,
-        missing=tuple(lines("missing", [])),
-        optional_commands=frozenset(lines("have", [])),
-        unit=state.unit,
-        installed=str(cluster.version) in state.releases,
-        foreign=tuple(lines("foreign", [])),
-        occupied=tuple(_occupied(line) for line in lines("config", [])),
-        token=_first_line(by_section, "token"),
-        data_dir_overrides=_data_dir_overrides(lines("sent", [])),
-        marker=marker,
-        data=state.data,
-        wal=state.wal,
-        written_by=state.written_by[0] if state.written_by else None,
-        misowned=tuple(lines("owners", [])),
-        listening=parse(lines("listen", [])),
-        owners=_owners(lines("sockets", [])),
-        places=_places(cluster, by_section),
-        links={words[0]: words[1] for words in _words(by_section, "links") if len(words) > 1},
-        closed=tuple(sorted(set(lines("closed", [])))),
-        dropins=tuple(_split_once(line, "=") for line in lines("dropins", [])),
-        memory=_memory(lines("memory", [])),
-        files=_number(_first_line(by_section, "files") or ""),
-        addresses=tuple((words[0], words[1]) for words in _words(by_section, "addresses") if len(words) > 1),
-        names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(by_section, "names")},
-        hosts=tuple(_numbered_line(line) for line in lines("hosts", [])),
-        firewalls=frozenset(name for name, activity in firewall_states.items() if activity == "active"),
-        proxies=tuple(lines("proxies", [])),
-        needrestart=restarts_etcd(lines("needrestart", [])),
-        uses_libraries=bool(lines("libraries")),
+        missing=tuple(by_section["missing"]),
+        optional_commands=frozenset(by_section["have"]),
+        needrestart=restarts_etcd(by_section["needrestart"]),
         fapolicyd=_first_line(by_section, "fapolicyd") == "active",
         enforcing=None if enforce is None else enforce == "1",
+    )
+
+
+def _with_installation(facts: Facts, cluster: ClusterSpec, by_section: Sections) -> Facts:
+    """Add what is already there of etcd's packages, unit and directories."""
+    return replace(
+        facts,
+        packages=read_packages(cluster, by_section["packaged"]),
+        last_pid=_number(_first_line(by_section, "last") or "") or 0,
+        uses_libraries=bool(by_section["libraries"]),
+        foreign=tuple(by_section["foreign"]),
+        occupied=tuple(_occupied_directory(line) for line in by_section["config"]),
+        token=_first_line(by_section, "token"),
+        data_dir_overrides=_data_dir_overrides(by_section["sent"]),
+        misowned=tuple(by_section["owners"]),
+        links={words[0]: words[1] for words in _words(by_section, "links") if len(words) > 1},
+        closed=tuple(sorted(set(by_section["closed"]))),
+        dropins=tuple(_split_once(line, "=") for line in by_section["dropins"]),
+    )
+
+
+def _with_resources(facts: Facts, cluster: ClusterSpec, by_section: Sections) -> Facts:
+    """Add the ports in use, the file systems, the memory and the limit of open files."""
+    return replace(
+        facts,
+        listening=parse(by_section["listen"]),
+        owners=_socket_owners(by_section["sockets"]),
+        places=_file_systems(cluster, by_section),
+        memory=_memory(by_section["memory"]),
+        files=_number(_first_line(by_section, "files") or ""),
+    )
+
+
+def _with_network(facts: Facts, by_section: Sections) -> Facts:
+    firewall_states = zip(FIREWALLS, by_section["firewalls"], strict=False)
+    return replace(
+        facts,
+        addresses=tuple((words[0], words[1]) for words in _words(by_section, "addresses") if len(words) > 1),
+        names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(by_section, "names")},
+        hosts=tuple(_numbered_line(line) for line in by_section["hosts"]),
+        firewalls=frozenset(name for name, activity in firewall_states if activity == "active"),
+        proxies=tuple(by_section["proxies"]),
     )
 
 
@@ -288,17 +324,16 @@ def _numbered_line(line: str) -> tuple[int, str]:
 
 
 def _split_once(line: str, by: str) -> tuple[str, str]:
-    """Split a line at the first `by`."""
     before, _, after = line.partition(by)
     return before.strip(), after.strip()
 
 
-def _words(by_section: Mapping[str, list[str]], section: str) -> list[list[str]]:
+def _words(by_section: Sections, section: str) -> list[list[str]]:
     """Split the lines of a section into words; empty ones are left out."""
     return [words for line in by_section.get(section, []) if (words := line.split())]
 
 
-def _first_line(by_section: Mapping[str, list[str]], section: str) -> str | None:
+def _first_line(by_section: Sections, section: str) -> str | None:
     return next(iter(by_section.get(section, [])), None)
 
 
@@ -308,7 +343,7 @@ def _number(text: str) -> int | None:
     return int(match[0]) if match else None
 
 
-def _owners(lines: list[str]) -> dict[int, Process]:
+def _socket_owners(lines: list[str]) -> dict[int, Process]:
     by_inode: dict[int, Process] = {}
     for line in lines:
         inode, pid, *name = line.split()
@@ -317,20 +352,27 @@ def _owners(lines: list[str]) -> dict[int, Process]:
     return by_inode
 
 
-def _occupied(line: str) -> OccupiedDirectory:
+def _occupied_directory(line: str) -> OccupiedDirectory:
     """Read `0755 root:root /etc/ssl//certs/private/`."""
     mode, owner, rest = line.split(" ", 2)
     path, _, names = rest.partition("//")
     return OccupiedDirectory(path, f"{mode} {owner}", tuple(name for name in names.split("/") if name))
 
 
-def _places(cluster: ClusterSpec, by_section: Mapping[str, list[str]]) -> dict[str, FileSystem]:
+def _file_systems(cluster: ClusterSpec, by_section: Sections) -> dict[str, FileSystem]:
     paths = cluster.paths
-    wanted = (paths.data, paths.wal or paths.data, paths.config, paths.bin, Layout.RELEASES, Layout.UNITS)
+    written_paths = (
+        paths.data,
+        paths.wal or paths.data,
+        paths.config,
+        paths.bin,
+        Layout.RELEASES,
+        Layout.UNITS,
+    )
     mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in by_section.get("mounts", [])}
     rows = zip(*(by_section.get(name, []) for name in ("places", "inodes", "types")), strict=False)
     by_path: dict[str, FileSystem] = {}
-    for path, (blocks, inodes, type_) in zip(wanted, rows, strict=False):
+    for path, (blocks, inodes, type_) in zip(written_paths, rows, strict=False):
         block_fields = blocks.split()
         mount = blocks.partition("% ")[2]
         _, kind, options = mounts.get(mount, ["", type_, ""])

@@ -43,13 +43,11 @@ def sandbox_paths(cluster: ClusterSpec) -> tuple[str, ...]:
 
 
 def writable_paths(cluster: ClusterSpec) -> tuple[str, ...]:
-    """List the directories that etcd writes to."""
     logging = (path for node in cluster.nodes for path in logs.directories(node.settings))
     return (*cluster.paths.directories, *logging)
 
 
 def command(cluster: ClusterSpec) -> Command:
-    """Build the one command that asks a host for everything."""
     values = (
         *cluster.paths.arguments,
         cluster.user,

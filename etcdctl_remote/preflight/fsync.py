@@ -39,8 +39,8 @@ def read(output: str) -> list[float]:
     return sorted(float(seconds) * 1000 for seconds in took)
 
 
-def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambda: None) -> list[Finding]:
-    """Measure the WAL's disk on every node, one finding each; `done` is called after each."""
+def measure(cluster: ClusterSpec, fleet: Fleet, on_done: Callable[[], None] = lambda: None) -> list[Finding]:
+    """Measure the WAL's disk on every node, one finding each; `on_done` is called after each."""
     path = cluster.paths.wal or cluster.paths.data
 
     def measure_host(host: Host) -> Finding:
@@ -49,7 +49,7 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
         except (CommandFailed, TimedOut) as problem:
             return Finding(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
         finally:
-            done()
+            on_done()
 
     answers = fleet.spread(fleet.hosts, measure_host, HOSTS)
     return [as_finding(name, "fsync", answer) for name, answer in answers.items()]
@@ -59,9 +59,8 @@ def speed_finding(node: str, path: str, write_times: Sequence[float]) -> Finding
     """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
     if not write_times:
         return Finding(node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time")
-    percentile = sorted(write_times)[
-        math.ceil(0.99 * len(write_times)) - 1
-    ]  # by nearest rank: one of the writes
+    nearest_rank = math.ceil(0.99 * len(write_times))
+    percentile = sorted(write_times)[nearest_rank - 1]
     measured = f"99 % of {len(write_times)} fdatasync writes at {path} took at most {percentile:.3g} ms"
     if percentile <= GOAL_MS:
         return Finding(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOAL_MS:g} ms)")

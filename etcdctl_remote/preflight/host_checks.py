@@ -1,4 +1,4 @@
-"""What the facts of one host mean for a deploy. Pure; every message has the value or the fix."""
+"""Judge the facts of one host for a deploy. Pure. Each message gives the observed value or the fix."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def login(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("sudo", Grade.FAIL, f"commands run as uid {host.facts.uid}, not as root: {fix}")
 
 
-def recorded(host: CheckedHost) -> Iterator[Finding]:
+def sudo_recording(host: CheckedHost) -> Iterator[Finding]:
     """Report what sudo would record in its log, where others may read it."""
     if sudo_log := host.facts.recorded:
         yield host.finding(
@@ -172,9 +172,9 @@ def address(host: CheckedHost) -> Iterator[Finding]:
         advertised_as = f", advertised as {host.node.advertise}" if host.node.advertise else ""
         yield host.finding("address", Grade.PASS, f"{bind}{on_interface}{advertised_as}")
     else:
-        listed = ", ".join(f"{name} {text}" for name, ip, text in interfaces if ip and not ip.is_loopback)
+        present = ", ".join(f"{name} {text}" for name, ip, text in interfaces if ip and not ip.is_loopback)
         name = host.node.name
-        text = f"{host.node.bind} is not an address of this host, which has {listed or 'none'}: fix nodes.{name}.address"
+        text = f"{host.node.bind} is not an address of this host, which has {present or 'none'}: fix nodes.{name}.address"
         if not host.node.advertise:
             text += f". If {host.node.bind} reaches the host through NAT, put it in nodes.{name}.advertise"
         yield host.finding("address", Grade.FAIL, text)
@@ -337,7 +337,7 @@ def surroundings(host: CheckedHost) -> Iterator[Finding]:
 
 CHECKS: tuple[Check, ...] = (
     login,
-    recorded,
+    sudo_recording,
     certificates,
     system,
     init,

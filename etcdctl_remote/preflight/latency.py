@@ -16,8 +16,8 @@ from ..observed.host.findings import Finding, Grade
 from ..pki.profiles import Address
 
 CHECK = "latency"
-BEAT = 100
-ELECTION = 1000
+DEFAULT_HEARTBEAT = 100
+DEFAULT_ELECTION = 1000
 """etcd's defaults, in milliseconds."""
 MAX_ELECTION_TIMEOUT_MS = 50_000
 """Milliseconds; the longest election timeout that etcd accepts."""
@@ -66,8 +66,9 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
 
 def timeouts(cluster: ClusterSpec) -> tuple[int, int]:
     """Return the shortest heartbeat interval and election timeout of any node."""
-    beat = min(_number(node.settings.get("heartbeat-interval"), BEAT) for node in cluster.nodes)
-    return beat, min(_number(node.settings.get("election-timeout"), ELECTION) for node in cluster.nodes)
+    beat = min(_number(node.settings.get("heartbeat-interval"), DEFAULT_HEARTBEAT) for node in cluster.nodes)
+    election = min(_number(node.settings.get("election-timeout"), DEFAULT_ELECTION) for node in cluster.nodes)
+    return beat, election
 
 
 def too_far(cluster: ClusterSpec, round_trip: float) -> bool:
@@ -84,5 +85,5 @@ def heartbeat_for(round_trip: float) -> int:
     return min(math.ceil(round_trip * 1.1 / STEP) * STEP, MAX_ELECTION_TIMEOUT_MS // 10)
 
 
-def _number(text: str | None, otherwise: int) -> int:
-    return int(text) if text and text.isascii() and text.isdigit() else otherwise
+def _number(text: str | None, default: int) -> int:
+    return int(text) if text and text.isascii() and text.isdigit() else default

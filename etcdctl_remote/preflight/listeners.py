@@ -1,4 +1,4 @@
-"""Open the ports of a node before etcd does: listeners that live as long as we hold them.
+"""Listen on etcd's ports of a node before etcd runs there. The listeners end when we close them.
 
 systemd's own `systemd-socket-activate` binds the port, `systemd-socket-proxyd` carries each
 connection to us through SSH: nothing is written, nothing is installed.

@@ -22,19 +22,18 @@ AddressSet = frozenset[Address]
 
 
 def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]:
-    """Check what the advertised names resolve to on each host."""
     advertised_names = host_names(cluster)
     members = [node for node in cluster.nodes if node.advertised in advertised_names]
     for host, host_facts in facts.items():
         by_name = {name: addresses(host_facts.names.get(name, ())) for name in advertised_names}
-        problems = list(_unresolved(host, by_name))
+        problems = list(_check_resolution(host, by_name))
         for node in members:
-            problems += _loopback(host_facts, node)
+            problems += _check_loopback(host_facts, node)
         yield from problems
         if not advertised_names:
             yield Finding(host, NAMES, Grade.PASS, "not needed: all URLs use IP addresses")
         elif not problems:
-            text = "; ".join(f"{name} resolves to {_listed(resolved)}" for name, resolved in by_name.items())
+            text = "; ".join(f"{name} resolves to {_format(resolved)}" for name, resolved in by_name.items())
             yield Finding(host, NAMES, Grade.PASS, text)
 
 
@@ -44,24 +43,24 @@ def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: C
         return None
     node = cluster.node(conn.target)
     dialled = addresses([conn.host, *facts[conn.source].names.get(conn.host, ())])
-    of_host = addresses(text.partition("/")[0] for _, text in facts[node.name].addresses)
-    other = frozenset(address for address in dialled & of_host if not address.is_loopback)
+    host_addresses = addresses(text.partition("/")[0] for _, text in facts[node.name].addresses)
+    other_addresses = frozenset(address for address in dialled & host_addresses if not address.is_loopback)
     urls = listeners.peer_urls if conn.kind == "peer" else listeners.client_urls
     listening = addresses(urlsplit(url).hostname or "" for url in urls(cluster, node))
-    if not other or dialled & (listening | addresses([node.bind])):
+    if not other_addresses or dialled & (listening | addresses([node.bind])):
         return None
     if any(address.is_unspecified for address in listening):
         return None
     key = f"nodes.{node.name}"
     if as_address(conn.host):
-        seen = f"{key}.advertise is {conn.host}"
+        setting = f"{key}.advertise is {conn.host}"
         alternative = f"remove {key}.advertise"
     else:
-        seen = f"{key}.advertise is {conn.host}, which resolves to {_listed(other)}"
+        setting = f"{key}.advertise is {conn.host}, which resolves to {_format(other_addresses)}"
         alternative = f"make that name resolve to {node.bind} on all hosts"
     text = (
-        f"{seen}, another address of this host. Members and clients connect there, but etcd listens on {node.bind} "
-        f"({key}.address): set {key}.address to {min(map(str, other))}, or {alternative}"
+        f"{setting}, another address of this host. Members and clients connect there, but etcd listens on {node.bind} "
+        f"({key}.address): set {key}.address to {min(map(str, other_addresses))}, or {alternative}"
     )
     return Finding(node.name, "address", Grade.FAIL, text)
 
@@ -79,13 +78,13 @@ def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Conn
     by_name = {name: addresses(host_facts.names.get(name, ())) for name in host_names(cluster)}
     resolved = addresses(host_facts.names[node.advertised])
     if not resolved:
-        return next(_unresolved(host_facts.node, by_name), None)
-    if loopback := next(_loopback(host_facts, node), None):
+        return next(_check_resolution(host_facts.node, by_name), None)
+    if loopback := next(_check_loopback(host_facts, node), None):
         return loopback
     if resolved & addresses([node.bind, *node.names]):
         return None
     text = (
-        f"{conn.host} resolves to {_listed(resolved)} on this host{_hosts_file_line(host_facts, conn.host, resolved)}, "
+        f"{conn.host} resolves to {_format(resolved)} on this host{_hosts_file_line(host_facts, conn.host, resolved)}, "
         "where nothing responds, but "
         f"{node.name} has {node.bind}: fix DNS or /etc/hosts. Behind NAT, open etcd's ports on the way"
     )
@@ -93,28 +92,24 @@ def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Conn
 
 
 def addresses(texts: Iterable[str]) -> AddressSet:
-    """Read the addresses that a resolver gave."""
     return frozenset(address for text in texts if (address := as_address(text)))
 
 
-def _unresolved(host: str, by_name: Mapping[str, AddressSet]) -> Iterator[Finding]:
+def _check_resolution(host: str, by_name: Mapping[str, AddressSet]) -> Iterator[Finding]:
     if unresolved := [name for name, resolved in by_name.items() if not resolved]:
         fix = "fix DNS or /etc/hosts, or advertise an IP address"
         yield Finding(host, NAMES, Grade.FAIL, f"this host cannot resolve {', '.join(unresolved)}: {fix}")
 
 
-def _loopback(host_facts: Facts, node: NodeSpec) -> Iterator[Finding]:
+def _check_loopback(host_facts: Facts, node: NodeSpec) -> Iterator[Finding]:
     """Find a member's name that a host resolves to its own loopback only, where the member does not listen."""
     name = node.advertised
     resolved = addresses(host_facts.names.get(name, ()))
-    if (
-        not resolved
-        or resolved & addresses([node.bind])
-        or not all(address.is_loopback for address in resolved)
-    ):
+    only_loopback = resolved and all(address.is_loopback for address in resolved)
+    if not only_loopback or resolved & addresses([node.bind]):
         return
     where = (
-        f"{name} resolves to {_listed(resolved)} on this host{_hosts_file_line(host_facts, name, resolved)}"
+        f"{name} resolves to {_format(resolved)} on this host{_hosts_file_line(host_facts, name, resolved)}"
     )
     fix = f"change the address to {node.bind}{_cloud_init_hint(host_facts)}"
     if host_facts.node == node.name:
@@ -125,7 +120,7 @@ def _loopback(host_facts: Facts, node: NodeSpec) -> Iterator[Finding]:
         yield Finding(host_facts.node, NAMES, Grade.FAIL, f"{where}, {effect}; {fix}")
 
 
-def _listed(resolved: AddressSet) -> str:
+def _format(resolved: AddressSet) -> str:
     return ", ".join(sorted(map(str, resolved)))
 
 

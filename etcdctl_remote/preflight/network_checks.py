@@ -29,12 +29,12 @@ def network_findings(
     problems = [
         *blocked_findings(cluster, facts, probe.trials),
         *handshake_findings(trial for trial in probe.trials if not _awaits_signature(generation, trial)),
-        *_sources(cluster, generation, probe),
-        *_unprobed(cluster, facts, probe),
+        *_source_findings(cluster, generation, probe),
+        *_untested_findings(cluster, facts, probe),
     ]
     affected = {finding.node for finding in problems}
     return [
-        *(_pass_finding(name, probe) for name in facts if name not in affected and _tried(name, probe)),
+        *(_pass_finding(name, probe) for name in facts if name not in affected and _has_trials(name, probe)),
         *problems,
     ]
 
@@ -45,7 +45,7 @@ def _awaits_signature(generation: Generation, trial: Trial) -> bool:
     return slot in generation.pending and slot not in generation.present and trial.reason.endswith(_REJECTED)
 
 
-def _tried(node: str, probe: Probe) -> bool:
+def _has_trials(node: str, probe: Probe) -> bool:
     return any(trial.conn.source == node for trial in probe.trials)
 
 
@@ -81,7 +81,7 @@ def blocked_findings(
     }
     yield from dict.fromkeys(filter(None, failed.values()))
     unexplained = [trial for trial, explanation in failed.items() if not explanation]
-    commands = _commands(cluster, facts, [trial.conn for trial in unexplained])
+    commands = _firewall_commands(cluster, facts, [trial.conn for trial in unexplained])
     for trial in unexplained:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)
         groups.setdefault(key, []).append(trial.conn)
@@ -108,7 +108,7 @@ def _opening_hints(
     commands: Mapping[str, Sequence[str]],
 ) -> dict[str, str]:
     """Say by host how to open a port, with all of that host's `commands`."""
-    if not (nodes := _commands(cluster, facts, conns)):
+    if not (nodes := _firewall_commands(cluster, facts, conns)):
         target = conns[0].target
         sources = [cluster.node(conn.source).bind for conn in conns]
         services = _host_rules(cluster, facts, target).rules.services
@@ -116,7 +116,7 @@ def _opening_hints(
     return {node: f"On {node}: `{'; '.join(commands[node])}`; {SAVE}" for node in nodes}
 
 
-def _commands(
+def _firewall_commands(
     cluster: ClusterSpec, facts: Mapping[str, Facts], conns: Iterable[Connection]
 ) -> dict[str, list[str]]:
     """List by host the commands that allow these connections in each chain that may block them."""
@@ -166,7 +166,7 @@ def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
 # -- the wrong source ------------------------------------------------------------------------
 
 
-def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
+def _source_findings(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
     """Compare each node's source address with its peer certificate, by etcd's own rule."""
     for name in dict.fromkeys(dialler for dialler, _ in probe.sources):
         names = generation.leaf(name, Kind.PEER).names
@@ -177,10 +177,10 @@ def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iter
                     acceptors_by_address.setdefault(address, []).append(acceptor)
         for address, acceptors in acceptors_by_address.items():
             certain = all(probe.sources[name, acceptor].certain for acceptor in acceptors)
-            listed = ", ".join(sorted(san for san in names if not san.startswith("urn:")))
+            certified = ", ".join(sorted(san for san in names if not san.startswith("urn:")))
             text = (
                 f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {address}"
-                f"{'' if certain else ' (uncertain)'}, which is not in its peer certificate ({listed}), so etcd "
+                f"{'' if certain else ' (uncertain)'}, which is not in its peer certificate ({certified}), so etcd "
                 f"would reject its connections. The cause is NAT or another interface: "
                 f"set `nodes.{name}.names: [{address}]`, "
                 "or fix the route or `address`"
@@ -203,7 +203,7 @@ def _skips_address_check(node: NodeSpec) -> bool:
 # -- not probed ------------------------------------------------------------------------------
 
 
-def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) -> Iterator[Finding]:
+def _untested_findings(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) -> Iterator[Finding]:
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     for (node, kind), why in probe.unprobed.items():
         text = f"port {ports[kind]} cannot be tested: {why}"

@@ -41,7 +41,7 @@ _OTHER_NAME = (62, 64)
 
 @dataclass(frozen=True)
 class Probe:
-    """Everything the probe saw; `network_checks` says what it means."""
+    """The results of the probe. `network_checks` turns them into findings."""
 
     trials: tuple[Trial, ...] = ()
     sources: Sources = field(default_factory=dict)
@@ -73,11 +73,11 @@ def probe(
     generation: Generation,
     fleet: Fleet,
     facts: Mapping[str, Facts],
-    done: Callable[[], None] = lambda: None,
+    on_done: Callable[[], None] = lambda: None,
 ) -> Probe:
     """Test every connection between the nodes that we have facts of. Takes about 0.3 s, and 2 s more if some fail.
 
-    `done` is called after each connection.
+    `on_done` is called after each connection.
     """
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     tls_contexts = contexts(generation, hosts)
@@ -88,9 +88,9 @@ def probe(
         def try_one(conn: Connection) -> Trial:
             listener = listeners[conn.target].open[conn.kind]
             try:
-                return _try(conn, hosts[conn.source], listener, tls_contexts[conn.source], stack)
+                return _run_trial(conn, hosts[conn.source], listener, tls_contexts[conn.source], stack)
             finally:
-                done()
+                on_done()
 
         trials = _try_all(fleet, conns, try_one)
         return retry_with_bash(fleet, hosts, trials, stack)
@@ -98,7 +98,7 @@ def probe(
     def connect(conns: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
         answers = dial(fleet, hosts, conns, stack)
         for _conn in conns:
-            done()
+            on_done()
         return [trial_from_bash(conn, answers.get(conn)) for conn in conns]
 
     conns = list(among(cluster, hosts))
@@ -107,7 +107,7 @@ def probe(
     result = network.test(with_tls, tls_contexts, shake_hands)
     if without_tls:
         result |= network.test(without_tls, {}, connect)
-        if unconfirmed := _unconfirmed(result):
+        if unconfirmed := _missing_from_tables(result):
             confirmed = tuple(trial for trial in result.trials if trial.conn not in unconfirmed)
             result = replace(result, trials=confirmed) | network.test(unconfirmed, tls_contexts, shake_hands)
         position = {conn: number for number, conn in enumerate(conns)}
@@ -115,8 +115,8 @@ def probe(
     return replace(result, resolved=source_addresses.resolve(generation, fleet, hosts, result.sources))
 
 
-def _unconfirmed(result: Probe) -> list[Connection]:
-    """List the connections that succeeded but are missing from the target's table. TLS will show what responds."""
+def _missing_from_tables(result: Probe) -> list[Connection]:
+    """List the connections that succeeded but are missing from the target's table. A TLS test shows who answered."""
     conns = [trial.conn for trial in result.trials if trial.outcome == "connected"]
     return [conn for conn in conns if (conn.source, conn.target) not in result.sources]
 
@@ -198,7 +198,6 @@ class _Network:
 
 
 def reason(error: Exception) -> str:
-    """Describe any error in one line."""
     return error.message if isinstance(error, Problem) else f"{type(error).__name__}: {error}"
 
 
@@ -212,7 +211,9 @@ def _try_all(
     ]
 
 
-def _try(conn: Connection, host: Host, listener: str, tls_contexts: Contexts, stack: ExitStack) -> Trial:
+def _run_trial(
+    conn: Connection, host: Host, listener: str, tls_contexts: Contexts, stack: ExitStack
+) -> Trial:
     """Connect, then do the TLS handshake. The connection stays open as long as the stack, so that the tables show it."""
     has_tls = listener not in ("plain", "http")
     request = PortRequest(tls_contexts.dial[conn.kind], seconds=TLS_SECONDS) if has_tls else None

@@ -68,14 +68,14 @@ def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, 
             manager,
             name,
             restarts=any(map(_CALLS.search, script)),
-            deletes=tuple(dict.fromkeys(_deleted(cluster, script))),
+            deletes=tuple(dict.fromkeys(_find_deletions(cluster, script))),
         )
         for (manager, name), script in script_lines.items()
     )
     return tuple(package for package in packages if package.restarts or package.deletes)
 
 
-def _deleted(cluster: ClusterSpec, script: Iterable[str]) -> Iterator[str]:
+def _find_deletions(cluster: ClusterSpec, script: Iterable[str]) -> Iterator[str]:
     """Name our directories and user if the script removes them. Removing a parent directory counts too."""
     for line in script:
         if re.search(r"\brm\s", line):
@@ -90,7 +90,6 @@ def _deleted(cluster: ClusterSpec, script: Iterable[str]) -> Iterator[str]:
 def with_package_warnings(
     plan: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None
 ) -> Plan:
-    """Add the `package_warnings` to a plan."""
     return plan.with_notes(package_warnings(cluster, fleet, names))
 
 
@@ -98,8 +97,8 @@ def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] 
     """Return a note for each package that would act on etcd on these hosts (default: all). It names its hosts."""
     about = "look for etcd packages"
     command = Command(scripts.load("preflight/packages"), (cluster.paths.data,), about=about, writes=False)
-    asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
-    answers = fleet.spread(asked, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
+    hosts = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
+    answers = fleet.spread(hosts, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
     hosts_by_package: dict[Package, list[str]] = {}
     for name, packages in answers.items():
         if not isinstance(packages, tuple):

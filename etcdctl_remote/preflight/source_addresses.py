@@ -42,14 +42,14 @@ def read(
     trips = {
         (conn.source, conn.target): times[conn.source][address]
         for conn in opened
-        for address in _addresses(conn, facts)
+        for address in _target_addresses(conn, facts)
         if address in times.get(conn.source, {})
     }
-    parsed = {name: _live(sockets.parse(table), facts[name]) for name, table in lines.items()}
-    return sources(port, opened, parsed, lambda conn: _addresses(conn, facts)), trips
+    parsed = {name: _drop_stale(sockets.parse(table), facts[name]) for name, table in lines.items()}
+    return sources(port, opened, parsed, lambda conn: _target_addresses(conn, facts)), trips
 
 
-def _live(table: Collection[Socket], facts: Facts) -> list[Socket]:
+def _drop_stale(table: Collection[Socket], facts: Facts) -> list[Socket]:
     """Drop connections from an address that the host has lost: both kernels list them for minutes."""
     host_addresses = {as_address(text.partition("/")[0]) for _, text in facts.addresses}
     return [
@@ -59,7 +59,7 @@ def _live(table: Collection[Socket], facts: Facts) -> list[Socket]:
     ]
 
 
-def _addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:
+def _target_addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:
     """Return the addresses that the dialler's table may show as the far end of this connection."""
     texts = facts[conn.source].names.get(conn.host, (conn.host,))
     return {address for text in texts if (address := as_address(text))}

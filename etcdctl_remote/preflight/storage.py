@@ -28,7 +28,7 @@ QUOTA = 2 * GIB
 
 
 def data(host: CheckedHost) -> Iterator[Finding]:
-    """The data directory must hold no other cluster's data, nor must a separate WAL directory."""
+    """Check that neither the data directory nor a separate WAL directory holds another cluster's data."""
     facts = host.facts
     paths = host.cluster.paths
     has_marker = facts.marker is not None
@@ -138,7 +138,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
     needs.append((paths.data, DATA_SPACE, quota + GIB // 2, for_database))
     if paths.wal:
         needs.append((paths.wal, DATA_SPACE, GIB // 2, "for the write-ahead log"))
-    problems = [finding for need in needs for finding in _room(host, *need)]
+    problems = [finding for need in needs for finding in _check_room(host, *need)]
     yield from problems
     if not problems:
         free = dict.fromkeys((places[path].mount, places[path].free) for path, *_ in needs)
@@ -161,7 +161,9 @@ def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[
         yield Finding(facts.node, "disk", Grade.FAIL, text)
 
 
-def _room(host: CheckedHost, path: str, required: int, recommended: int, purpose: str) -> Iterator[Finding]:
+def _check_room(
+    host: CheckedHost, path: str, required: int, recommended: int, purpose: str
+) -> Iterator[Finding]:
     place = host.facts.places.get(path)
     if place is None:
         yield host.finding("disk", Grade.WARN, f"the free space at {path} cannot be determined")
@@ -175,8 +177,8 @@ def _room(host: CheckedHost, path: str, required: int, recommended: int, purpose
         )
         yield host.finding("disk", Grade.FAIL, text)
     elif place.inodes is not None and place.inodes < 100:
-        result = Grade.WARN if path != Layout.RELEASES and host.has_member else Grade.FAIL
-        yield host.finding("disk", result, f"only {place.inodes} inodes free on {place.mount} for {path}")
+        grade = Grade.WARN if path != Layout.RELEASES and host.has_member else Grade.FAIL
+        yield host.finding("disk", grade, f"only {place.inodes} inodes free on {place.mount} for {path}")
     elif place.free < recommended:
         text = f"{size(place.free)} free on {place.mount} for {path}: {size(recommended)} are recommended {purpose}"
         yield host.finding("disk", Grade.WARN, text)
@@ -222,7 +224,7 @@ def mounts(host: CheckedHost) -> Iterator[Finding]:
     """Find file systems whose type or mount options do not suit etcd."""
     paths = host.cluster.paths
     places = host.facts.places
-    problems = [finding for place in places.values() for finding in _mount(host, place)]
+    problems = [finding for place in places.values() for finding in _check_mount(host, place)]
     yield from problems
     if not problems and places:
         data_mount = f"{places[paths.data].type} at {paths.data}" if paths.data in places else ""
@@ -240,7 +242,7 @@ def _advise_writable(host: CheckedHost, place: FileSystem) -> str:
     return "repair and remount it, or choose another directory under `paths`"
 
 
-def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
+def _check_mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
     paths = host.cluster.paths
     if "ro" in place.options:
         text = f"{place.mount} is mounted read-only, so {place.path} is not writable: {_advise_writable(host, place)}"

@@ -35,21 +35,21 @@ def lint(
     generation: Generation,
     fleet: Fleet,
     facts: Mapping[str, Facts],
-    done: Callable[[], None] = lambda: None,
+    on_done: Callable[[], None] = lambda: None,
 ) -> list[Finding]:
     """Lint the unit on each host that we have facts of, by the same rules as when it is written. One finding each.
 
-    `done` is called after each host.
+    `on_done` is called after each host.
     """
 
     def lint_host(host: Host) -> Finding:
         try:
-            text = _unit(cluster, generation, facts[host.name])
+            text = _render_unit(cluster, generation, facts[host.name])
             output = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
         except (CommandFailed, TimedOut) as problem:
             return _failure_finding(host.name, problem)
         finally:
-            done()
+            on_done()
         return _success_finding(host.name, facts[host.name].systemd, output.splitlines())
 
     lintable_hosts = {
@@ -81,7 +81,7 @@ def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> Finding:
     return Finding(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
 
 
-def _unit(cluster: ClusterSpec, generation: Generation, host_facts: Facts) -> bytes:
+def _render_unit(cluster: ClusterSpec, generation: Generation, host_facts: Facts) -> bytes:
     """Render the unit of a first deploy. Later units differ only within lines."""
     node = cluster.node(host_facts.node)
     membership = Membership(generation.token, "new", generation.node_files(node.name))
