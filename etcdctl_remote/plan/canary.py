@@ -1,4 +1,4 @@
-"""What a canary counts while a plan runs, and what it reports: the outages that applications notice too.
+"""The canary's counters and its report: the outages that applications would notice while a plan runs.
 
 Times are measured by one client that sends requests all the time, so they are upper bounds. A gap
 is the time between two acknowledged writes. A stop is the time between two answers of a member that missed a request.
@@ -50,8 +50,8 @@ class _Streak:
     longest: float = 0.0
     missed: bool = False
 
-    def answered(self, now: float, *, always: bool) -> None:
-        """Count the time since the last answer: always, or only if one was missed in between."""
+    def add_answer(self, now: float, *, always: bool) -> None:
+        """Record an answer. The time since the last one counts if a request was missed in between, or with `always`."""
         if self.last is not None and (always or self.missed):
             self.longest = max(self.longest, now - self.last)
         self.last = now
@@ -83,10 +83,9 @@ class Tally:
                 self._writes.last = self._clock()
 
     def count_write(self) -> None:
-        """Count a write that was acknowledged."""
         with self._lock:
             self.acknowledged += 1
-            self._writes.answered(self._clock(), always=True)
+            self._writes.add_answer(self._clock(), always=True)
 
     def record_failed_write(self) -> None:
         """Record that no member accepted a write. The gap continues, and counts even if the run ends in it."""
@@ -94,7 +93,6 @@ class Tally:
             self._writes.missed = True
 
     def count_stale_read(self) -> None:
-        """Count a read that missed an acknowledged write."""
         with self._lock:
             self.stale += 1
 
@@ -102,7 +100,7 @@ class Tally:
         """Count a node's answer, which names the leader of a term. `leader` is 0 if the node knows none."""
         with self._lock:
             self._nodes[node] = self._stopped.pop(node, self._nodes[node])
-            self._nodes[node].answered(self._clock(), always=False)
+            self._nodes[node].add_answer(self._clock(), always=False)
             if leader:
                 self._leaders[term] = leader
 
@@ -112,7 +110,6 @@ class Tally:
             return self._nodes[node].last is not None
 
     def record_silence(self, node: str) -> None:
-        """Note that a node did not answer."""
         with self._lock:
             self._nodes[node].missed = True
 
@@ -124,7 +121,6 @@ class Tally:
             self._nodes[node] = _Streak()
 
     def report(self, lost: int | None, election_timeout: float, why: str) -> CanaryReport:
-        """Return the report of all that was counted so far."""
         with self._lock:
             now = self._clock()
             stops = {

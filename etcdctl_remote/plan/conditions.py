@@ -165,12 +165,12 @@ def not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
     host = state.hosts.get(node)
     if host is None or host.wire is None:
         return state.unreachable.get(node) or "its ports were not checked"
-    for port, served, wanted in (("client", host.wire.client, client), ("peer", host.wire.peer, peer)):
+    for port, served, fingerprint in (("client", host.wire.client, client), ("peer", host.wire.peer, peer)):
         if served.plain:
             continue
         if not served.certificate:
             return f"cannot read the certificate on its {port} port: {served.error}"
-        if served.fingerprint != wanted:
+        if served.fingerprint != fingerprint:
             return f"its {port} port still serves a different certificate"
         if not served.accepted:
             return f"its {port} port rejects this node's own certificate: {served.error}"
@@ -180,13 +180,13 @@ def not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
 def all_gates(*gates: Gate) -> Gate:
     """All of these gates are open. The first closed gate gives the reason."""
 
-    def combined(state: ClusterState) -> str | None:
+    def all_open(state: ClusterState) -> str | None:
         for gate in gates:
             if reason := gate(state):
                 return reason
         return None
 
-    return combined
+    return all_open
 
 
 def name_unhealthy(state: ClusterState, node: str) -> str | None:

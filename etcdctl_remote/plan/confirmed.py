@@ -82,9 +82,8 @@ class ConfirmedPlan:
         shown_risks = set(risks(self.plan))
         routine_risks = set(ROUTINE)
         still_accepted = stage.gate.accepted & (shown_risks | routine_risks)
-        return replace(
-            stage, gate=replace(stage.gate, accepted=still_accepted | (shown_risks & routine_risks))
-        )
+        accepted = still_accepted | (shown_risks & routine_risks)
+        return replace(stage, gate=replace(stage.gate, accepted=accepted))
 
     def _hands_over(self, step: Step) -> bool:
         """Whether a step takes the leadership from a member that the plan disturbs.

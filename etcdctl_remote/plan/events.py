@@ -33,8 +33,6 @@ class StepStarted:
 
 @dataclass(frozen=True)
 class StepDone:
-    """A step has succeeded after `seconds`."""
-
     host: str
     step: str
     seconds: float
@@ -77,8 +75,6 @@ class Waiting:
 
 @dataclass(frozen=True)
 class Watched:
-    """The canary has ended."""
-
     report: CanaryReport
 
 

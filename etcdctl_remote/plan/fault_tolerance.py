@@ -21,8 +21,6 @@ TRIALS = 10_000
 
 @dataclass(frozen=True)
 class BrokenLink:
-    """Two healthy members that have no link."""
-
     first: str
     second: str
 
@@ -66,9 +64,7 @@ def describe(state: ClusterState) -> str:
         return ""
     spare = tolerates(state)
     spare_if_linked = state.tolerates
-    costs = (
-        ""
-        if spare == spare_if_linked
-        else f", so the cluster's failure tolerance is {spare} instead of {spare_if_linked}"
-    )
+    costs = ""
+    if spare != spare_if_linked:
+        costs = f", so the cluster's failure tolerance is {spare} instead of {spare_if_linked}"
     return f"{pairs} are healthy but cannot reach each other on the peer port{costs}"

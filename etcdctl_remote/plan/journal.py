@@ -1,7 +1,7 @@
 """The journal beside the inventory: who did what, written as it happens.
 
-One JSON object a line, flushed to disk before the step it announces touches its host. No
-secrets: steps are titles, errors are messages, and file contents never enter.
+Each line is a JSON object. A step's line is flushed to disk before the step touches its host. There are no
+secrets: only the titles of steps and the messages of errors are recorded, never the contents of files.
 
 Texts are for people, and no later run depends on them. Code uses the `kind` of a stage and the `code` of an
 error, which do not change when a text is reworded. Older journals lack these two.

@@ -1,6 +1,6 @@
 """Read the entries of a journal back. Each is checked here, and damaged ones are skipped.
 
-A journal is kept beside its inventory for years: computers crash in mid-line, disks fill, people edit and merge.
+A journal lives beside its inventory for years. Crashes, full disks, edits and merges can all damage its lines.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class Baseline:
 
     @property
     def is_sighting(self) -> bool:
-        """Whether it records a fall, and no backup."""
+        """Whether it records a fallen revision that was seen without taking a backup."""
         return bool(self.fell_from) and not self.name
 
 
@@ -85,7 +85,7 @@ class NewerMember:
     cluster_id: int
     member_id: int
     log_id: str
-    """See `HostState.log_id`. A restore by hand keeps both IDs, but not this."""
+    """See `HostState.log_id`. A restore by hand keeps the cluster ID and the member ID, but changes this one."""
     revision: int
     """The revision of its database; 0 if unknown."""
     at: datetime
@@ -147,8 +147,8 @@ def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
                 damaged.append(line[:SHOWN])
     finally:
         if damaged:
-            more = f", and {len(damaged) - 1} more" if len(damaged) > 1 else ""
-            tell(f"skipped a damaged line of the journal: {damaged[0]!r}{more}")
+            others = f", and {len(damaged) - 1} more" if len(damaged) > 1 else ""
+            tell(f"skipped a damaged line of the journal: {damaged[0]!r}{others}")
 
 
 def _is_truncated(line: str) -> bool:

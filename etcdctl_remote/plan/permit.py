@@ -79,19 +79,16 @@ class Permit:
         return Transient(reason, verdict.waits) if verdict.waits else reason
 
     def covers(self, intent: Intent) -> bool:
-        """Whether the intent is among those that this gate judges."""
         return intent in self.intents
 
 
 def permit(*intents: Intent, accepted: Collection[Risk] = (), also: Gate | None = None) -> Permit:
-    """Make the gate for these acts."""
     return Permit(intents, frozenset(accepted), also)
 
 
 def permit_for_steps(
     steps: Iterable[Step], *, accepted: Collection[Risk] = (), also: Gate | None = None
 ) -> Permit:
-    """Make the gate for what these steps disturb."""
     return permit(*filter(None, map(disturbance, steps)), accepted=accepted, also=also)
 
 
@@ -109,14 +106,14 @@ def planned_permit(
     counts as reliable, because it will be by then.
     """
     view = quorum_view(without_recent_boots(state))
-    assumed = replace(view, members=_as_repaired(view, repaired))
-    verdicts = [judge(intent.act, (intent.target,), assumed) for intent in intents]
-    lasting = replace(assumed, members=tuple(map(_without_temporary_problems, assumed.members)))
+    expected = replace(view, members=_as_repaired(view, repaired))
+    verdicts = [judge(intent.act, (intent.target,), expected) for intent in intents]
+    settled = replace(expected, members=tuple(map(_without_temporary_problems, expected.members)))
     lasting_refusals = [
         line
         for intent in intents
         if intent.act in (Act.RESTART, Act.REMOVE, Act.DEFRAGMENT)
-        for line in judge(intent.act, (intent.target,), lasting).refusals
+        for line in judge(intent.act, (intent.target,), settled).refusals
     ]
     accepted = frozenset(risk for verdict in verdicts for risk in verdict.risks)
     return Permit(intents, accepted, also, tuple(lasting_refusals))
@@ -150,7 +147,7 @@ def _as_repaired(view: QuorumView, nodes: Collection[str]) -> tuple[MemberView, 
 
 
 def risks(plan: Plan) -> tuple[Risk, ...]:
-    """List what a plan may cost, the worst last."""
+    """List the risks that a plan's gates accept, the worst last."""
     accepted = {
         risk for stage in plan.stages if isinstance(stage.gate, Permit) for risk in stage.gate.accepted
     }
@@ -158,7 +155,7 @@ def risks(plan: Plan) -> tuple[Risk, ...]:
 
 
 def dangers(plan: Plan) -> tuple[Coded, ...]:
-    """Say why a plan needs the cluster's name, with its severe risks; empty if a yes is enough."""
+    """List the dangers and severe risks for which the operator must type the cluster's name; empty if a yes is enough."""
     return (*plan.dangers, *(risk.value for risk in risks(plan) if risk.severe))
 
 

@@ -1,4 +1,4 @@
-"""The gate: may an act be done to a member, in the cluster's present state? Pure.
+"""The gate: decide whether a member may be stopped, restarted or otherwise disturbed in the present state. Pure.
 
 It counts every member in the member list: voters, learners, members that never started, dead members
 and members that are not in the inventory. The remaining voters must be reliable (`MemberView.counts_for_quorum`) and
@@ -76,7 +76,6 @@ class Verdict:
 
     @property
     def severe(self) -> tuple[Risk, ...]:
-        """The risks that the operator must confirm with the cluster's name."""
         return tuple(risk for risk in self.risks if risk.severe)
 
 
@@ -141,14 +140,14 @@ def _judge_against_quorum(act: Act, affected: tuple[MemberView, ...], view: Quor
 
 def _costs_a_vote(act: Act, affected: Collection[MemberView]) -> bool:
     """Whether an act takes away a voter that responds, or one that may be voting without responding to us."""
-    any_votes = any(member.voter and (member.live or member.votes) for member in affected)
-    return act in (*ABSENT, Act.REMOVE) and any_votes
+    has_voter = any(member.voter and (member.live or member.votes) for member in affected)
+    return act in (*ABSENT, Act.REMOVE) and has_voter
 
 
 def _describe_shortage(
     affected: Collection[MemberView], others: Collection[MemberView], shortage: str
 ) -> str:
-    """Word the refusal for too few voters: which of the others do not count, and why."""
+    """Write the refusal for too few voters. It says which other voters do not count, and why."""
     names = ", ".join(sorted(member.name for member in affected))
     reasons = [voter.why for voter in others if not voter.counts_for_quorum]
     reasons += [
@@ -225,13 +224,13 @@ def _voters_afterwards(
 ) -> tuple[tuple[MemberView, ...], int]:
     """Return the reliable voters that remain, and the number of voters in the member list afterwards."""
     if act is Act.REMOVE:
-        return _reliable(others), len(others)
+        return _reliable_members(others), len(others)
     if act is Act.PROMOTE:
-        return _reliable((*others, *affected)), len(others) + len(affected)
-    return _reliable(others if act in ABSENT else view.voters), len(view.voters)
+        return _reliable_members((*others, *affected)), len(others) + len(affected)
+    return _reliable_members(others if act in ABSENT else view.voters), len(view.voters)
 
 
-def _reliable(members: Collection[MemberView]) -> tuple[MemberView, ...]:
+def _reliable_members(members: Collection[MemberView]) -> tuple[MemberView, ...]:
     return tuple(member for member in members if member.counts_for_quorum)
 
 

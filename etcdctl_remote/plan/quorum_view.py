@@ -15,13 +15,11 @@ from ..observed.state import ClusterState, HostState
 from ..values.codes import Coded
 
 JUST_BOOTED = 15.0
-"""Seconds after its boot in which a host is not reliable: what brought it down may do so again."""
+"""Seconds after a boot in which a host counts as unreliable: the cause of the reboot may strike again."""
 
 
 @dataclass(frozen=True)
 class QuorumView:
-    """What the gate needs to know about the cluster."""
-
     members: tuple[MemberView, ...]
     nodes: tuple[str, ...] = ()
     """The nodes of the inventory that were observed."""
@@ -40,11 +38,10 @@ class QuorumView:
 
 
 def quorum_view(state: ClusterState) -> QuorumView:
-    """Reduce an observation to what the gate needs."""
     nodes = owners(state)
     members = tuple(_member_view(member, nodes.get(member.id), state) for member in state.members)
     wording = wording_on(*state.hosts.values())
-    return QuorumView(members, tuple(state.hosts), _undecidable(state), state.uncertain, wording)
+    return QuorumView(members, tuple(state.hosts), _why_undecidable(state), state.uncertain, wording)
 
 
 def owners(state: ClusterState) -> dict[int, str]:
@@ -67,7 +64,7 @@ def owners(state: ClusterState) -> dict[int, str]:
     return nodes
 
 
-def _undecidable(state: ClusterState) -> Coded | Literal[""]:
+def _why_undecidable(state: ClusterState) -> Coded | Literal[""]:
     if state.denied:
         return Coded("auth-denied", denials(state))
     if len(state.cluster_ids) > 1:
@@ -102,14 +99,14 @@ def _member_view(member: Member, node: str | None, state: ClusterState) -> Membe
         started=member.started,
         known=node is not None,
         live=False,
-        votes=_linked(member, state),
+        votes=_has_peer_link(member, state),
         corrupt=member.id in _corrupt_ids(state),
     )
     if host is None:
         return view
     return replace(
         view,
-        live=_live(member, host),
+        live=_is_live(member, host),
         votes=view.votes or host.health.may_vote,
         lag=_lag(host, state),
         cut=_unlinked_peers(view.name, host, state),
@@ -119,13 +116,12 @@ def _member_view(member: Member, node: str | None, state: ClusterState) -> Membe
 
 
 def _unique_name(member: Member, state: ClusterState) -> str:
-    """Give a unique name to a member that has no node."""
     others = [other.name for other in state.members if other is not member]
     taken = member.name in (*others, *state.hosts)
     return f"{member.id:x}" if taken or not member.name else member.name
 
 
-def _linked(member: Member, state: ClusterState) -> bool:
+def _has_peer_link(member: Member, state: ClusterState) -> bool:
     """Whether the metrics of a healthy member show a link to this one."""
     wires = [host.wire for host in state.serving.values()]
     return any(member.id in wire.links for wire in wires if wire and wire.links is not None)
@@ -135,7 +131,7 @@ def _lag(host: HostState, state: ClusterState) -> int:
     return state.furthest - host.endpoint.raft_applied if host.endpoint else 0
 
 
-def _live(member: Member, host: HostState) -> bool:
+def _is_live(member: Member, host: HostState) -> bool:
     if member.learner:
         return host.endpoint is not None and host.endpoint.leader != 0
     return host.health.serves_reads

@@ -78,8 +78,8 @@ def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
     usable_shared = desired.shared and present.foreign_entries and _can_stay(desired, present)
     if not present.orphan and (desired.keeps_permissions or usable_shared):
         return False
-    wanted = ("directory", desired.mode, desired.owner, desired.group)
-    return (present.kind, present.mode, present.owner, present.group) != wanted
+    expected = ("directory", desired.mode, desired.owner, desired.group)
+    return (present.kind, present.mode, present.owner, present.group) != expected
 
 
 def _keeps_mode(desired: DirSpec, host: HostState) -> bool:
@@ -104,10 +104,10 @@ def _link_differs(desired: LinkSpec, present: PathState | None) -> bool:
 
 
 def _file_differs(desired: FileSpec, present: PathState | None) -> bool:
-    wanted = ("file", desired.sha256, desired.mode, desired.owner, desired.group)
+    expected = ("file", desired.sha256, desired.mode, desired.owner, desired.group)
     return (
         present is None
-        or (present.kind, present.sha256, present.mode, present.owner, present.group) != wanted
+        or (present.kind, present.sha256, present.mode, present.owner, present.group) != expected
     )
 
 
@@ -117,9 +117,8 @@ def _diffs(
     parts = [_file_diff(spec, host.paths.get(spec.path)) for spec in files]
     for link in links:
         present = host.paths.get(link.path)
-        parts.append(
-            f"{link.path}: {present.target + ' ' if present and present.target else ''}→ {link.target}"
-        )
+        old_target = f"{present.target} " if present and present.target else ""
+        parts.append(f"{link.path}: {old_target}→ {link.target}")
     parts += [f"{folder.path}/: {folder.mode:04o} {folder.owner}:{folder.group}" for folder in dirs]
     return "\n".join(part for part in parts if part)
 

@@ -173,7 +173,6 @@ class Plan:
         return bool(self.steps)
 
     def with_notes(self, notes: Iterable[str]) -> Plan:
-        """Return the plan with more notes."""
         return replace(self, notes=(*self.notes, *notes))
 
     def with_dangers(self, dangers: Iterable[Coded]) -> Plan:
@@ -186,7 +185,6 @@ class Plan:
         return replace(self.with_notes([f"the safe way: {objection.hint}"]), objection=objection)
 
     def as_outline(self) -> Plan:
-        """Return the plan with all its stages `outlined`."""
         return replace(self, stages=tuple(replace(stage, outlined=True) for stage in self.stages))
 
     def then(self, other: Plan) -> Plan:
@@ -206,7 +204,6 @@ class Plan:
 
     @property
     def steps(self) -> tuple[Step, ...]:
-        """The steps of all stages, in order."""
         return tuple(step for stage in self.stages for step in stage.steps)
 
     @property

@@ -40,7 +40,6 @@ def _all_on(
 
 
 def no_downgrade(state: ClusterState) -> str | None:
-    """No member reports a downgrade in progress."""
     targets = {name: endpoint.downgrade for name, endpoint in state.endpoints.items()}
     reasons = [
         f"{name}: a downgrade to {target} is in progress"

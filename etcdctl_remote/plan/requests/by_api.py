@@ -55,24 +55,24 @@ class ByApi:
     about: str
 
     def members(self) -> tuple[Member, ...]:
-        with self._reading() as etcd:
+        with self._connect_to_read() as etcd:
             return answers.ask_status_and_members(etcd).members or ()
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         request = {"key": encoded(key or "\0"), "limit": 1, "keys_only": True, "revision": revision}
         if prefix:
             request["range_end"] = encoded(key[:-1] + chr(ord(key[-1]) + 1) if key else "\0")
-        with self._reading(wait) as etcd:
+        with self._connect_to_read(wait) as etcd:
             return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.SIGNED)
 
     def revision(self) -> int:
-        with self._reading(READ_WAIT) as etcd:
+        with self._connect_to_read(READ_WAIT) as etcd:
             return etcdctl.revision_of(etcd.ask(READ, {"key": encoded("health"), "keys_only": True}))
 
     def hash(self, revision: int) -> tuple[int, int, int]:
-        with suppress(CommandFailed), self._reading() as etcd:  # it fails under the alarm CORRUPT
+        with suppress(CommandFailed), self._connect_to_read() as etcd:  # it fails under the alarm CORRUPT
             etcd.ask(READ, _KEY)
-        with self._reading(HASH_WAIT) as etcd:
+        with self._connect_to_read(HASH_WAIT) as etcd:
             return etcdctl.hash_of(etcd.ask("/v3/maintenance/hashkv", {"revision": revision}))
 
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
@@ -81,7 +81,7 @@ class ByApi:
                 take(blob)
 
         try:
-            with self._reading() as etcd:
+            with self._connect_to_read() as etcd:
                 etcd.ask(READ, _KEY)
                 etcd.ask("/v3/maintenance/snapshot", {}, receive)
         except CommandFailed as error:
@@ -89,19 +89,19 @@ class ByApi:
         return ""
 
     def defragment(self) -> None:
-        with self._changing(MAX_WAIT) as etcd:
+        with self._connect_to_change(MAX_WAIT) as etcd:
             etcd.ask("/v3/maintenance/defragment", {})
 
     def compact(self, revision: int) -> None:
         try:
-            with self._changing(MAX_WAIT) as etcd:
+            with self._connect_to_change(MAX_WAIT) as etcd:
                 etcd.ask("/v3/kv/compaction", {"revision": revision, "physical": True})
         except CommandFailed as error:
             if COMPACTED not in error.stderr:
                 raise
 
     def disarm(self, never: str) -> None:
-        with self._changing() as etcd:
+        with self._connect_to_change() as etcd:
             raised = etcd.ask(ALARM, {}).get("alarms", [])
             if any(_ALARMS.get(alarm.get("alarm")) == never for alarm in raised):
                 raise CommandFailed(
@@ -111,15 +111,15 @@ class ByApi:
                 etcd.ask(ALARM, {"action": _DEACTIVATE, **alarm})
 
     def try_write(self) -> None:
-        with self._changing() as etcd:
+        with self._connect_to_change() as etcd:
             etcd.ask("/v3/kv/txn", {"compare": [_KEY | _NEVER_TRUE], "success": [{"request_put": _KEY}]})
 
     def pass_through_log(self, wait: int) -> None:
-        with self._reading(wait) as etcd:
+        with self._connect_to_read(wait) as etcd:
             etcd.ask(ALARM, {})
 
     def move_leader(self, member_id: int) -> None:
-        with self._changing() as etcd:
+        with self._connect_to_change() as etcd:
             status = etcdctl.status(etcd.ask(STATUS, {}))
             if not status.leader:
                 raise CommandFailed(self.host.name, self.about, LEADERLESS, "the member has no leader")
@@ -127,7 +127,7 @@ class ByApi:
                 etcd.ask("/v3/maintenance/transfer-leadership", {"targetID": member_id})
 
     def remove_member(self, member_id: int) -> None:
-        with self._changing() as etcd:
+        with self._connect_to_change() as etcd:
             etcd.ask("/v3/cluster/member/remove", {"ID": member_id})
 
     def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
@@ -144,7 +144,7 @@ class ByApi:
         """Ask again each second while etcd answers with the error `transient_error`."""
         for tries_left in range(seconds, -1, -1):
             try:
-                with self._changing() as etcd:
+                with self._connect_to_change() as etcd:
                     etcd.ask(path, request)
             except CommandFailed as error:
                 if not tries_left or transient_error not in error.stderr:
@@ -154,7 +154,7 @@ class ByApi:
                 return
 
     @contextmanager
-    def _reading(self, wait: float = WAIT) -> Iterator[Grpc]:
+    def _connect_to_read(self, wait: float = WAIT) -> Iterator[Grpc]:
         try:
             with closing(self.connect(self.host, wait)) as etcd:
                 yield etcd
@@ -167,12 +167,12 @@ class ByApi:
             raise CommandFailed(self.host.name, self.about, 1, describe_error(error), hint) from error
 
     @contextmanager
-    def _changing(self, wait: float = WAIT) -> Iterator[Grpc]:
+    def _connect_to_change(self, wait: float = WAIT) -> Iterator[Grpc]:
         """Connect to the member for a request that changes something.
 
         An empty script runs on the host before the request, so that the guards of writing commands apply. They refuse
         in a dry run, if this run has lost the lock, or if the gate's observation is too old.
         """
-        with self._reading(wait) as etcd:
+        with self._connect_to_read(wait) as etcd:
             self.host.run(Command(scripts.load("lock/check"), about=self.about))
             yield etcd

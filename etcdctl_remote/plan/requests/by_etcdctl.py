@@ -32,25 +32,25 @@ class ByEtcdctl:
 
     def members(self) -> tuple[Member, ...]:
         text = self._member_list()
-        with self._parsing("member list", text):
+        with self._explain_bad_output("member list", text):
             return etcdctl.members(text)
 
     def cluster_id(self) -> int:
         text = self._member_list()
-        with self._parsing("member list", text):
+        with self._explain_bad_output("member list", text):
             return etcdctl.listed_by(text)[0]
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         selection = (key, "--prefix") if prefix else (key,)
         words = ("get", *selection, "--limit=1", "--keys-only", f"--rev={revision}")
-        with self._explaining():
+        with self._explain_errors():
             text = self._read(*words, "-w", "json", f"--command-timeout={wait}s", timeout=wait + 30)
-        with self._parsing("get", text):
+        with self._explain_bad_output("get", text):
             return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.SIGNED)
 
     def revision(self) -> int:
         text = self._read("get", "health", "--keys-only", "-w", "json", timeout=READ_WAIT + 10)
-        with self._parsing("get", text):
+        with self._explain_bad_output("get", text):
             return etcdctl.revision_of(json.loads(text[text.index("{") :]))
 
     def hash(self, revision: int) -> tuple[int, int, int]:
@@ -59,7 +59,7 @@ class ByEtcdctl:
             scripts.load("etcdctl/hash"), values, self.about, writes=False, timeout=HASH_WAIT + 30
         )
         text = self.host.run(command).text
-        with self._parsing("endpoint hashkv", text):
+        with self._explain_bad_output("endpoint hashkv", text):
             return etcdctl.hashed(text[text.index("[") :])  # warnings may come first
 
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
@@ -70,20 +70,20 @@ class ByEtcdctl:
 
     def defragment(self) -> None:
         words = (*self.argv, _LONG_TIMEOUT, "defrag")
-        with self._explaining("check `health` and `logs`, then run the task again"):
+        with self._explain_errors("check `health` and `logs`, then run the task again"):
             self.host.run(Command(scripts.load("etcdctl/change"), words, self.about, timeout=MAX_WAIT + 30))
 
     def compact(self, revision: int) -> None:
         words = (*self.argv, _LONG_TIMEOUT, "compaction", "--physical", str(revision))
-        with self._explaining():
+        with self._explain_errors():
             self.host.run(Command(scripts.load("etcdctl/compact"), words, self.about, timeout=MAX_WAIT + 30))
 
     def disarm(self, never: str) -> None:
-        with self._explaining():
+        with self._explain_errors():
             self.host.run(Command(scripts.load("etcdctl/disarm"), (never, *self.argv), self.about))
 
     def try_write(self) -> None:
-        with self._explaining():
+        with self._explain_errors():
             self.host.run(Command(scripts.load("etcdctl/try_write"), self.argv, self.about))
 
     def pass_through_log(self, wait: int) -> None:
@@ -114,7 +114,7 @@ class ByEtcdctl:
         )
 
     def _member_list(self) -> str:
-        with self._explaining("see `members` and `status`"):
+        with self._explain_errors("see `members` and `status`"):
             text = self._read("-w", "json", "member", "list", timeout=30)
         return next((line for line in text.split("\n") if line.startswith('{"header"')), text)
 
@@ -125,7 +125,7 @@ class ByEtcdctl:
         return self.host.run(command).text
 
     @contextmanager
-    def _explaining(self, hint: str = "see `alarms`") -> Iterator[None]:
+    def _explain_errors(self, hint: str = "see `alarms`") -> Iterator[None]:
         """Report etcd's error without its log. If access was denied, say which role is needed."""
         try:
             yield
@@ -135,7 +135,7 @@ class ByEtcdctl:
             raise CommandFailed(error.host, error.about, error.exit_status, message, fix) from error
 
     @contextmanager
-    def _parsing(self, subcommand: str, text: str) -> Iterator[None]:
+    def _explain_bad_output(self, subcommand: str, text: str) -> Iterator[None]:
         try:
             yield
         except (ValueError, TypeError, AttributeError, RecursionError) as error:

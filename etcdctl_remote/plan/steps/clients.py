@@ -62,11 +62,8 @@ class WriteFolder:
             for link in links:
                 disk.link(link, self.files.name)
             for old in self.folder.iterdir():
-                if (
-                    re.fullmatch("[0-9a-f]{16}", old.name)
-                    and old.is_dir()
-                    and old.resolve() not in sets_to_keep
-                ):
+                is_file_set = re.fullmatch("[0-9a-f]{16}", old.name) and old.is_dir()
+                if is_file_set and old.resolve() not in sets_to_keep:
                     disk.remove(old)
 
 

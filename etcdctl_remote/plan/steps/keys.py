@@ -29,8 +29,6 @@ Batch = tuple[KeyValue, ...]
 
 
 class SkipReason(enum.Enum):
-    """Why a key was not written."""
-
     CHANGED = enum.auto()
     TOO_LARGE = enum.auto()
 

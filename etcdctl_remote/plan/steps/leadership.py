@@ -52,7 +52,7 @@ class MoveLeader:
             if error.exit_status != STILL_LEADER:
                 raise
             if DENIAL.search(message) and not self.stops:
-                raise self._denied(error, message) from error
+                raise self._denial_error(error, message) from error
             if DENIAL.search(message):
                 return f"etcd's auth denies `move-leader` ({message}); etcd transfers leadership by itself when it stops"
             raise CommandFailed(
@@ -65,7 +65,7 @@ class MoveLeader:
             ) from error
         return None
 
-    def _denied(self, error: CommandFailed, message: str) -> CommandFailed:
+    def _denial_error(self, error: CommandFailed, message: str) -> CommandFailed:
         etcdctl = f"{self.client[0]}.sh" if isinstance(self.client, tuple) else "etcdctl"
         return CommandFailed(
             self.host,

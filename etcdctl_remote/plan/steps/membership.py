@@ -201,7 +201,6 @@ class MoveMember:
 
 
 def read_member_list(host: Host, client: Client) -> tuple[Member, ...]:
-    """Ask for the member list."""
     return member_on(host, client, "read the member list").members()
 
 

@@ -253,8 +253,8 @@ class ForgetUnit:
 
 def summarize_paths(paths: Sequence[str]) -> str:
     """Name a few paths in a line: the first three and how many more."""
-    shown = ", ".join(paths[:3])
-    return shown if len(paths) <= 3 else f"{shown} and {len(paths) - 3} more"
+    first_paths = ", ".join(paths[:3])
+    return first_paths if len(paths) <= 3 else f"{first_paths} and {len(paths) - 3} more"
 
 
 def _reload_remark(runner: Stoppable) -> str:

@@ -19,7 +19,7 @@ REMOVE_V2_ACCOUNTS = (
     "and remove them with ETCDCTL_API=2 and etcdctl"
 )
 SPARE_PERCENT = 20
-"""The room that a snapshot needs on its host, beyond the size of the database."""
+"""The free space that a snapshot needs on its host beyond the size of the database, in percent of that size."""
 
 
 @dataclass(frozen=True)

@@ -23,7 +23,7 @@ from ...remote.host import Command, Host
 from ..step import Plan, Progress, adding_up
 from .data import ASIDE, IN_USE
 
-BAD = 65
+BAD_SNAPSHOT = 65
 NO_ROOM = 28
 """Exit codes of `scripts/restore/prepare.sh`: etcd rejects the snapshot; there is not enough free space."""
 MARGIN = 256 << 20
@@ -70,7 +70,7 @@ class PrepareData:
         try:
             compression.upload(host, command, self.snapshot, adding_up(progress, size))
         except CommandFailed as error:
-            if error.exit_status not in (BAD, NO_ROOM):
+            if error.exit_status not in (BAD_SNAPSHOT, NO_ROOM):
                 raise
             raise Refused(
                 f"{self.host}: cannot restore the snapshot: {error.stderr.strip()[-500:]}; "
@@ -127,8 +127,8 @@ class SwapData:
 
     def __str__(self) -> str:
         data = self.places.data
-        kept = self.places.old_data_stamp
-        where = f" to {data}/{ASIDE}.{kept}" if self.places.first else ""
+        stamp = self.places.old_data_stamp
+        where = f" to {data}/{ASIDE}.{stamp}" if self.places.first else ""
         return f"move {data}/member aside{where}, and put the restored data in its place"
 
     def run(self, host: Host, progress: Progress) -> None:

@@ -40,7 +40,7 @@ GROWTH = 1 << 30
 REREADS = 2
 """How often a database file is read again. A running etcd may write to it meanwhile, even without clients."""
 TRAILER = 32
-"""Bytes at the end of a snapshot: the SHA-256 of all before."""
+"""Bytes at the end of a snapshot: the SHA-256 of all bytes before them."""
 
 
 @dataclass
@@ -52,7 +52,6 @@ class TrailerCheck:
     size: int = 0
 
     def take(self, data: bytes) -> None:
-        """Add the next piece."""
         self.size += len(data)
         if len(data) < TRAILER:
             data = self.tail + data
@@ -101,9 +100,8 @@ def members(path: Path) -> dict[str, str]:
     with path.open("rb") as file:
         while piece := file.read(1 << 20):
             for urls, name in _MEMBER.findall(tail + piece):
-                peer_urls[name.decode("utf-8", "replace")] = urls.replace(b'"', b"").decode(
-                    "utf-8", "replace"
-                )
+                unquoted_urls = urls.replace(b'"', b"").decode("utf-8", "replace")
+                peer_urls[name.decode("utf-8", "replace")] = unquoted_urls
             tail = piece[-_MAX_ENTRY_BYTES:]
     return dict(sorted(peer_urls.items()))
 

@@ -34,7 +34,7 @@ class StartCopy:
         return f"copy {self.data} to {Layout.OWN}"
 
     def require_room(self, host: Host, times: int = 1) -> None:
-        """Refuse unless the host has room for the copy so many times."""
+        """Refuse unless the host has room for `times` copies."""
         values = (self.data, Layout.OWN, str(times))
         self._run(host, Command(scripts.load("attach/copy_room"), values, "look for room", writes=False))
 

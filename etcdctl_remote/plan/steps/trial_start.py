@@ -172,6 +172,5 @@ def _flag_names(flags: Iterable[str]) -> set[str]:
 
 
 def _fix(node: str, lines: Iterable[str]) -> str:
-    """Return the fix if the cause is a known one."""
     failure = find_failure(node, [json.dumps({"MESSAGE": line}) for line in lines])
     return failure.fix if failure else ""

@@ -40,7 +40,7 @@ class RemoveCopies:
 
 @dataclass(frozen=True)
 class Defragment:
-    """Have a member copy what its database holds into a new file. The stage's gate must be a `Permit`.
+    """Have a member rewrite its database into a new file. The stage's gate must be a `Permit`.
 
     The member is unavailable meanwhile, and finishes even if the client stops waiting.
     """

@@ -56,7 +56,6 @@ class RemoveV2Keys:
 
 
 def written(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:
-    """List the keys that are new or have changed."""
     earlier = {(entry.key, entry.modified) for entry in before}
     return [entry for entry in after if (entry.key, entry.modified) not in earlier]
 
