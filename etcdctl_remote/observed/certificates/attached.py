@@ -22,7 +22,7 @@ def rows(survey: Survey) -> Iterator[Row]:
             if file.is_unreadable and not file.is_used:
                 continue
             left = file.leaf.not_after - survey.now if file.leaf else None
-            flaws = [*_flaws(survey, node, file), *_issuer_flaws(survey, node, file)]
+            flaws = [*_file_flaws(survey, node, file), *_issuer_flaws(survey, node, file)]
             if file.is_unknown and not file.leaf:
                 flaws.append(
                     Flaw(Validity.NOT_SEEN, "this program cannot parse it", "see its dates with openssl")
@@ -37,11 +37,11 @@ def rows(survey: Survey) -> Iterator[Row]:
 
 
 def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator[Coded]:
-    """Yield a line of `status` for each file that is unreadable or expires, except for the `blamed` nodes and paths."""
+    """Yield a line of `status` for each unreadable or expiring file. The `blamed` (node, path) pairs are skipped."""
     for node, on_node in survey.nodes.items():
         by_path = {file.path: file for file in (*on_node.owners, *on_node.other_clients) if file.is_used}
         for file in (file for path, file in by_path.items() if (node, path) not in blamed):
-            for flaw in _flaws(survey, node, file):
+            for flaw in _file_flaws(survey, node, file):
                 problem = f"{node}: {file.path}: {flaw.symptom}"
                 if flaw.verdict is Validity.EXPIRED:
                     yield Coded("certificate-expired", problem).with_fix(flaw.fix)
@@ -52,7 +52,7 @@ def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator
 
 
 def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
-    """Describe a certificate that `lacks` an address."""
+    """Describe a certificate that lacks an address which its member advertises."""
     addresses = ", ".join(file.lacks)
     problem = f"it lacks {addresses}, so whoever connects to that address rejects it"
     if file.extend:
@@ -61,10 +61,10 @@ def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
 
 
 def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
-    """Compare a member's peer certificate and its CAs with the CAs that most members trust."""
+    """Compare a member's peer certificate, or one of its CA files, with the CAs that most members trust."""
     role = {"peer": PEER_CA, PEER_CA: PEER_CA, CLIENT_CA: CLIENT_CA}.get(file.role)
-    owners = (each for on_node in survey.nodes.values() for each in on_node.owners)
-    usual = usual_bundle(each.bundle for each in owners if each.role == role)
+    owners = (other for on_node in survey.nodes.values() for other in on_node.owners)
+    usual = usual_bundle(other.bundle for other in owners if other.role == role)
     if not (usual and file.bundle):
         return
     if file.role == role and not any(anchors([ca], file.bundle) for ca in usual):
@@ -78,7 +78,7 @@ def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterato
         yield Flaw(Validity.WRONG_ISSUER, problem, "replace it by a certificate from that CA")
 
 
-def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
+def _file_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
     if file.is_unreadable:
         yield Flaw(Validity.UNREADABLE, "it is missing, or etcd cannot read it", f"put {file.path} back")
     if file.leaf is None:

@@ -1,4 +1,4 @@
-"""Find certificates on the hosts with which no new connection can succeed. Pure.
+"""Find the certificates on the hosts that make every new connection fail. Pure.
 
 Such a certificate makes many handshakes fail, so `status` and `check` report it instead of each failure.
 """
@@ -35,13 +35,13 @@ def certificate_causes(survey: Survey) -> dict[str, Coded]:
         )
         trusting = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
         return dict.fromkeys(trusting, Coded("certificate-expired", text))
-    wrong = {}
+    descriptions = {}
     for name, on_node in nodes.items():
         if description := next(_foreign_leaves(survey, on_node), ""):
-            wrong[name] = description
-    problems = " and ".join(f"{name} has {description}" for name, description in sorted(wrong.items()))
+            descriptions[name] = description
+    problems = " and ".join(f"{name} has {description}" for name, description in sorted(descriptions.items()))
     fix = "run `rotate-certs`, which gives each node its own again"
-    return dict.fromkeys(wrong, Coded("wrong-certificate", f"{problems}, {_EFFECT}: {fix}"))
+    return dict.fromkeys(descriptions, Coded("wrong-certificate", f"{problems}, {_EFFECT}: {fix}"))
 
 
 def uncertified_addresses(
@@ -79,7 +79,7 @@ def _ca_expired(survey: Survey, on_node: NodeCertificates) -> bool:
 
 
 def _foreign_leaves(survey: Survey, on_node: NodeCertificates) -> Iterator[str]:
-    """Describe leaves that differ from the store's, and are for another node or from a CA that the host does not trust."""
+    """Describe a host's leaves that are not the store's: those of another node, or from a CA that it does not trust."""
     for kind in _kinds_in_use(survey):
         stored = leaf_checks.stored_leaf(survey, on_node.node, kind)
         leaves = parse_bundle(on_node.pem(f"{kind.stem}.crt"))

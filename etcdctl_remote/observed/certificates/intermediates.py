@@ -1,6 +1,6 @@
 """Intermediate CAs: one row for each, at every place where it is stored or served. Pure.
 
-No bundle contains them. Leaves must include them, or the leaf cannot be verified.
+No CA bundle contains them. Each leaf's file must include them, or the leaf cannot be verified.
 """
 
 from __future__ import annotations
@@ -56,14 +56,14 @@ def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:
     cas = [*parse_bundle(survey.generation.authorities.signer(kinds[0]).intermediates)]
     for (_, kind), credential in survey.generation.credentials.items():
         if kind in kinds:
-            cas += _carried(credential.certificate_pem)
+            cas += _intermediates_in(credential.certificate_pem)
     return dict.fromkeys(cas)
 
 
 def _on_node(survey: Survey, on_node: NodeCertificates) -> Iterator[Row]:
-    """Compare each chain that a node has or shows with the laptop's copy of the same leaf."""
+    """Compare each chain that a node stores or serves with the store's chain for the same leaf."""
     for kind, place, pem, if_missing in _chains(survey, on_node):
-        carried = _carried(pem)
+        carried = _intermediates_in(pem)
         yield from (_row(survey, on_node.node, kind, place, leaf) for leaf in carried)
         for leaf in _stored_intermediates(survey, on_node.node, kind, pem):
             if leaf not in carried:
@@ -83,7 +83,7 @@ def _chains(survey: Survey, on_node: NodeCertificates) -> Iterator[tuple[Kind, s
             yield kind, f"{WIRE}:{port(survey, kind)}", served.certificate + served.carried, if_missing
 
 
-def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
+def _intermediates_in(pem: bytes | None) -> tuple[Leaf, ...]:
     """Return the intermediates in a file that belong to the chain of its first certificate."""
     certificates = parse_bundle(pem)
     if not certificates:
@@ -99,4 +99,4 @@ def _stored_intermediates(survey: Survey, node: str, kind: Kind, pem: bytes | No
     stored = parse_bundle(credential.certificate_pem if credential else None)
     certificates = parse_bundle(pem)
     is_same_leaf = stored and certificates and stored[0].fingerprint == certificates[0].fingerprint
-    return _carried(credential.certificate_pem) if credential and is_same_leaf else ()
+    return _intermediates_in(credential.certificate_pem) if credential and is_same_leaf else ()

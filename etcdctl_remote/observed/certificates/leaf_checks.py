@@ -56,7 +56,7 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
 def leaf_flaws(
     survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: Advice, ahead: timedelta | None = None
 ) -> Iterator[Flaw]:
-    """Judge what a leaf says, wherever it is: dates, issuer, names, usages."""
+    """Check a leaf's dates, issuer, names and usages."""
     renew = _advise_renewal(survey, kind, leaf) if fix is ROTATE else fix
     yield from date_flaws(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
     yield from _issuer_flaws(survey, node, kind, leaf, fix)
@@ -82,7 +82,7 @@ def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> str:
 def date_flaws(
     survey: Survey, node: str, leaf: Leaf, ahead: timedelta | None, window: timedelta, fix: str
 ) -> Iterator[Flaw]:
-    """Judge a certificate's dates. `ahead`: how far the clock of `node` is ahead of this one."""
+    """Check a certificate's dates. `ahead` is how far the clock of `node` is ahead of this computer's."""
     host_time = survey.now + (ahead or timedelta())
     clock = f"by the clock of {node}, which shows {host_time:%Y-%m-%d %H:%M} UTC"
     if leaf.not_after <= survey.now:
@@ -105,7 +105,7 @@ def date_flaws(
 
 
 def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -> Iterator[Flaw]:
-    """Report the bundles that lack a leaf's issuer, or that the issuer is no longer the signing CA."""
+    """Report a leaf whose issuer is missing from a CA bundle, or is no longer the CA that signs."""
     role = PEER_CA if kind is Kind.PEER else CLIENT_CA
     on_node = survey.nodes.get(node)
     bundles = {
@@ -136,7 +136,7 @@ def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
 
 
 def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:
-    """Return what the inventory asks of this leaf; None while the node's address is not known."""
+    """Return the names and usages that this leaf should have; None while the node's address is unknown."""
     spec = survey.cluster.node(node)
     return node_profiles(survey.cluster, spec)[kind] if spec.address else None
 
@@ -150,12 +150,10 @@ def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> Advice:
 
 
 def stored_leaf(survey: Survey, node: str, kind: Kind) -> Leaf | None:
-    """Return a node's leaf from the certificate store."""
     return survey.generation.leaves.get((node, kind)) if survey.generation else None
 
 
 def advise_newer_store(survey: Survey) -> str:
-    """Advise what to do if a node has something newer than the store."""
     return (
         f"another copy of certs/{survey.cluster.name} may be newer: get that copy; if there is none, {DEPLOY}"
     )

@@ -39,7 +39,7 @@ class File:
 
 @dataclass(frozen=True)
 class OwnersCertificate:
-    """A certificate of a member of an attached cluster."""
+    """A certificate of a member of an attached cluster. The cluster's owner manages it."""
 
     role: str
     path: str
@@ -54,7 +54,7 @@ class OwnersCertificate:
     bundle: tuple[Leaf, ...] = ()
     """All certificates in a member's own file; none if we cannot parse one of them."""
     is_unknown: bool = False
-    """Whether the file has certificates that we cannot parse. etcd may."""
+    """Whether the file has certificates that we cannot parse. etcd may still accept them."""
     is_used: bool = True
     """False if its port has no TLS, or etcd makes its own certificate for it."""
 
@@ -65,7 +65,7 @@ class OwnersCertificate:
 
 @dataclass(frozen=True)
 class NodeCertificates:
-    """What one node holds and its member serves. An empty `files` is a node without certificates."""
+    """The certificates on one node's disk, and those that its member serves. Without any, `files` is empty."""
 
     node: str
     place: str = ""
@@ -80,14 +80,14 @@ class NodeCertificates:
     owners: tuple[OwnersCertificate, ...] = ()
     """The member's certificates, if the cluster is attached. `files` is then empty."""
     other_clients: tuple[OwnersCertificate, ...] = ()
-    """Other certificates from the member's CA, stored next to its own. Only an application may need them."""
+    """Other certificates from the member's CA, stored next to its own. etcd does not use them; an application may."""
 
     def pem(self, name: str) -> bytes | None:
         """The content of a certificate or a bundle; None if it is not there."""
         return self.files[name].pem if name in self.files else None
 
     def served(self, kind: Kind) -> Served:
-        """What was seen on the port where a leaf of this kind is used."""
+        """Return what was seen on the port where a leaf of this kind is used."""
         if self.wire is None:
             return Served(error="no connection was tried")
         return self.wire.peer if kind is Kind.PEER else self.wire.client

@@ -1,6 +1,6 @@
-"""Read the certificates and keys on a host as Go does, which accepts more than our libraries. Pure.
+"""Read a host's certificates and keys as leniently as Go does. Pure.
 
-What they cannot parse may still be good enough for etcd. It is then unknown, and not broken.
+Our libraries are stricter than Go, so etcd may accept a file that they cannot parse. It counts as unknown, not as broken.
 """
 
 from __future__ import annotations
@@ -44,21 +44,19 @@ _UNREADABLE = (
 
 @dataclass(frozen=True)
 class CertificateFile:
-    """The certificates of one file, in its order."""
-
     pem: bytes = b""
-    """All that can be used in a connection, whether or not we understand them. Empty if the file has none."""
+    """All certificates that a TLS connection can use, even those that we cannot parse. Empty if the file has none."""
     leaves: tuple[Leaf, ...] = ()
-    """Empty unless we understand all of them, because a rule must not judge a part."""
+    """Empty unless we can parse all certificates, because a rule must not judge only a part of the file."""
     dated: tuple[Leaf, ...] = ()
-    """Those whose subject and dates we can read. Their names and usages may be missing."""
+    """The certificates whose subject and dates we can read. Their names and usages may be missing."""
 
     @property
     def is_unknown(self) -> bool:
         return bool(self.pem) and not self.leaves
 
     def has_key(self, key: PrivateKeyTypes) -> bool:
-        """Whether a key is that of the first certificate. If that cannot be read, the key gets the benefit of the doubt."""
+        """Whether a key belongs to the first certificate. True also if no certificate can be read."""
         return not self.dated or key.public_key() == self.dated[0].certificate.public_key()
 
     def with_key(self, key: PrivateKeyTypes) -> Credential:
@@ -80,7 +78,7 @@ def parse_bundle(content: bytes | None) -> tuple[Leaf, ...]:
 
 
 def read_key(content: Secret) -> PrivateKeyTypes | None:
-    """Read the first key of a file, of any type and whatever its label says; None if there is none without a password."""
+    """Read a file's first unencrypted key, whatever its type and PEM label; None if there is none."""
     for der in _blocks(content.reveal, b"PRIVATE KEY"):
         with suppress(ValueError, TypeError, UnsupportedAlgorithm):
             return load_der_private_key(der, None, unsafe_skip_rsa_key_validation=True)

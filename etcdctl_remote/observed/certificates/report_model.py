@@ -62,7 +62,7 @@ MILD = frozenset({Validity.OK, Validity.REVOKED, Validity.RETIRED, Validity.EXPI
 
 @dataclass(frozen=True)
 class Flaw:
-    """One thing that is not as it should be: what was seen, and what to do."""
+    """One problem of a certificate: what was seen, and what to do."""
 
     verdict: Validity
     symptom: str
@@ -98,12 +98,11 @@ class Row:
 
     @property
     def verdict(self) -> Validity:
-        """The verdict of the gravest fault; OK if there is none."""
         return self.faults[0].verdict if self.faults else Validity.OK
 
     @property
     def gone(self) -> bool:
-        """Whether it is shown only for the record, so its expiry does not matter."""
+        """Whether it is revoked or retired. It is still listed, but its expiry does not matter."""
         return self.verdict in (Validity.REVOKED, Validity.RETIRED)
 
     @property
@@ -119,7 +118,7 @@ class Row:
 
 @dataclass(frozen=True)
 class Survey:
-    """All that was seen of a cluster's certificates."""
+    """All that was observed of a cluster's certificates."""
 
     cluster: ClusterSpec
     generation: Generation | None
@@ -129,7 +128,7 @@ class Survey:
     """Why a host could not be checked, by node."""
     now: datetime
     within: timedelta | None = None
-    """When something counts as expiring; None: when a third of its life is left."""
+    """How long before its end a certificate counts as expiring; None for the last third of its life."""
     applications: tuple[Issued, ...] = ()
     hints: Mapping[str, str] = field(default_factory=dict)
     """What to do about hosts that could not be checked, if known."""
@@ -137,7 +136,7 @@ class Survey:
 
 @dataclass(frozen=True)
 class CertReport:
-    """Every certificate of a cluster, at every place, judged."""
+    """The verdicts on all certificates of a cluster, at every place."""
 
     cluster: str
     taken: datetime
@@ -171,7 +170,6 @@ class CertReport:
         return bool(self.unreachable or self.damaged) or any(row.leaf for row in self.rows)
 
     def failing(self, within: timedelta) -> tuple[Row, ...]:
-        """The rows for which monitoring should alert."""
         return tuple(row for row in self.rows if row.failing(within))
 
 

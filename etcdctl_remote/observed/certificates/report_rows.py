@@ -31,13 +31,13 @@ def judge(survey: Survey) -> tuple[Row, ...]:
     rows = [*_laptop_authorities(survey)]
     for node in survey.cluster.nodes:
         rows += _node_authorities(survey, node.name)
-    rows += [_authority(survey, row, *row.faults) for row in intermediates(survey)]
+    rows += [_ca_row(survey, row, *row.faults) for row in intermediates(survey)]
     for node in survey.cluster.nodes:
         for kind in Kind:
-            rows += _leaves(survey, node.name, kind)
+            rows += _leaf_rows(survey, node.name, kind)
     rows = _without_deploy_advice(survey, rows)
     for entry in survey.applications:
-        row = _application(survey, entry)
+        row = _application_row(survey, entry)
         expired = row.left and row.left <= timedelta(0)
         if not (row.gone and expired):
             rows.append(row)
@@ -50,14 +50,14 @@ def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
         return rows
     newer_store_advice = leaf_checks.advise_newer_store(survey)
 
-    def corrected(flaw: Flaw) -> Flaw:
+    def without_deploy(flaw: Flaw) -> Flaw:
         return replace(flaw, fix=newer_store_advice) if flaw.fix is DEPLOY else flaw
 
-    return [replace(row, faults=tuple(map(corrected, row.faults))) for row in rows]
+    return [replace(row, faults=tuple(map(without_deploy, row.faults))) for row in rows]
 
 
 def _with_flaws(survey: Survey, row: Row, *groups: Iterable[Flaw]) -> Row:
-    """Complete a row with the time that is left and with its flaws, the gravest first."""
+    """Complete a row with the time until its expiry and with its flaws, the gravest first."""
     flaws = [flaw for group in groups for flaw in group]
     left = row.leaf.not_after - survey.now if row.leaf else None
     return replace(row, left=left, faults=worst_first(flaws))
@@ -69,7 +69,7 @@ def _with_flaws(survey: Survey, row: Row, *groups: Iterable[Flaw]) -> Row:
 def _laptop_authorities(survey: Survey) -> Iterator[Row]:
     for role in BUNDLES:
         for leaf in stored_cas(survey, role):
-            yield _authority(survey, Row("-", role, LAPTOP, leaf))
+            yield _ca_row(survey, Row("-", role, LAPTOP, leaf))
 
 
 def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
@@ -79,7 +79,7 @@ def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
         file = on_node.files.get(name) if on_node else None
         template = Row(node, role, DISK, file=file)
         if on_node is None or file is None:
-            yield _with_flaws(survey, template, (_absent(survey, node, name),))
+            yield _with_flaws(survey, template, (_missing_file_flaw(survey, node, name),))
             continue
         cas = parse_bundle(file.pem)
         if not cas:
@@ -87,11 +87,11 @@ def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
             yield _with_flaws(survey, template, (unreadable,))
             continue
         for leaf in cas:
-            yield _authority(survey, replace(template, leaf=leaf), *_trust_flaws(survey, on_node, role, leaf))
-        yield from _lacking(survey, template, {leaf.fingerprint for leaf in cas})
+            yield _ca_row(survey, replace(template, leaf=leaf), *_trust_flaws(survey, on_node, role, leaf))
+        yield from _missing_cas(survey, template, {leaf.fingerprint for leaf in cas})
 
 
-def _lacking(survey: Survey, template: Row, fingerprints: set[str]) -> Iterator[Row]:
+def _missing_cas(survey: Survey, template: Row, fingerprints: set[str]) -> Iterator[Row]:
     """Yield the CAs that are in the store's bundle but not in a node's."""
     for leaf in stored_cas(survey, template.role):
         if leaf.fingerprint not in fingerprints:
@@ -101,8 +101,8 @@ def _lacking(survey: Survey, template: Row, fingerprints: set[str]) -> Iterator[
             )
 
 
-def _authority(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
-    """Judge one CA.
+def _ca_row(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
+    """Complete the row of a CA with its flaws.
 
     By default it counts as expiring once it has less time left than a new leaf would get, but not before the last
     third of its own lifetime.
@@ -136,17 +136,17 @@ def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Lea
 # -- leaves ----------------------------------------------------------------------------------
 
 
-def _leaves(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
-    """Yield one leaf at its places: on the laptop, on the node's disk, on the wire."""
+def _leaf_rows(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
+    """Yield a row for each place of one leaf: the laptop, the node's disk, and the wire."""
     if survey.generation:
-        yield _on_laptop(survey, node, kind)
-    yield _on_disk(survey, node, kind)
+        yield _laptop_row(survey, node, kind)
+    yield _disk_row(survey, node, kind)
     on_node = survey.nodes.get(node)
     if kind is not Kind.CLIENT and not (on_node and on_node.served(kind).plain):
-        yield _on_wire(survey, node, kind)
+        yield _wire_row(survey, node, kind)
 
 
-def _on_laptop(survey: Survey, node: str, kind: Kind) -> Row:
+def _laptop_row(survey: Survey, node: str, kind: Kind) -> Row:
     leaf = leaf_checks.stored_leaf(survey, node, kind)
     row = Row(node, kind.value, LAPTOP, leaf)
     if leaf is None:
@@ -155,10 +155,10 @@ def _on_laptop(survey: Survey, node: str, kind: Kind) -> Row:
     flaws = [*leaf_checks.leaf_flaws(survey, node, kind, leaf, ROTATE)]
     if leaf.key_matches is False:
         flaws.append(Flaw(Validity.WRONG_KEY, "its key belongs to another certificate", ROTATE))
-    return _with_flaws(survey, row, flaws, _refused(survey, node, kind))
+    return _with_flaws(survey, row, flaws, _refusal_flaws(survey, node, kind))
 
 
-def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
+def _refusal_flaws(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
     """Report if a member refuses the node's client or peer certificate when we present it.
 
     If its revocation list is missing, etcd closes the connection after the handshake, without an alert.
@@ -172,12 +172,12 @@ def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
         yield Flaw(Validity.REFUSED, f"{node} refuses it on port {port}: {served.error}", advice)
 
 
-def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
+def _disk_row(survey: Survey, node: str, kind: Kind) -> Row:
     on_node = survey.nodes.get(node)
     name = f"{kind.stem}.crt"
     file = on_node.files.get(name) if on_node else None
     if on_node is None or file is None:
-        return _with_flaws(survey, Row(node, kind.value, DISK), (_absent(survey, node, name),))
+        return _with_flaws(survey, Row(node, kind.value, DISK), (_missing_file_flaw(survey, node, name),))
     key = on_node.files.get(f"{kind.stem}.key")
     row = Row(node, kind.value, DISK, file=key)
     certificates = parse_bundle(file.pem)
@@ -197,7 +197,7 @@ def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
 
 
 def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Flaw]:
-    """Judge the key on disk. Only its digest is known, so it is matched only if the store has the same leaf."""
+    """Check the key on disk. We know only its digest, so we can compare it only if the store has the same leaf."""
     name = f"{kind.stem}.key"
     if key is None:
         yield Flaw(Validity.MISSING, f"{name} does not exist", leaf_checks.remedy(survey, node, kind, None))
@@ -223,15 +223,15 @@ def _compare_with_store(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> It
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, advice, store_is_behind=is_newer)
 
 
-def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
+def _wire_row(survey: Survey, node: str, kind: Kind) -> Row:
     row = Row(node, kind.value, f"{WIRE}:{leaf_checks.port(survey, kind)}")
     on_node = survey.nodes.get(node)
     if on_node is None:
-        return _with_flaws(survey, row, (_unreached(survey, node),))
+        return _with_flaws(survey, row, (_unreachable_flaw(survey, node),))
     served = on_node.served(kind)
     certificates = parse_bundle(served.certificate)
     if not certificates:
-        return _with_flaws(survey, row, (_unseen(on_node, served, _on_disk(survey, node, kind)),))
+        return _with_flaws(survey, row, (_not_served_flaw(on_node, served, _disk_row(survey, node, kind)),))
     leaf = certificates[0]
     return _with_flaws(
         survey,
@@ -251,7 +251,7 @@ def _compare_with_disk(on_node: NodeCertificates, kind: Kind, leaf: Leaf) -> Ite
         yield Flaw(Validity.DIFFERS_FROM_DISK, problem, f"`plan`; `logs --node {on_node.node}`")
 
 
-def _unseen(on_node: NodeCertificates, served: Served, disk: Row) -> Flaw:
+def _not_served_flaw(on_node: NodeCertificates, served: Served, disk: Row) -> Flaw:
     """Explain why no certificate was seen on a port. Advice about the files on disk takes priority."""
     if not on_node.running:
         if not on_node.files:
@@ -263,17 +263,17 @@ def _unseen(on_node: NodeCertificates, served: Served, disk: Row) -> Flaw:
     )
 
 
-def _absent(survey: Survey, node: str, name: str) -> Flaw:
-    """Say why a file was not seen: an unreachable host, no etcd, or only this file gone."""
+def _missing_file_flaw(survey: Survey, node: str, name: str) -> Flaw:
+    """Say why a file was not seen: the host is unreachable, etcd is not installed, or just this file is missing."""
     on_node = survey.nodes.get(node)
     if on_node is None:
-        return _unreached(survey, node)
+        return _unreachable_flaw(survey, node)
     if not on_node.files and not on_node.running:
         return Flaw(Validity.MISSING, f"etcd is not installed on {node}", "`deploy`")
     return Flaw(Validity.MISSING, f"{name} does not exist", DEPLOY if survey.generation else "`deploy`")
 
 
-def _unreached(survey: Survey, node: str) -> Flaw:
+def _unreachable_flaw(survey: Survey, node: str) -> Flaw:
     advice = survey.hints.get(node) or f"make {node} reachable"
     return Flaw(Validity.NOT_SEEN, survey.unreachable.get(node, "not observed"), advice)
 
@@ -281,7 +281,7 @@ def _unreached(survey: Survey, node: str) -> Flaw:
 # -- applications ----------------------------------------------------------------------------
 
 
-def _application(survey: Survey, entry: Issued) -> Row:
+def _application_row(survey: Survey, entry: Issued) -> Row:
     """Judge a certificate that was issued to an application; only the laptop's copy is known."""
     leaf = entry.leaf
     row = Row(entry.name, APPLICATION, LAPTOP, leaf, renew_by=entry.reissue_command())

@@ -1,4 +1,4 @@
-"""TLS over SSH tunnels: the handshakes etcd will make, made from here with the same certificates."""
+"""TLS contexts for connections through SSH tunnels. They make etcd's handshakes from here, with its certificates."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from ...pki.profiles import Kind
 from ...remote.host import Tunnel
 
 CURVE = "prime256v1"
-"""A key exchange group that etcd supports too. If OpenSSL 3.0 may choose, a handshake takes 7 ms longer."""
+"""A key exchange group that etcd supports too. With OpenSSL 3.0's own choice, a handshake takes 7 ms longer."""
 _AS_WEAK_AS_GO = "DEFAULT:@SECLEVEL=1"
 """Python's default rejects RSA keys of 1024 bits, with which another tool's etcd may run."""
 _NO_CHECK_TIME = 0x200000
@@ -39,12 +39,10 @@ not mistake it for success."""
 
 @dataclass(frozen=True)
 class Contexts:
-    """The TLS contexts of one node: as server and as client, for both ports."""
+    """The TLS contexts of one node as server (`serve`) and as client (`dial`), by port: `client` or `peer`."""
 
     serve: Mapping[str, ssl.SSLContext]
-    """The server side of each port, by `client` and `peer`."""
     dial: Mapping[str, ssl.SSLContext]
-    """The client side of each port, by `client` and `peer`."""
 
 
 def contexts(generation: Generation, nodes: Iterable[str]) -> dict[str, Contexts]:
@@ -57,26 +55,26 @@ HTTP2 = "h2"
 
 
 def client(generation: Generation, node: str, speaks: str = HTTP1) -> ssl.SSLContext:
-    """Act as etcdctl on a node: present its certificate, and verify the server's."""
+    """Return the context of etcdctl on a node: it presents the node's client certificate, and verifies the server."""
     return verifying_context(generation.client(node), generation, speaks)
 
 
 def verifying_context(own: Credential, generation: Generation, speaks: str) -> ssl.SSLContext:
-    """Act as a client with this certificate, and verify the server's."""
-    return _context(ssl.PROTOCOL_TLS_CLIENT, _trusted(generation, generation.ca_bundle), own, speaks)
+    """Return the context of a client that presents `own`, and verifies the server."""
+    return _context(ssl.PROTOCOL_TLS_CLIENT, _trust_bundle(generation, generation.ca_bundle), own, speaks)
 
 
 def peer(generation: Generation, node: str) -> ssl.SSLContext:
-    """Act as a member that connects to another one."""
-    peers = _trusted(generation, generation.peer_ca_bundle)
+    """Return the context of a member that connects to a peer."""
+    peers = _trust_bundle(generation, generation.peer_ca_bundle)
     return _context(ssl.PROTOCOL_TLS_CLIENT, peers, generation.credential(node, Kind.PEER))
 
 
-def _trusted(generation: Generation, bundle: bytes) -> bytes:
-    """Extend a bundle by the members' certificates that have the same subject as the CA that signed them.
+def _trust_bundle(generation: Generation, bundle: bytes) -> bytes:
+    """Add to a CA bundle the members' certificates that have the same subject as their CA.
 
-    Many guides for cfssl make such certificates. etcd accepts them, but OpenSSL takes them for self-signed unless it
-    trusts each by itself. They must follow the CAs, because OpenSSL takes the first of that subject as the issuer.
+    Many guides for cfssl make such certificates. etcd accepts them, but OpenSSL takes them for self-signed, so it must
+    trust each one directly. They come after the CAs, because OpenSSL takes the first match of a subject as the issuer.
     """
     leaves = dict.fromkeys((*generation.leaves.values(), *generation.replaced))
     return bundle + chain.pem(
@@ -90,19 +88,19 @@ def _contexts(generation: Generation, node: str) -> Contexts:
     Placeholders are trusted too, because this tests the network. A running member does not trust them,
     so a node connects with its current certificate, if it has one.
     """
-    clients = _trusted(generation, generation.ca_bundle + generation.placeholder_trust)
-    peers = _trusted(generation, generation.peer_ca_bundle + generation.placeholder_trust)
+    clients = _trust_bundle(generation, generation.ca_bundle + generation.placeholder_trust)
+    peers = _trust_bundle(generation, generation.peer_ca_bundle + generation.placeholder_trust)
 
-    def serving(bundle: bytes, kind: Kind) -> ssl.SSLContext:
+    def server_side(bundle: bytes, kind: Kind) -> ssl.SSLContext:
         return _context(ssl.PROTOCOL_TLS_SERVER, bundle, generation.credential(node, kind))
 
-    def dialling(bundle: bytes, kind: Kind) -> ssl.SSLContext:
+    def client_side(bundle: bytes, kind: Kind) -> ssl.SSLContext:
         own = generation.present.get((node, kind)) or generation.credential(node, kind)
         return _context(ssl.PROTOCOL_TLS_CLIENT, bundle, own)
 
     return Contexts(
-        serve={"client": serving(clients, Kind.SERVER), "peer": serving(peers, Kind.PEER)},
-        dial={"client": dialling(clients, Kind.CLIENT), "peer": dialling(peers, Kind.PEER)},
+        serve={"client": server_side(clients, Kind.SERVER), "peer": server_side(peers, Kind.PEER)},
+        dial={"client": client_side(clients, Kind.CLIENT), "peer": client_side(peers, Kind.PEER)},
     )
 
 
@@ -124,7 +122,7 @@ def _context(protocol: int, bundle: bytes, own: Credential, speaks: str = HTTP1)
 def unverified_context(
     own: Credential | None, protocol: str = HTTP1, newest: ssl.TLSVersion = ssl.TLSVersion.MAXIMUM_SUPPORTED
 ) -> ssl.SSLContext:
-    """Act as a client that presents `own`, if any, and accepts any certificate: to inspect what is served.
+    """Return the context of a client that presents `own`, if any, and accepts any server, so that we can inspect it.
 
     Cached, because loading a key takes as long as a handshake, and a waiting run polls many times.
     """
@@ -142,7 +140,7 @@ def unverified_context(
 
 @functools.lru_cache(maxsize=256)
 def pinned_context(server: bytes, own: Credential | None, speaks: str) -> ssl.SSLContext:
-    """Act as a client that accepts the certificates in `server`, and what they signed, whatever their names and dates."""
+    """Return the context of a client that trusts only the certificates in `server`. Names and dates are not checked."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN | _NO_CHECK_TIME

@@ -1,4 +1,4 @@
-"""Verify a certificate as Go does, and so etcd and its clients. Pure."""
+"""Verify a certificate by the rules of Go, which etcd and its clients follow. Pure."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ...pki.inspect import Leaf
 from ...pki.profiles import Usage
 
 Bundle = Sequence[Leaf]
-"""The certificates of one file. In that of a member, its own comes first."""
+"""The certificates of one file. In a member's certificate file, the leaf comes first."""
 
 
 def valid_for(leaf: Leaf, host: str) -> bool:
@@ -29,31 +29,31 @@ def valid_for(leaf: Leaf, host: str) -> bool:
 
 
 def usable_as(leaf: Leaf, usage: Usage) -> bool:
-    """Whether a certificate may be used so. One that lists no usages may be used for all."""
+    """Whether a certificate allows this usage. One that lists no usages allows all."""
     listed = chain.extension(leaf.certificate, x509.ExtendedKeyUsage)
     return listed is None or usage in leaf.usages or ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE in listed
 
 
-def anchors(shown: Bundle, trusted: Bundle) -> list[Leaf]:
-    """Find the trusted certificates that a chain leads to. A certificate may also be trusted by itself."""
-    leaf, *carried = (each.certificate for each in shown)
+def anchors(presented: Bundle, trusted: Bundle) -> list[Leaf]:
+    """Find the trusted certificates that a chain leads to. The leaf itself may be one of them."""
+    leaf, *carried = (each.certificate for each in presented)
     links = chain.upwards(leaf, carried)
     issuers = {link.issuer for link in links}
-    named = (ca for ca in trusted if ca.certificate.subject in issuers or ca.certificate == leaf)
-    return [ca for ca in named if ca.certificate == leaf or chain.leads_to(leaf, carried, [ca.certificate])]
+    by_name = (ca for ca in trusted if ca.certificate.subject in issuers or ca.certificate == leaf)
+    return [ca for ca in by_name if ca.certificate == leaf or chain.leads_to(leaf, carried, [ca.certificate])]
 
 
-def has_namesake(shown: Bundle, trusted: Bundle) -> bool:
-    """Whether a trusted CA has the name of the chain's issuer. If it has not signed the chain, it has another key."""
-    return any(ca.subject == shown[-1].issuer for ca in trusted)
+def has_namesake(presented: Bundle, trusted: Bundle) -> bool:
+    """Whether a trusted CA has the same name as the chain's issuer. If the chain still fails, their keys differ."""
+    return any(ca.subject == presented[-1].issuer for ca in trusted)
 
 
 def usual_bundle(bundles: Iterable[Bundle]) -> Bundle:
-    """Return the CAs that more than half of the members trust. A CA that was issued again with its key is the same."""
-    known = [{_identity(ca): ca for ca in bundle} for bundle in bundles if bundle]
-    counts = Counter(identity for cas in known for identity in cas)
-    by_identity = {identity: ca for cas in known for identity, ca in cas.items()}
-    return [by_identity[identity] for identity, count in counts.items() if 2 * count > len(known)]
+    """Return the CAs that more than half of the members trust. CAs with the same subject and key count as one."""
+    per_member = [{_identity(ca): ca for ca in bundle} for bundle in bundles if bundle]
+    counts = Counter(identity for cas in per_member for identity in cas)
+    by_identity = {identity: ca for cas in per_member for identity, ca in cas.items()}
+    return [by_identity[identity] for identity, count in counts.items() if 2 * count > len(per_member)]
 
 
 def _identity(ca: Leaf) -> tuple[str, bytes]:
