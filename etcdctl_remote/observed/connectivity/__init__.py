@@ -1,1 +1,1 @@
-"""Follow connections between members from end to end, and find the first thing that fails."""
+"""Test connections to members and between them, and find the first thing that fails."""

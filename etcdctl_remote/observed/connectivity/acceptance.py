@@ -23,8 +23,6 @@ Protocol = Literal["h2", "http/1.1"]
 
 @dataclass(frozen=True)
 class Acceptance:
-    """How a port received a certificate."""
-
     accepted: bool | None
     """None: the result is inconclusive."""
     detail: str

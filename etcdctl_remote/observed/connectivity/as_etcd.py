@@ -1,7 +1,7 @@
-"""Repeat a blocked connection as etcd would make it.
+"""Repeat a blocked connection as etcd's user.
 
-Our own connections come from the operator's login. A firewall may admit only etcd's user, and etcd may have names of
-its own.
+Our own connections come from the operator's login. But a firewall may admit only etcd's user, and etcd may resolve
+names differently.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from .attempt import Destination
 
 
 def opens_for_etcd(host: Host, etcd: Reader, destination: Destination) -> bool:
-    """Whether a TCP connection comes about. False also if it cannot be tried: the first result then stands."""
+    """Whether etcd can open a TCP connection. False also if we cannot try it, so the first result stands."""
     values = (*etcd.arguments, destination.address, str(destination.port), f"{destination.seconds:g}")
     command = Command(
         scripts.load("connectivity/dial_as_etcd"), values, "connect as etcd", writes=False, timeout=15

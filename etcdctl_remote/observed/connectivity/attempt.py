@@ -1,7 +1,7 @@
 """Make one new connection from a host to a port, and see how far it gets. Sends no request that changes anything.
 
 Every test of a connection is made here: before a first deploy, before a restart, for a new or a revoked certificate,
-and for `status`. What a `Reply` means is left to each caller's rules.
+and for `status`. Each caller decides what a `Reply` means.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _HTTP2_GREETING = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00
 _SETTINGS_TYPE = b"\x04"
 """The fourth byte of a SETTINGS frame, which an HTTP/2 server sends first."""
 _EARLY = 0.9
-"""A timeout within this share of its time belongs to another channel of the SSH connection."""
+"""A timeout that comes before this share of the time limit belongs to another channel of the SSH connection."""
 
 
 class Reach(StrEnum):
@@ -49,12 +49,12 @@ class Reach(StrEnum):
     UNTRIED = "not tried"
     REFUSED = "refused"
     TIMEOUT = "timeout"
-    """No TCP connection came about."""
+    """No TCP connection was established."""
     SILENT = "no answer"
-    """TCP works, and then nothing comes."""
+    """TCP works, but no response arrives."""
     REJECTED = "TLS fails"
     CLOSED = "closed"
-    """The other side closed the connection, or answered with something else."""
+    """The other side closed the connection, or answered in another protocol."""
 
 
 BLOCKED = (Reach.REFUSED, Reach.TIMEOUT)
@@ -70,8 +70,6 @@ class TimeLimits:
 
 @dataclass(frozen=True)
 class Destination:
-    """Where to connect."""
-
     address: str
     port: int
     seconds: float = DIAL_SECONDS
@@ -81,32 +79,30 @@ class Destination:
 
 @dataclass(frozen=True)
 class PortRequest:
-    """What to say once TCP works."""
+    """The request to send once TCP works."""
 
     context: ssl.SSLContext | None
     """None for a port without TLS."""
     path: str | None = VERSION
-    """What to GET. None greets as a gRPC client does."""
+    """The path to GET. With None, we send the HTTP/2 greeting of a gRPC client instead."""
     seconds: float = DIAL_SECONDS
     server_name: str = ""
-    """The name to ask TLS for, if it is not the address."""
+    """The server name for the TLS handshake; by default the address."""
 
 
 @dataclass(frozen=True)
 class Reply:
-    """What came back."""
-
     outcome: Reach
     detail: str = ""
     error: Exception | None = None
     certificate: bytes = b""
-    """The PEM that the port showed. In TLS 1.2 a port that rejects us is not seen to show any."""
+    """The server's certificate, as PEM. In TLS 1.2 we do not get it from a server that rejects us."""
     intermediates: bytes | None = None
-    """The PEM that it sent after its own; None if unknown."""
+    """The certificates that the server sent after its own, as PEM; None if unknown."""
     tls_version: str = ""
     body: str = ""
     relayed: bool = False
-    """Whether sshd forbids forwarding. A connection that failed then looks as if it was closed, or silent."""
+    """Whether bash carried the connection, as sshd forbids forwarding. A failure then looks like CLOSED or SILENT."""
 
     @property
     def connected(self) -> bool:
@@ -114,7 +110,7 @@ class Reply:
 
     @property
     def is_garbled(self) -> bool:
-        """Whether something came that is no answer of etcd."""
+        """Whether a response arrived that etcd would not send."""
         return isinstance(self.error, http.client.HTTPException) and not isinstance(self.error, OSError)
 
     @cached_property
@@ -133,8 +129,8 @@ def connect(
 ) -> Reply:
     """Connect to `address` as a peer or a client of `url` would. Never raises.
 
-    Any certificate is accepted here and judged afterwards, so that a wrong one can be named. Without `own`, a rejection
-    is likely, so the URL's name is not sent: `PROBE_NAME` takes its place.
+    Any server certificate is accepted here and checked later, so that we can name a wrong one. Without `own`, etcd will
+    probably reject us. We then send `PROBE_NAME` as the server name, which marks that rejection in its log as ours.
     """
     is_peer = side is Port.PEER
     try:
@@ -156,14 +152,13 @@ def try_port(host: Host, destination: Destination, request: PortRequest | None =
 
 @contextmanager
 def kept_open(host: Host, destination: Destination, request: PortRequest | None) -> Iterator[Reply]:
-    """Like `try_port`, but the connection stays in the hosts' tables until the block ends."""
+    """Like `try_port`, but keep the connection open until the block ends, so that the hosts' TCP tables show it."""
     began = monotonic()
     try:
         tunnel, relayed = _open(host, destination)
     except (OSError, EOFError) as error:
-        yield _failed(
-            _why_unconnected(error, waited=monotonic() - began > destination.seconds * _EARLY), error
-        )
+        waited = monotonic() - began > destination.seconds * _EARLY
+        yield _failure(_why_unconnected(error, waited=waited), error)
         return
     try:
         reply = exchange(tunnel, destination.address, request) if request else Reply(Reach.OK)
@@ -190,7 +185,7 @@ def _why_unconnected(error: Exception, *, waited: bool) -> Reach:
     return Reach.UNTRIED if isinstance(error, PermissionError | EOFError) else Reach.REFUSED
 
 
-def _failed(outcome: Reach, error: Exception, so_far: Reply | None = None) -> Reply:
+def _failure(outcome: Reach, error: Exception, so_far: Reply | None = None) -> Reply:
     return replace(so_far or Reply(outcome), outcome=outcome, detail=describe_error(error), error=error)
 
 
@@ -211,11 +206,11 @@ def exchange(tunnel: Tunnel, address: str, request: PortRequest) -> Reply:
         with logged(tunnel, f"GET {request.path}" if request.path else "HTTP/2 greeting") as outcome:
             return replace(reply, body=_ask(stream, request.path, outcome))
     except TimeoutError as error:
-        return _failed(Reach.SILENT, error, reply)
+        return _failure(Reach.SILENT, error, reply)
     except ssl.SSLError as error:
-        return _failed(Reach.CLOSED if isinstance(error, ssl.SSLEOFError) else Reach.REJECTED, error, reply)
+        return _failure(Reach.CLOSED if isinstance(error, ssl.SSLEOFError) else Reach.REJECTED, error, reply)
     except (OSError, EOFError, http.client.HTTPException, zlib.error) as error:
-        return _failed(Reach.CLOSED, error, reply)
+        return _failure(Reach.CLOSED, error, reply)
 
 
 def _pem(der: bytes | None) -> bytes:

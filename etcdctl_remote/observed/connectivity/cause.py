@@ -1,4 +1,4 @@
-"""One thing that keeps connections from working, and its fix."""
+"""The cause of failing connections, and its fix."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ IDENTITY = "identity"
 
 @dataclass(frozen=True)
 class ConnectionCause:
-    """Causes with the same `topic` and `fix` on several nodes are said once."""
+    """One cause on one node. If several nodes have the same `topic` and `fix`, it is reported once."""
 
     node: str
     """The node on which something has to change."""
@@ -27,14 +27,14 @@ class ConnectionCause:
     fix: str
     basis: Basis
     ours: str = ""
-    """What helps instead of `fix` in a cluster that we manage; empty if it is the same."""
+    """The fix for a cluster that we manage; empty if `fix` applies there too."""
     restart: bool = False
     """Whether etcd notices the fix only at its next start."""
     side: Port = Port.PEER
     victims: frozenset[str] = frozenset()
-    """The nodes whose ill health it explains."""
+    """The nodes that are unhealthy because of it."""
     shuts_out: bool = False
-    """Whether the member listens for clients, and still none gets in."""
+    """Whether no client can connect, although the member listens for clients."""
     tls: bool = False
     """Whether other certificates would help."""
     by_restart: bool = False

@@ -1,6 +1,6 @@
-"""The quick part of the test, for a cluster that looks healthy: one connection to each client URL, from the next host.
+"""A quick test for a cluster that looks healthy: connect once to each client URL, from the next member's host.
 
-It runs no command, except for a name that is not in the inventory. If it finds a doubt, the whole test runs.
+It runs no command on a host, except to resolve a name that the inventory lacks. If a URL fails, the full test runs.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from .setup import MemberSetup, Port, Url, public
 
 
 def working_urls(fleet: Fleet, setups: Mapping[str, MemberSetup]) -> set[tuple[str, Url]]:
-    """Find the nodes and URLs at which a client gets in, and accepts the certificate."""
+    """Find the nodes and URLs at which a client can connect, and accepts the server's certificate."""
     names = list(setups)
     next_node = dict(zip(names, (*names[1:], *names[:1]), strict=True))
     paths = {
@@ -46,19 +46,19 @@ def _works(host: Host, source: MemberSetup, target: MemberSetup, url: Url) -> bo
 
 
 def address_of(host: Host, target: MemberSetup, url: Url) -> str:
-    """Return where to connect; empty unless that is the target's host."""
+    """Return the address to connect to; empty if the URL does not lead to the target's host."""
     if url.is_local:
         return url.host if host.name == target.node else ""
     if url.host in target.addresses:
         return url.host
-    found = () if url.is_address else routes.ask(host, ROOT, [url.host])[url.host]
-    return next((str(route.address) for route in found if str(route.address) in target.addresses), "")
+    resolved = () if url.is_address else routes.ask(host, ROOT, [url.host])[url.host]
+    return next((str(route.address) for route in resolved if str(route.address) in target.addresses), "")
 
 
-def verifies(shown: Bundle, url: Url, trusted: Bundle, now: datetime) -> bool:
-    if not shown:
+def verifies(presented: Bundle, url: Url, trusted: Bundle, now: datetime) -> bool:
+    if not presented:
         return False
-    leaf = shown[0]
+    leaf = presented[0]
     in_time = leaf.not_before <= now <= leaf.not_after
-    signed = not trusted or bool(anchors(shown, trusted))
+    signed = not trusted or bool(anchors(presented, trusted))
     return in_time and signed and valid_for(leaf, url.host) and usable_as(leaf, "server")

@@ -22,8 +22,6 @@ from .setup import Port, Url
 
 
 class Api(StrEnum):
-    """The ways in which a client can talk to etcd."""
-
     GRPC = "grpc"
     GATEWAY = "gateway"
     V2 = "v2"
@@ -34,7 +32,7 @@ class Api(StrEnum):
 
 
 class ApiState(StrEnum):
-    """What a request has shown. A denial by etcd's auth is an answer."""
+    """The result of a request. A denial by etcd's auth counts as an answer."""
 
     ANSWERS = "answers"
     OFF = "is off"
@@ -46,16 +44,16 @@ class ApiState(StrEnum):
 class ApiAnswer:
     state: ApiState = ApiState.UNTRIED
     error: str = ""
-    """etcd's words, if the request failed."""
+    """etcd's error message, if the request failed."""
 
 
 @dataclass(frozen=True)
 class ClientPort:
-    """What one host has seen of one client URL."""
+    """The results of one host's requests to one client URL."""
 
     greeting: Reply = field(default_factory=lambda: Reply(Reach.UNTRIED))
     apis: Mapping[Api, ApiAnswer] = field(default_factory=dict)
-    """Empty if we did not get in."""
+    """Empty if we could not connect."""
 
     def answer(self, api: Api) -> ApiAnswer:
         return self.apis.get(api, ApiAnswer())
@@ -74,13 +72,13 @@ class PortClient:
         return connect(self.host, Port.CLIENT, self.url, self.address, self.own)
 
     def ask_all(self) -> ClientPort:
-        """Try every API. A plain port that serves only HTTP does not understand the greeting, and is still asked."""
+        """Try every API. A port without TLS may serve only HTTP/1, so it is asked even if it garbles the greeting."""
         greeting = self.greet()
         if not (greeting.outcome is Reach.OK or (greeting.is_garbled and not self.url.has_tls)):
             return ClientPort(greeting)
         requests = {Api.GRPC: self._ask_grpc, Api.GATEWAY: self._ask_gateway, Api.V2: self._ask_v2}
-        asking = {api: start_in_background(self._answer, request) for api, request in requests.items()}
-        return ClientPort(greeting, {api: answer.result() for api, answer in asking.items()})
+        pending = {api: start_in_background(self._answer, request) for api, request in requests.items()}
+        return ClientPort(greeting, {api: answer.result() for api, answer in pending.items()})
 
     def needs_login(self) -> bool | None:
         """Whether etcd's auth is on; None if the member does not tell."""

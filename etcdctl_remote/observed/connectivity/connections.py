@@ -34,8 +34,6 @@ class Connection:
 
 @dataclass(frozen=True)
 class Trial:
-    """The result of testing one connection."""
-
     conn: Connection
     outcome: str
     """One of:

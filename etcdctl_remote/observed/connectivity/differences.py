@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Sequence
 
 from ...values.quantities import enumerated
-from ..diagnosis.journal_lines import quoted
+from ..diagnosis.journal_lines import quote_log
 from ..member.log_secrets import is_shown
 from .setup import MemberSetup
 
@@ -35,7 +35,7 @@ def _comparable(setup: MemberSetup, flag: str) -> frozenset[str]:
 
 
 def describe(setup: MemberSetup, others: Sequence[MemberSetup], flags: Iterable[str]) -> str:
-    """Show the values of these flags, beside those of another member."""
+    """Show the values of these flags. Where only this member differs, add another member's value."""
     parts = []
     for flag in flags:
         part = f"{setup.place(flag)} is {value_of(setup, flag)}"
@@ -49,7 +49,7 @@ def value_of(setup: MemberSetup, flag: str) -> str:
     """Quote a setting. Backticks would make it look like a command of ours."""
     if flag not in setup.flags:
         return "not set"
-    return quoted(setup.flags[flag], 300) if is_shown(flag) else "set"
+    return quote_log(setup.flags[flag], 300) if is_shown(flag) else "set"
 
 
 def places(setup: MemberSetup, flags: Iterable[str]) -> str:

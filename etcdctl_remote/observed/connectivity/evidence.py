@@ -1,4 +1,4 @@
-"""All that a test of the connections has seen. The rules read only this. Pure."""
+"""The results of a test of the connections. The rules read nothing else. Pure."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ Bundles = Mapping[str, tuple[Leaf, ...]]
 
 @dataclass(frozen=True)
 class MemberFacts:
-    """One member with its host."""
+    """What was read from one member and its host."""
 
     setup: MemberSetup
     observed: HostState
     host: HostFacts
     bundles: Bundles = field(default_factory=dict)
-    """By the path of each file that has certificates: all of them, or none if we cannot parse one."""
+    """The certificates of each file, by its path. The entry is empty if we cannot parse one of them."""
     key_fits: Mapping[str, bool | None] = field(default_factory=dict)
-    """By the flag of each key that was read: whether it is its certificate's. None if it is no usable key."""
+    """Whether each key that was read matches its certificate, by the key's flag. None if the key is unusable."""
     stored: tuple[Member, ...] = ()
     """The member list in its data; empty if it could not be asked."""
     complaints: tuple[LogComplaint, ...] = ()
@@ -48,7 +48,7 @@ class MemberFacts:
 
     @property
     def looks_new(self) -> bool:
-        """Whether its member list shows no start, and its files no restore. That does not prove that it holds no keys."""
+        """Whether no member of its list has started, and its files show no restore. It may still hold keys."""
         never_served = bool(self.stored) and not any(entry.started for entry in self.stored)
         return never_served and not self.may_be_restored
 
@@ -65,29 +65,29 @@ class MemberFacts:
         return self.observed.unit.running and not (self.exits or self.observed.unit.frozen)
 
     def has_started_with(self, paths: Iterable[str]) -> bool:
-        """Whether its settings, and those of these files that etcd loads, are as they were at its start."""
+        """Whether its configuration file and these files are unchanged since etcd started."""
         states = (self.host.files.get(path) for path in (self.setup.config_file, *paths))
         return all(state.as_at_start for state in states if state)
 
     @property
     def peer_files(self) -> list[str]:
-        """The files that decide about TLS with its peers."""
+        """The files that it uses for TLS with its peers."""
         paths = [path for flag, path in self.setup.flags.items() if flag.startswith("peer-")]
         if "peer-trusted-ca-file" not in self.setup.flags:
             paths += (path for path in SYSTEM_CAS if path in self.bundles)
         return paths
 
     def is_linked_to(self, other: MemberFacts) -> bool:
-        """Whether both members are healthy, and neither is known to miss the other."""
+        """Whether both members are healthy, and neither reports that it has no link to the other."""
         ends = (self.observed, other.observed)
         missing = (
-            one.wire and one.wire.links is not None and peer.member_id not in one.wire.links
-            for one, peer in (ends, ends[::-1])
+            end.wire and end.wire.links is not None and peer.member_id not in end.wire.links
+            for end, peer in (ends, ends[::-1])
         )
         return all(end.health.ok for end in ends) and not any(missing)
 
     def is_proven_with(self, other: MemberFacts) -> bool:
-        """Whether both have linked with the files that they have now. That outranks what we make of those files."""
+        """Whether both members are linked, and have started with their present files. That proves those files work."""
         return self.is_linked_to(other) and all(
             each.has_started_with(each.peer_files) for each in (self, other)
         )
@@ -96,7 +96,7 @@ class MemberFacts:
         return self.bundles.get(self.setup.flags.get(flag, ""), ())
 
     def trusted(self, side: Port) -> tuple[Leaf, ...]:
-        """Return the CAs by which it verifies others on this port; none if they are unknown."""
+        """Return the CAs with which it verifies others on this port; none if they are unknown."""
         flag = side.flag("trusted-ca-file")
         if flag in self.setup.flags:
             return self.certificates(flag)
@@ -104,7 +104,7 @@ class MemberFacts:
 
     @property
     def system_cas(self) -> tuple[Leaf, ...]:
-        """The CAs of its host's system. They are read only where a CA of the cluster does not explain everything."""
+        """The system CAs of its host. They are read only if the member's own CA has not signed its certificate."""
         return tuple(ca for path in SYSTEM_CAS for ca in self.bundles.get(path, ()))
 
     def entry_in(self, members: tuple[Member, ...]) -> Member | None:
@@ -138,7 +138,7 @@ class Attempt:
     reply: Reply
     unresolved: bool = False
     anonymous: bool = False
-    """Whether it had TLS, and we had no certificate to show."""
+    """Whether the connection used TLS, and we had no certificate to present."""
 
     @property
     def address(self) -> Address | None:
@@ -170,16 +170,14 @@ class Attempt:
 
 @dataclass(frozen=True)
 class ConnectionEvidence:
-    """The members, and the connections between them."""
-
     members: Mapping[str, MemberFacts]
     attempts: tuple[Attempt, ...] = ()
     rules: Mapping[str, Rules] = field(default_factory=dict)
     """The firewalls at both ends of each blocked connection."""
     outsiders: tuple[MemberFacts, ...] = ()
-    """The etcd on each host of the inventory whose data is another cluster's. No connection to or from it is tried."""
+    """The inventory's hosts whose etcd has another cluster's data. No connection to or from them is tried."""
     untested: Mapping[str, str] = field(default_factory=dict)
-    """Why a node is not among the members."""
+    """Why a node is missing from `members`, by node."""
     revision_fell: bool = False
 
     def others(self, member: MemberFacts) -> list[MemberFacts]:
@@ -193,7 +191,7 @@ class ConnectionEvidence:
 
     @property
     def never_served(self) -> bool:
-        """Whether all data of the members looks new."""
+        """Whether all members were tested, and the data of each looks new."""
         return not self.untested and all(
             member.looks_new or not member.has_data for member in self.members.values()
         )
@@ -203,7 +201,7 @@ class ConnectionEvidence:
         return next((name for name, member in self.members.items() if address in member.host.addresses), "")
 
     def peer_urls(self, source: MemberFacts, target: MemberFacts) -> tuple[Url, ...]:
-        """Return the URLs at which one member knows another. Its settings count only until it has data."""
+        """Return the URLs at which `source` knows `target`. `initial-cluster` counts only while `source` has no data."""
         if not source.has_data and (listed := source.setup.founders.get(target.setup.flags.get("name", ""))):
             return tuple(sorted(listed))
         entry = target.entry_in(source.stored or self.stored)

@@ -29,7 +29,7 @@ SAVE = (
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
 _TARGET = re.compile(r" -[jg] (\S+)")
 _NON_FINAL = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
-"""Targets that are not chains: a later rule may still drop the packet."""
+"""The targets that do not jump to another chain. After them, a later rule may still drop the packet."""
 _SERVICES = frozenset(("ufw", "firewalld"))
 """Firewall services that keep their rules in their own chains."""
 
@@ -43,7 +43,7 @@ class Rules:
     chains: tuple[tuple[str, str, str, str], ...] = ()
     """Chains of nftables that may drop something: family, table, name, side."""
     services: frozenset[str] = frozenset()
-    """The active ones of `_SERVICES`."""
+    """Those of `_SERVICES` that are active."""
 
 
 @dataclass(frozen=True)

@@ -15,27 +15,28 @@ from .setup import Port
 
 
 def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCause]:
-    """Yield a cause for each host whose rules may block these connections. Without such a rule, it is the target's."""
+    """Yield a cause for each host whose rules may block these connections. If no rule does, blame the target."""
     hops: dict[str, list[Hop]] = {}
     commands: dict[str, dict[str, None]] = {}
     for hop in blocked:
-        found = list(opening_commands(*_ends(hop), hop.url.port))
-        for node, command in found:
+        openings = list(opening_commands(*_ends(hop), hop.url.port))
+        for node, command in openings:
             commands.setdefault(node, {})[command] = None
-        for node in dict.fromkeys(node for node, _ in found) or [hop.target.node]:
+        for node in dict.fromkeys(node for node, _ in openings) or [hop.target.node]:
             hops.setdefault(node, []).append(hop)
-    for node, own in sorted(hops.items()):
+    for node, node_hops in sorted(hops.items()):
         if node in commands:
             fix = f"on {node}, run `{'; '.join(commands[node])}`; {SAVE}"
         else:
-            sources = [_ends(hop)[0].address for hop in own]
-            fix = advise_without_rule(node, _ends(own[0])[1].rules.services, sources, own[0].url.port)
-        problem = f"{node}: {_describe(own)}"
+            sources = [_ends(hop)[0].address for hop in node_hops]
+            _, target = _ends(node_hops[0])
+            fix = advise_without_rule(node, target.rules.services, sources, node_hops[0].url.port)
+        problem = f"{node}: {_describe(node_hops)}"
         symptom = (
             Coded("no-peer-link", problem) if side is Port.PEER else Coded("client-port-closed", problem)
         )
         yield ConnectionCause(
-            node, f"firewall {side}", symptom, fix, Basis.SEEN, side=side, victims=_victims(own, side)
+            node, f"firewall {side}", symptom, fix, Basis.SEEN, side=side, victims=_victims(node_hops, side)
         )
 
 
@@ -63,7 +64,7 @@ def _describe(hops: Sequence[Hop]) -> str:
 
 
 def _victims(hops: Sequence[Hop], side: Port) -> frozenset[str]:
-    """A closed client port makes a member look ill only if its own host cannot reach it either."""
+    """Name the nodes that look unhealthy. A closed client port has that effect only if their own host is blocked too."""
     if side is Port.CLIENT:
         return frozenset(hop.target.node for hop in hops if hop.source is hop.target)
     return frozenset(member.node for hop in hops for member in (hop.source, hop.target))

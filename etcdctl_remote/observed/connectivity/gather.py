@@ -37,7 +37,7 @@ from .tls_files import key_flags, peer_client_flag, tls_flags
 
 LOG_LINES = 400
 TO_UNHEALTHY = TimeLimits(dial=1.2, answer=DIAL_SECONDS)
-"""A member that is not ready never answers a client. A healthy one gets longer, because a doubt refuses its restart."""
+"""The limits for an unhealthy member, which may never answer. A healthy one gets longer: a timeout blocks its restart."""
 
 
 @dataclass(frozen=True)
@@ -51,23 +51,23 @@ class _Reading:
 def gather(
     fleet: Fleet, members: Sequence[Subject], outsiders: Sequence[Subject], sides: Collection[Port]
 ) -> ConnectionEvidence:
-    """Test the connections on these `sides`. A host that fails is named among the untested."""
+    """Test the connections to these ports. A host that fails is listed in `untested`."""
     subjects = {subject.host.name: subject for subject in (*members, *outsiders)}
-    readings, failed = split_answers(fleet.spread(subjects, _read, HOSTS), "test the connections")
+    readings, failed = split_answers(fleet.spread(subjects, _read_member, HOSTS), "test the connections")
     facts = {name: reading.facts for name, reading in readings.items()}
     outside = tuple(facts.pop(subject.host.name) for subject in outsiders if subject.host.name in facts)
     untested = {name: message_without_host(name, problem) for name, problem in failed.items()}
     evidence = ConnectionEvidence(facts, outsiders=outside, untested=untested)
-    paths = [path for path in _sampled(evidence) if path.side in sides]
-    attempts = _with_relayed_checked(fleet, evidence, _try_all(fleet, evidence, readings, paths))
+    paths = [path for path in _paths_to_test(evidence) if path.side in sides]
+    attempts = _recheck_relayed(fleet, evidence, _try_all(fleet, evidence, readings, paths))
     attempts = _without_exited(fleet, evidence, attempts)
     blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
     ends = [end for path in blocked for end in (path.source, path.target)]
     return replace(evidence, attempts=attempts, rules=firewall.read_rules(fleet, ends) if ends else {})
 
 
-def _sampled(evidence: ConnectionEvidence) -> Iterator[Path]:
-    """List all paths, or in a very large cluster those from a few neighbours: their number grows with the square."""
+def _paths_to_test(evidence: ConnectionEvidence) -> Iterator[Path]:
+    """List the paths to test. Their number grows with the square, so a very large cluster tests only a few neighbours."""
     position = {name: number for number, name in enumerate(evidence.members)}
     for path in evidence.paths():
         distance = (position[path.target] - position[path.source]) % len(position)
@@ -78,7 +78,7 @@ def _sampled(evidence: ConnectionEvidence) -> Iterator[Path]:
 # -- one host --------------------------------------------------------------------------------
 
 
-def _read(subject: Subject) -> _Reading:
+def _read_member(subject: Subject) -> _Reading:
     host = subject.host
     observed = subject.observed
     setup = subject.setup
@@ -89,13 +89,13 @@ def _read(subject: Subject) -> _Reading:
     bundle_paths = {path for flag, path in paths.items() if flag not in key_paths}
     system_cas = SYSTEM_CAS if "peer-trusted-ca-file" not in paths and setup.uses_tls_files(Port.PEER) else ()
     watched = filter(None, {*paths.values(), *system_cas, setup.config_file})
-    asking = start_in_background(host_facts.ask, host, setup, sorted(watched))
+    reading_host = start_in_background(host_facts.ask, host, setup, sorted(watched))
     reading_log = start_in_background(_read_complaints, host, setup, observed)
     reading_keys = start_in_background(_read_keys, host, setup, key_paths)
     files = _read_certificates(host, setup, bundle_paths)
     bundles = {path: file.leaves for path, file in files.items() if file.pem}
     bundles |= _read_system_cas(host, setup, bundles)
-    facts = MemberFacts(setup, observed, asking.result(), bundles, complaints=reading_log.result())
+    facts = MemberFacts(setup, observed, reading_host.result(), bundles, complaints=reading_log.result())
     keys = reading_keys.result()
     pairs = {
         key_flag: (files[paths[flag]], keys[key_flag])
@@ -117,7 +117,7 @@ def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -
 
 
 def _read_system_cas(host: Host, setup: MemberSetup, bundles: Bundles) -> Bundles:
-    """The system's many CAs are read only if the member's CA has not signed its own certificate."""
+    """Read the system's CAs, but only if the member's CA has not signed its certificate: there are many."""
     for side in filter(setup.uses_tls_files, Port):
         own, cas = (
             bundles.get(setup.flags.get(side.flag(name), ""), ()) for name in ("cert-file", "trusted-ca-file")
@@ -140,7 +140,7 @@ def _read_complaints(
 
 
 def _read_keys(host: Host, setup: MemberSetup, paths: Mapping[str, str]) -> dict[str, PrivateKeyTypes | None]:
-    """Read keys by their flags. None is read if sudo would record it."""
+    """Read the private keys, by flag. No key is read if sudo would record it."""
     if paths and not setup.from_inventory:
         with suppress(Problem):
             files = read_files(host, setup.reader, "whole", sorted(set(paths.values())), secret=True)
@@ -159,7 +159,7 @@ def _peer_credential(
 
 
 def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
-    """Ask a member that is not ready for its member list. etcd checks our source address, so the loopback comes last."""
+    """Ask a member that is not ready for its member list. etcd checks our source address, so avoid the loopback."""
     urls = member.setup.urls(Port.PEER.listen)
     if not (urls and member.runs) or member.setup.own_network:
         return ()
@@ -189,10 +189,10 @@ def _try_all(
 
     def try_one(path: Path) -> Attempt:
         try:
-            known = looking_up[path.source].result()
+            resolved = looking_up[path.source].result()
         except Problem as problem:
             return Attempt(path, None, Reply(Reach.UNTRIED, message_without_host(path.source, problem)))
-        attempt = _try(fleet.hosts[path.source], evidence, path, known, readings[path.source].peer)
+        attempt = _try_path(fleet.hosts[path.source], evidence, path, resolved, readings[path.source].peer)
         return _repeat_if_blocked(fleet, evidence, attempt)
 
     answers = fleet.spread({str(number): path for number, path in enumerate(paths)}, try_one, HOSTS)
@@ -200,12 +200,12 @@ def _try_all(
     return tuple(attempts.values())
 
 
-def _try(
-    host: Host, evidence: ConnectionEvidence, path: Path, known: Routes, peer: Credential | None
+def _try_path(
+    host: Host, evidence: ConnectionEvidence, path: Path, resolved: Routes, peer: Credential | None
 ) -> Attempt:
     source = evidence.members[path.source]
     target = evidence.members[path.target]
-    route = _route_to(target, known[path.url.host])
+    route = _route_to(target, resolved[path.url.host])
     if source.setup.own_network or target.setup.own_network:
         if route is None or route.address not in target.host.addresses:
             return Attempt(path, None, Reply(Reach.UNTRIED, "a container has its own names and addresses"))
@@ -225,7 +225,7 @@ def _limits_for(target: MemberFacts) -> TimeLimits:
 
 
 def _repeat_if_blocked(fleet: Fleet, evidence: ConnectionEvidence, attempt: Attempt) -> Attempt:
-    """Repeat a blocked connection to a peer as etcd. Open links prove nothing here, because they outlive a new rule."""
+    """Repeat a blocked peer connection as etcd's user. An open link proves nothing: it outlives a new firewall rule."""
     path = attempt.path
     if not (attempt.is_blocked and path.side is Port.PEER):
         return attempt
@@ -242,7 +242,7 @@ def _route_to(target: MemberFacts, choices: Sequence[IpRoute]) -> IpRoute | None
 
 
 def _leads_to(evidence: ConnectionEvidence, path: Path, route: IpRoute) -> bool:
-    """Whether an address is the target's. Behind NAT, only the inventory says so."""
+    """Whether an address belongs to the target. Behind NAT, only the inventory shows that."""
     target = evidence.members[path.target]
     if route.address.is_loopback or route.address.is_unspecified:
         return path.source == path.target
@@ -252,40 +252,41 @@ def _leads_to(evidence: ConnectionEvidence, path: Path, route: IpRoute) -> bool:
     return route.address in target.host.addresses or (in_inventory and not evidence.owner_of(route.address))
 
 
-def _with_relayed_checked(
+def _recheck_relayed(
     fleet: Fleet, evidence: ConnectionEvidence, attempts: Sequence[Attempt]
 ) -> tuple[Attempt, ...]:
-    """Have the hosts repeat the relayed connections that got no answer. Only they can tell whether there was one."""
+    """Repeat unanswered relayed connections with the host's bash. A relay does not show whether TCP worked."""
     unclear = (each for each in attempts if each.reply.relayed and not (each.works or each.reply.certificate))
-    repeated = {each.path: _connection(each) for each in unclear}
+    repeated = {attempt.path: _connection(attempt) for attempt in unclear}
     with ExitStack() as stack:
         results = bash_dial.dial(fleet, fleet.hosts, list(repeated.values()), stack)
 
-    def corrected(attempt: Attempt) -> Attempt:
+    def with_bash_result(attempt: Attempt) -> Attempt:
         if connection := repeated.get(attempt.path):
             trial = bash_dial.trial_from_bash(connection, results.get(connection))
             if outcome := {"refused": Reach.REFUSED, "lost": Reach.TIMEOUT}.get(trial.outcome):
                 return _repeat_if_blocked(fleet, evidence, replace(attempt, reply=Reply(outcome)))
         return attempt
 
-    return tuple(map(corrected, attempts))
+    return tuple(map(with_bash_result, attempts))
 
 
 def _without_exited(
     fleet: Fleet, evidence: ConnectionEvidence, attempts: Sequence[Attempt]
 ) -> tuple[Attempt, ...]:
-    """Discard the refusals of a member whose process has ended since its ports were read. No firewall made them."""
-    refusing = {each.path.target for each in attempts if each.reply.outcome is Reach.REFUSED}
+    """Ignore refused connections to a member that has exited since its ports were read. No firewall caused them."""
+    refusing = {attempt.path.target for attempt in attempts if attempt.reply.outcome is Reach.REFUSED}
 
     def has_exited(member: MemberFacts) -> bool:
-        before = {each for each in member.host.listeners or () if each.is_etcd}
+        before = {listener for listener in member.host.listeners or () if listener.is_etcd}
         return not before.issubset(host_facts.ask(fleet.hosts[member.node], member.setup, ()).listeners or ())
 
     answers = fleet.spread({name: evidence.members[name] for name in refusing}, has_exited, HOSTS)
     exited = Reply(Reach.UNTRIED, "etcd has exited during the test")
+    gone = {name for name, answer in answers.items() if answer is True}
     return tuple(
-        replace(each, reply=exited) if answers.get(each.path.target) is True and not each.works else each
-        for each in attempts
+        replace(attempt, reply=exited) if attempt.path.target in gone and not attempt.works else attempt
+        for attempt in attempts
     )
 
 

@@ -1,4 +1,4 @@
-"""What a member's host says of its addresses, listeners, limits and files. Only reads."""
+"""Read the addresses, listeners, limits and file states of a member's host. Only reads."""
 
 from __future__ import annotations
 
@@ -20,13 +20,11 @@ from .sockets import as_address
 _LISTENER = re.compile(r"LISTEN +\d+ +\d+ +\[?([^\]\s%]+)\S*:(\d{1,5}) +\S+ *(?:users:\(\(\"([^\"]*)\")?")
 _CONNECTIONS = re.compile(r" *(\d{1,9}) (\d{1,5}) \[?([^\]\s]+)\]?")
 _ETCD = ("etcd", "k3s", "exe")
-"""How the name of a process that is etcd begins."""
+"""The prefixes of the process names under which etcd runs."""
 
 
 @dataclass(frozen=True)
 class ListeningSocket:
-    """A listening socket."""
-
     address: Address | None
     """None if it listens on all addresses."""
     port: int
@@ -43,17 +41,15 @@ class ListeningSocket:
 
 @dataclass(frozen=True)
 class FileState:
-    """Whether etcd's user can read a file, and when it last changed."""
-
     access: Literal["readable", "denied", "missing"]
     changed: float = 0.0
     as_at_start: bool = False
-    """Whether its content, owner and mode are those with which the running etcd has started."""
+    """Whether its content, owner and mode are unchanged since the running etcd started."""
 
 
 @dataclass(frozen=True)
 class HostFacts:
-    """The answer of `connectivity/host.sh`."""
+    """The output of `connectivity/host.sh`."""
 
     network: HostNetwork = field(default_factory=HostNetwork)
     listeners: tuple[ListeningSocket, ...] | None = None

@@ -1,4 +1,4 @@
-"""Rules about one connection: its name, its address, the listener, the way there, and the answer. Pure."""
+"""Rules about one connection: the name, the address, the listener, the route, and the answer. Pure."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .setup import Port, Url
 from .sockets import as_address
 
 RESERVED_FILES = 150
-"""etcd keeps so many of its file descriptors for itself, and accepts no more clients than the rest allows."""
+"""The file descriptors that etcd keeps for itself. Only the rest are available for clients."""
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Hop:
 
     @property
     def is_translated(self) -> bool:
-        """Whether the connection went to an address of the inventory that the target's host does not have."""
+        """Whether the connection went through NAT: to an address of the inventory that the target's host lacks."""
         tried = self.attempt.reply.outcome is not Reach.UNTRIED
         return tried and not self.url.is_local and self.attempt.address not in self.target.host.addresses
 
@@ -65,7 +65,7 @@ class Hop:
 
     @property
     def basis(self) -> Basis:
-        """How we know that this connection fails. We do not try an address that may be that of a NAT."""
+        """How we know that this connection fails. An address that may belong to a NAT is not tried, so there we infer it."""
         attempt = self.attempt
         if attempt.unresolved or attempt.reply.outcome is not Reach.UNTRIED:
             return Basis.SEEN
@@ -78,7 +78,7 @@ class Hop:
 
     @property
     def known_at(self) -> str:
-        """Say where the URL comes from."""
+        """A sentence that says where the URL comes from."""
         target = self.target
         if self.side is Port.CLIENT:
             return (
@@ -99,30 +99,31 @@ class Hop:
 
 
 def first_fault(hop: Hop) -> ConnectionCause | None:
-    """Follow a connection that has failed, and return the first thing that is wrong. Firewalls are judged later."""
+    """Return the first thing that is wrong with a failed connection. Firewalls are checked later."""
     if hop.basis is Basis.INFERRED and hop.side is Port.PEER and hop.is_linked:
-        return None  # etcd has found its way
-    rules = (_listener, _answer) if hop.attempt.reply.connected else (_name, _address, _listener, _route)
-    return next(filter(None, (rule(hop) for rule in rules)), None)
+        return None  # the members are linked, so the inference is wrong
+    if hop.attempt.reply.connected:
+        return _listener_fault(hop) or _answer_fault(hop)
+    return _name_fault(hop) or _address_fault(hop) or _listener_fault(hop) or _route_fault(hop)
 
 
-def _name(hop: Hop) -> ConnectionCause | None:
+def _name_fault(hop: Hop) -> ConnectionCause | None:
     name = hop.url.host
     route = hop.attempt.route
     source = hop.source.node
     setting = hop.target.setup.place(hop.side.advertise)
     if hop.attempt.unresolved:
-        fix = f"correct DNS or /etc/hosts. If the name is wrong, {_correct_url(hop)}"
+        fix = f"correct DNS or /etc/hosts. If the name is wrong, {_advise_url(hop)}"
         return hop.cause(source, "names", f"{source} cannot resolve {name}: {hop.known_at}", fix)
     if route is None or hop.url.is_address or hop.url.is_local or route.address in hop.target.host.addresses:
         return None
     line = f" (line {route.hosts_line} of /etc/hosts)" if route.hosts_line else ""
     problem = f"{name} resolves to {route.address} on {source}{line}, but {hop.target.node} has {_addresses(hop.target)}"
     fix = f"correct DNS or /etc/hosts, or else {setting}. Behind NAT, open etcd's ports on the way"
-    return hop.cause(source, "names", f"{problem}{_untried(hop)}", fix)
+    return hop.cause(source, "names", f"{problem}{_untried_note(hop)}", fix)
 
 
-def _address(hop: Hop) -> ConnectionCause | None:
+def _address_fault(hop: Hop) -> ConnectionCause | None:
     """Blame a URL that does not lead to the member's host."""
     route = hop.attempt.route
     target = hop.target
@@ -134,13 +135,13 @@ def _address(hop: Hop) -> ConnectionCause | None:
     works_for_etcd = hop.side is Port.PEER and hop.is_linked and not hop.is_translated
     if declared_nat or works_for_etcd:
         return None
-    fix = _correct_url(hop)
+    fix = _advise_url(hop)
     if hop.url.is_local:
         problem = f"{hop.known_at}, which leads every other host to itself"
     elif owner := hop.evidence.owner_of(route.address):
         problem = f"{hop.known_at}, which is an address of {owner}"
     else:
-        problem = f"{hop.known_at}, but its host has {_addresses(target)}{_untried(hop)}"
+        problem = f"{hop.known_at}, but its host has {_addresses(target)}{_untried_note(hop)}"
         fix = f"unless NAT or a load balancer forwards that address, {fix}"
     wrong_at_source = hop.side is Port.PEER and hop.url not in target.setup.urls(hop.side.advertise)
     cause = hop.cause(hop.source.node if wrong_at_source else target.node, hop.side.advertise, problem, fix)
@@ -151,11 +152,11 @@ def _addresses(member: MemberFacts) -> str:
     return enumerated(sorted(map(str, member.host.addresses))[:4])
 
 
-def _untried(hop: Hop) -> str:
+def _untried_note(hop: Hop) -> str:
     return ", so it was not tried" if hop.attempt.reply.outcome is Reach.UNTRIED else ""
 
 
-def _correct_url(hop: Hop) -> str:
+def _advise_url(hop: Hop) -> str:
     setup = hop.target.setup
     if hop.side is Port.CLIENT:
         return f"correct {setup.place(hop.side.advertise)}"
@@ -165,8 +166,8 @@ def _correct_url(hop: Hop) -> str:
     return f"correct {settings}, and the member list with etcdctl's `member update`"
 
 
-def _listener(hop: Hop) -> ConnectionCause | None:
-    """Blame the listen URLs, if etcd has opened its ports and this is not among them."""
+def _listener_fault(hop: Hop) -> ConnectionCause | None:
+    """Blame the listen URLs if etcd has opened its ports, but does not listen at this URL."""
     target = hop.target
     setup = target.setup
     listeners = target.host.listeners or ()
@@ -176,11 +177,11 @@ def _listener(hop: Hop) -> ConnectionCause | None:
         or not any(each.is_etcd for each in listeners)
     ):
         return None
-    wanted = [url for url in setup.urls(hop.side.listen) if _covers(url, hop)]
-    if wanted and hop.listener and hop.listener.is_etcd:
+    listen_urls = [url for url in setup.urls(hop.side.listen) if _covers(url, hop)]
+    if listen_urls and hop.listener and hop.listener.is_etcd:
         return None
     place = setup.place(hop.side.listen)
-    if wanted:
+    if listen_urls:
         problem = f"{hop.known_at}, but does not listen there, although {place} says so now"
         fix = "check that setting"
     else:
@@ -198,7 +199,7 @@ def _covers(listening: Url, hop: Hop) -> bool:
     return same_place and (listening.scheme, listening.port) == (hop.url.scheme, hop.url.port)
 
 
-def _route(hop: Hop) -> ConnectionCause | None:
+def _route_fault(hop: Hop) -> ConnectionCause | None:
     route = hop.attempt.route
     if route is None or route.exists:
         return None
@@ -208,7 +209,7 @@ def _route(hop: Hop) -> ConnectionCause | None:
     )
 
 
-def _answer(hop: Hop) -> ConnectionCause | None:
+def _answer_fault(hop: Hop) -> ConnectionCause | None:
     """Explain a connection that reaches etcd, and gets no answer."""
     if hop.attempt.outcome in (Reach.REJECTED, Reach.CLOSED) and hop.url.has_tls:
         return tls_rules.rejection(hop.evidence, hop.attempt)
@@ -234,7 +235,7 @@ def _answer(hop: Hop) -> ConnectionCause | None:
 
 
 def is_blocked(hop: Hop) -> bool:
-    """Whether only a firewall is left to blame: something listens, and the connection does not get there."""
+    """Whether only a firewall can be the cause: the port is open, but the connection does not reach it."""
     if hop.target.host.listeners is None:  # without `ss`, only the settings of the running etcd tell
         return hop.attempt.is_blocked and any(
             _covers(url, hop) for url in hop.target.setup.urls(hop.side.listen)
@@ -242,8 +243,8 @@ def is_blocked(hop: Hop) -> bool:
     return hop.attempt.is_blocked and hop.listener is not None
 
 
-def proxy(hop: Hop) -> ConnectionCause | None:
-    """Blame a proxy, if the straight way works and the members have no link all the same."""
+def proxy_fault(hop: Hop) -> ConnectionCause | None:
+    """Blame a proxy if our direct connection works, but the members still have no link."""
     source = hop.source
     variable = proxy_variable(source.host.proxies, hop.url)
     if hop.side is Port.CLIENT or not variable or hop.is_linked:
@@ -259,7 +260,7 @@ def proxy(hop: Hop) -> ConnectionCause | None:
     return replace(cause, basis=Basis.SEEN if has_failed else Basis.INFERRED, restart=True)
 
 
-def no_room(member: MemberFacts) -> ConnectionCause | None:
+def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
     """Blame the limit on open files, if the connections have used it up. etcd counts them for each listener."""
     host = member.host
     if not (host.file_limit and member.runs):
@@ -276,12 +277,12 @@ def no_room(member: MemberFacts) -> ConnectionCause | None:
         if limit
         else f"its limit of {host.file_limit} open files (LimitNOFILE)"
     )
-    most = enumerated(f"{address} holds {count}" for address, count in holders.most_common(2))
+    top_holders = enumerated(f"{address} holds {count}" for address, count in holders.most_common(2))
     problem = f"{member.node} takes no more connections: {source} leaves room for {max(room, 0)} of clients"
     return ConnectionCause(
         member.node,
         "LimitNOFILE",
-        Coded("connection-limit", f"{problem}, and {most}" if most else problem),
+        Coded("connection-limit", f"{problem}, and {top_holders}" if top_holders else problem),
         "restart an application that leaks connections. If they are all needed, raise LimitNOFILE",
         Basis.CERTAIN,
         ours="restart an application that leaks connections, or raise `service.LimitNOFILE` and run `deploy`",

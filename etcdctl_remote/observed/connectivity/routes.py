@@ -1,4 +1,4 @@
-"""How a host would get to a URL: by its names, its routes and etcd's proxy variables. Only reads."""
+"""How a host would reach a URL: its name resolution, its routes, and etcd's proxy variables. Only reads."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .sockets import as_address
 
 @dataclass(frozen=True)
 class IpRoute:
-    """One address that a name leads to."""
+    """One address that a name resolves to."""
 
     address: Address
     source: Address | None = None
@@ -29,11 +29,11 @@ class IpRoute:
 
 
 Routes = Mapping[str, tuple[IpRoute, ...]]
-"""By name. A name that does not resolve has no route."""
+"""The routes of each name. A name that does not resolve has none."""
 
 
 def ask(host: Host, reader: Reader, names: Collection[str]) -> Routes:
-    """Look names up as the reader's process would: it may have an /etc/hosts of its own."""
+    """Resolve names as the reader's process would: it may have an /etc/hosts of its own."""
     values = (*reader.arguments, *names)
     command = Command(scripts.load("connectivity/routes"), values, "look up routes", writes=False, timeout=10)
     return parse(host.run(command).text, names)
@@ -41,19 +41,19 @@ def ask(host: Host, reader: Reader, names: Collection[str]) -> Routes:
 
 def parse(output: str, names: Collection[str]) -> Routes:
     sections = scripts.sections(output)
-    found = {
+    resolved = {
         name: tuple(_routes(name, sections.get("routes", ()), sections.get("hosts", ()))) for name in names
     }
     unanswered = {
-        name: (IpRoute(address),) for name in names if (address := as_address(name)) and not found[name]
+        name: (IpRoute(address),) for name in names if (address := as_address(name)) and not resolved[name]
     }
-    return found | unanswered
+    return resolved | unanswered
 
 
 def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iterator[IpRoute]:
     for line in lines:
-        asked, text, source, *_ = *line.split(), "", "", ""
-        if asked == name and (address := as_address(text)):
+        line_name, text, source, *_ = *line.split(), "", "", ""
+        if line_name == name and (address := as_address(text)):
             number = _hosts_line(name, address, hosts_lines)
             yield IpRoute(address, as_address(source), exists=source != "none", hosts_line=number)
 
@@ -68,7 +68,7 @@ def _hosts_line(name: str, address: Address, lines: Sequence[str]) -> str:
 
 
 def proxy_variable(environment: Mapping[str, str], url: Url) -> str:
-    """Name the variable that sends a connection to a proxy, by the rules of Go; empty if it goes straight."""
+    """Name the variable that sends a connection to a proxy, by the rules of Go; empty for a direct connection."""
     variables = (f"{url.scheme.upper()}_PROXY", f"{url.scheme}_proxy")
     exceptions = environment.get("NO_PROXY") or environment.get("no_proxy", "")
     if url.is_local or any(_excepts(entry.strip().lower(), url) for entry in exceptions.split(",")):

@@ -1,4 +1,4 @@
-"""How one member is set up, as its installation tells it. Pure."""
+"""One member's settings and URLs, as its installation reports them. Pure."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class Url:
 
     @property
     def is_everywhere(self) -> bool:
-        """Whether it is 0.0.0.0 or `::`. A listener there takes all addresses; a connection there stays on its own host."""
+        """Whether its host is 0.0.0.0 or `::`. A listener then takes all addresses, and a connection stays local."""
         address = as_address(self.host)
         return address is not None and address.is_unspecified
 
@@ -51,7 +51,7 @@ class Url:
 
 
 def urls_in(*texts: str) -> tuple[Url, ...]:
-    """Read lists of URLs. Unix sockets and what is not valid are left out."""
+    """Parse comma-separated lists of URLs. Unix sockets and invalid entries are left out."""
     entries = (entry.strip().rstrip("/") for text in texts for entry in text.split(","))
     parts = (urlsplit(untrusted.url(entry)) for entry in entries)
     return tuple(
@@ -62,7 +62,7 @@ def urls_in(*texts: str) -> tuple[Url, ...]:
 
 
 def founders_in(initial_cluster: str) -> dict[str, set[Url]]:
-    """Read the peer URLs of each name."""
+    """Parse `initial-cluster` into the peer URLs of each member name."""
     by_name: dict[str, set[Url]] = {}
     for entry in filter(None, initial_cluster.split(",")):
         name, url = untrusted.name_and_value(entry.strip())
@@ -82,8 +82,6 @@ def names_in_inventory(node: NodeSpec) -> frozenset[str]:
 
 
 class Port(StrEnum):
-    """One of a member's two ports."""
-
     PEER = "peer"
     CLIENT = "client"
 
@@ -96,7 +94,7 @@ class Port(StrEnum):
         return "initial-advertise-peer-urls" if self is Port.PEER else "advertise-client-urls"
 
     def flag(self, name: str) -> str:
-        """Return this side's name of a TLS flag, such as `cert-file`."""
+        """Return this port's variant of a TLS flag, such as `peer-cert-file` for `cert-file`."""
         return f"peer-{name}" if self is Port.PEER else name
 
 
@@ -119,13 +117,13 @@ def uses_tls_files(flags: Mapping[str, str], side: Port) -> bool:
 
 @dataclass(frozen=True)
 class MemberSetup:
-    """A member's settings, where they stand, and the certificates with which we may ask it."""
+    """A member's settings, where they are written, and the certificates with which we can connect to it."""
 
     node: str
     flags: Mapping[str, str]
-    """By etcd's names. Paths are the host's."""
+    """The values by etcd's flag names. Paths are as the host sees them."""
     place: Callable[[str], str] = field(compare=False, repr=False)
-    """Spells a flag as the operator finds it, such as `ETCD_NAME in /etc/default/etcd`."""
+    """Says where the operator finds a flag, such as `ETCD_NAME in /etc/default/etcd`."""
     addresses: frozenset[str] = frozenset()
     """The names and addresses that the inventory has for its host, and those that the host is known to have."""
     runner: Runner = OUR_UNIT

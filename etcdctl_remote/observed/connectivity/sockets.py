@@ -15,8 +15,6 @@ LISTEN = "0A"
 
 @dataclass(frozen=True)
 class End:
-    """One end of a TCP connection."""
-
     address: Address
     port: int
 
@@ -54,7 +52,7 @@ def _end(text: str) -> End:
 
 
 def plain(address: Address) -> Address:
-    """Write an IPv4 address that came through an IPv6 socket as the IPv4 address it is."""
+    """Convert an IPv4-mapped IPv6 address to IPv4."""
     mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
     return mapped or address
 
@@ -69,31 +67,31 @@ def as_address(text: str) -> Address | None:
 
 def grep(ports: Iterable[int], state: str = ESTABLISHED) -> str:
     """Build the extended regular expression for sockets in this state whose local or remote port is given."""
-    wanted = "|".join(f"{port:04X}" for port in sorted(set(ports)))
-    matching_end = f"[0-9A-F]+:({wanted})"
+    hex_ports = "|".join(f"{port:04X}" for port in sorted(set(ports)))
+    matching_end = f"[0-9A-F]+:({hex_ports})"
     any_end = "[0-9A-F]+:[0-9A-F]+"
     return f": ({matching_end} {any_end}|{any_end} {matching_end}) {state} "
 
 
 @dataclass(frozen=True)
 class Source:
-    """The source addresses that an acceptor sees for one dialler. `certain` is false if several are possible."""
+    """The source addresses that a server sees for one client. `certain` is false if several are possible."""
 
     addresses: frozenset[Address]
     certain: bool = True
 
 
 def source_of(dialled: Collection[End], accepted: Collection[End], explained: Collection[End]) -> Source:
-    """Find the addresses under which an acceptor sees a dialler.
+    """Find the source addresses that a server sees for one client.
 
-    `dialled`: the dialler's own ends of its connections to the acceptor. `accepted`: the far
-    ends that the acceptor sees. `explained`: the own ends of all diallers.
+    `dialled` are this client's local ends of its connections to the server, and `explained` the local ends of all
+    clients. `accepted` are the remote ends that the server sees.
 
-    An end that is in both tables means no NAT. Otherwise it was rewritten on the way, and the unexplained
-    ends are the candidates. Those with the dialler's port come first, because NAT keeps the port if it can.
+    An end that both sides list means no NAT. Otherwise NAT has rewritten it, and the unexplained ends are the
+    candidates. Those with the client's port come first, because NAT keeps the port if it can.
 
-    The tables are not read at the same instant. So an end with another port and another dialler's address is that
-    dialler's connection, which its own table has missed.
+    The tables are not read at the same instant. So an end with another port and another client's address is taken
+    for a connection that is missing from that client's table.
     """
     if same := frozenset(dialled) & frozenset(accepted):
         return Source(frozenset(end.address for end in same))
@@ -110,7 +108,7 @@ def admitted(source: Address, names: Collection[str], resolved: Collection[Addre
     """Whether etcd admits a peer from this address with these names in its certificate.
 
     This follows etcd's `checkCertSAN`. A certificate without any IP address or DNS name passes. Otherwise it must list
-    the source address, or a DNS name that resolves to it. `resolved` is what its DNS names resolve to on the acceptor.
+    the source address, or a DNS name that resolves to it. `resolved` is what its DNS names resolve to on the server.
     """
     listed = [name for name in names if not name.startswith("urn:")]
     if not listed:

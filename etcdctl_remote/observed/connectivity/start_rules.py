@@ -1,6 +1,6 @@
 """Rules about a member that does not start, or has started as another cluster. Pure.
 
-etcd names what it rejects. So one rule finds the settings that its last words mention, and says where they stand.
+etcd logs what it rejects. So one rule finds the settings that its last error mentions, and says where they are written.
 """
 
 from __future__ import annotations
@@ -41,13 +41,13 @@ _LIMITS = {
 
 
 def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
-    """Explain why a member exits, or has lost sight of its data."""
+    """Explain why a member exits, or no longer uses its data."""
     if cause := _moved_data(evidence, member) or _former_founders(evidence, member):
         return cause
     if not member.exits:
         return None
-    by_test = _limit(member) or _taken_port(member) or _first_start(member)
-    return by_test or _edited(member) or _mentioned(evidence, member)
+    by_test = _low_limit(member) or _taken_port(member) or _not_among_founders(member)
+    return by_test or _unloaded_edit(member) or _rejected_setting(evidence, member)
 
 
 def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> ConnectionCause:
@@ -75,11 +75,11 @@ def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
 
 
 def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
-    """In a cluster that has never served, the member list in the data can only come from the first start."""
+    """Blame data that keeps an earlier `initial-cluster`. If the cluster never served, no member change explains that."""
     setup = member.setup
     stored = {url for entry in member.stored for url in urls_in(*entry.peer_urls)}
-    wanted = {url for urls in setup.founders.values() for url in urls}
-    if not (evidence.never_served and stored and wanted) or stored == wanted or setup.from_inventory:
+    configured = {url for urls in setup.founders.values() for url in urls}
+    if not (evidence.never_served and stored and configured) or stored == configured or setup.from_inventory:
         return None
     problem = (
         f"{member.node} ignores {setup.place('initial-cluster')}: its data keeps the identity of a first start with "
@@ -92,22 +92,22 @@ def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> Conne
     )
 
 
-def _edited(member: MemberFacts) -> ConnectionCause | None:
-    """Its last words are about settings that it no longer has."""
+def _unloaded_edit(member: MemberFacts) -> ConnectionCause | None:
+    """Blame an edited unit that systemd has not loaded: etcd's last error is then about the old settings."""
     runner = member.setup.runner
     if not runner.reloads:
         return None
-    problem = f'etcd logs "{_last_words(member)}", but systemd has not loaded the edited {runner.service}'
+    problem = f'etcd logs "{_last_error(member)}", but systemd has not loaded the edited {runner.service}'
     return _cause(member, "edited", problem, "check that edit")
 
 
-def _last_words(member: MemberFacts) -> str:
+def _last_error(member: MemberFacts) -> str:
     failure = member.observed.failure
     return " ".join(failure.lines) if failure else ""
 
 
-def _limit(member: MemberFacts) -> ConnectionCause | None:
-    logged = " ".join((_last_words(member), *(complaint.text for complaint in member.complaints)))
+def _low_limit(member: MemberFacts) -> ConnectionCause | None:
+    logged = " ".join((_last_error(member), *(complaint.text for complaint in member.complaints)))
     for name, limit in member.host.limits.items():
         need = NEEDS[name]
         if limit.size < need.usual or re.search(_LIMITS[name], logged):
@@ -129,13 +129,13 @@ def _taken_port(member: MemberFacts) -> ConnectionCause | None:
     return None
 
 
-def _first_start(member: MemberFacts) -> ConnectionCause | None:
-    """Without data, a member must find its own name with its own peer URLs in `initial-cluster`."""
+def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
+    """Blame an `initial-cluster` that lacks the member's name with its peer URLs. It counts only without data."""
     setup = member.setup
     founders = setup.founders
     advertised = set(setup.urls(Port.PEER.advertise))
     listed = founders.get(setup.flags.get("name", "default"), set())
-    rejected = re.search("initial.cluster", _last_words(member))
+    rejected = re.search("initial.cluster", _last_error(member))
     if member.has_data or not (founders and rejected) or listed == advertised:
         return None
     own = {*setup.addresses, *map(str, member.host.addresses)}
@@ -148,10 +148,10 @@ def _first_start(member: MemberFacts) -> ConnectionCause | None:
     return _cause(member, " ".join(suspects), problem, f"correct {' or '.join(map(setup.place, suspects))}")
 
 
-def _mentioned(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     others = [other.setup for other in evidence.others(member)]
     odd = differences.odd_flags(member.setup, others)
-    named = mentioned_flags(member.setup, _last_words(member))
+    named = mentioned_flags(member.setup, _last_error(member))
     failure = member.observed.failure
     if failure is None or failure.kind not in (None, Topic.SETTINGS, Topic.SETUP, Topic.PEERS):
         return None
@@ -221,7 +221,7 @@ def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connecti
 
 
 def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
-    """Find the members whose first start made another cluster, and that have never started in this one."""
+    """Find the members whose first start created another cluster, and that have never started in this one."""
     clusters: dict[int, list[MemberFacts]] = {}
     for member in (*evidence.members.values(), *evidence.outsiders):
         if member.observed.written_by:
@@ -262,7 +262,7 @@ def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Connecti
 
 
 def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> str:
-    """Let it start empty only if it looks new. Beside restored members it would serve without their keys."""
+    """Advise an empty start only if the member looks new. Among restored members it would serve without their keys."""
     flags = member.setup.flags
     if not member.looks_new or any(other.may_be_restored for other in ours):
         return (
@@ -273,7 +273,7 @@ def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> str:
 
 
 def advise_after_correction(evidence: ConnectionEvidence) -> Iterator[str]:
-    """Say how members that have never served get rid of a wrong member list. Those with the same command share a line."""
+    """Advise how members that never served can drop a wrong member list. Members with the same command share a line."""
     nodes: dict[str, list[MemberFacts]] = {}
     for member in evidence.members.values():
         if member.has_data:

@@ -13,31 +13,31 @@ from .setup import MemberSetup, Port
 _PAIRS = {"cert-file": "key-file", "client-cert-file": "client-key-file"}
 
 
-def _in_use(setup: MemberSetup) -> Iterator[Port]:
+def _tls_ports(setup: MemberSetup) -> Iterator[Port]:
     return filter(setup.uses_tls_files, Port)
 
 
 def key_flags(setup: MemberSetup) -> dict[str, str]:
-    """Map the flag of each certificate that a port with TLS may use to that of its key."""
-    return {side.flag(flag): side.flag(key) for side in _in_use(setup) for flag, key in _PAIRS.items()}
+    """Map each certificate flag of the ports with TLS to the flag of its key."""
+    return {side.flag(flag): side.flag(key) for side in _tls_ports(setup) for flag, key in _PAIRS.items()}
 
 
 def tls_flags(setup: MemberSetup) -> list[str]:
-    """List the set flags that name a certificate, a key or a CA of a port with TLS."""
+    """List the member's flags that name a certificate, a key or a CA of a port with TLS."""
     pairs = key_flags(setup)
-    authorities = (side.flag("trusted-ca-file") for side in _in_use(setup))
+    authorities = (side.flag("trusted-ca-file") for side in _tls_ports(setup))
     return [flag for flag in (*pairs, *pairs.values(), *authorities) if flag in setup.flags]
 
 
 def peer_client_flag(setup: MemberSetup) -> str:
-    """Name the flag of the certificate that a member shows when it connects to a peer."""
+    """Name the flag of the certificate that a member presents when it connects to a peer."""
     return "peer-client-cert-file" if "peer-client-cert-file" in setup.flags else "peer-cert-file"
 
 
 def unloadable_files(member: MemberFacts) -> Iterator[ConnectionCause]:
     """Find the files that etcd cannot load. Even a running etcd reads certificate and key at each handshake."""
     setup = member.setup
-    for side in _in_use(setup):
+    for side in _tls_ports(setup):
         for flag in map(side.flag, ("cert-file", "key-file")):
             if flag not in setup.flags:
                 problem = f"{setup.place(side.listen)} has an https URL, but {setup.place(flag)} is not set"

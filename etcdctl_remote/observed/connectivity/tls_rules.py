@@ -1,7 +1,7 @@
-"""Rules about TLS: each member's certificates must pass the checks of its peers, and those of its clients. Pure.
+"""Rules about TLS: a member's peers and clients must accept its certificates. Pure.
 
-Most are decided by the files, so they also hold for a member that is stopped. `rejection` explains the rest. Between two
-members that have linked with the files that they have now, only the dates are judged.
+Most rules read only the files, so they also apply to a stopped member. `rejection` explains the other failures. If two
+members are linked and have started with their present files, only the dates are checked.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _PROTOCOL = ("cipher-suites", "tls-min-version", "tls-max-version")
 
 @dataclass(frozen=True)
 class _Check:
-    """One member's certificate, as another member or a client on its host checks it."""
+    """One member's certificate, and who verifies it: another member, or a client on that member's host."""
 
     owner: MemberFacts
     flag: str
@@ -58,7 +58,6 @@ class _Check:
         return self.side is Port.PEER and self.owner.is_proven_with(self.verifier)
 
     def cause(self, problem: Coded, fix: str, basis: Basis = Basis.CERTAIN) -> ConnectionCause:
-        """Blame the certificate."""
         symptom = problem.reworded(f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
         path = self.owner.setup.flags[self.flag]
         victims = frozenset({self.owner.node})
@@ -68,18 +67,18 @@ class _Check:
 
 
 def certificate_causes(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
-    """Check every certificate as each party does that gets to see it, and yield the first fault of each check."""
+    """Verify each certificate as every peer and client that receives it would. Yield the first fault of each check."""
     for member in evidence.members.values():
         yield from _odd_authorities(evidence, member)
     for check in (check for check in _checks(evidence) if check.shown):
-        cause = _dates(check) if check.is_proven else _first_fault(evidence, check)
+        cause = _date_fault(check) if check.is_proven else _first_fault(evidence, check)
         if cause:
             yield cause
 
 
 def _first_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
-    """An inference must not hide a fact."""
-    causes = filter(None, (_trust(evidence, check), _dates(check), _purpose(check)))
+    """Return the first fault, but prefer a proven one to an inferred one."""
+    causes = filter(None, (_trust_fault(evidence, check), _date_fault(check), _usage_fault(check)))
     return min(causes, key=lambda cause: not cause.basis.is_decisive, default=None)
 
 
@@ -109,7 +108,7 @@ def _usual_cas(evidence: ConnectionEvidence, side: Port) -> Bundle:
     return usual_bundle(member.certificates(flag) for member in evidence.members.values())
 
 
-def _is_odd(evidence: ConnectionEvidence, member: MemberFacts, side: Port) -> bool:
+def _has_odd_ca(evidence: ConnectionEvidence, member: MemberFacts, side: Port) -> bool:
     """Whether a member trusts none of the CAs that most members trust."""
     usual = _usual_cas(evidence, side)
     own = member.trusted(side)
@@ -118,13 +117,13 @@ def _is_odd(evidence: ConnectionEvidence, member: MemberFacts, side: Port) -> bo
 
 
 def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Iterator[ConnectionCause]:
-    """Find a member with another CA than the others, unless it accepts their certificates all the same."""
+    """Blame a member that trusts another CA than the others, unless it still accepts their certificates."""
     for side in Port:
         flag = side.flag("trusted-ca-file")
         others = evidence.others(member)
         unproven = (other for other in others if side is Port.CLIENT or not member.is_proven_with(other))
         theirs = [other.certificates(side.flag("cert-file")) for other in unproven]
-        if not _is_odd(evidence, member, side) or all(
+        if not _has_odd_ca(evidence, member, side) or all(
             anchors(shown, member.trusted(side)) for shown in theirs if shown
         ):
             continue
@@ -132,12 +131,12 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
             yield _without_ca(member, side)
             continue
         usual = _usual_cas(evidence, side)
-        models = [other.node for other in others if not _is_odd(evidence, other, side)]
+        with_usual_ca = [other.node for other in others if not _has_odd_ca(evidence, other, side)]
         problem = f"{member.node} has another CA than the other members: {member.setup.file(flag)} holds "
         problem += name_cas(member.trusted(side))
         if has_namesake(usual, member.trusted(side)):
             problem += ", with the same name as theirs but another key"
-        fix = f"copy that file from {min(models, default='another member')}"
+        fix = f"copy that file from {min(with_usual_ca, default='another member')}"
         own = member.certificates(side.flag("cert-file"))
         if own and not anchors(own, usual):
             fix += f", and replace {member.node}'s certificates by ones from that CA"
@@ -147,7 +146,7 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
 
 
 def _without_ca(member: MemberFacts, side: Port) -> ConnectionCause:
-    """Go has more places for the system's CAs than we read."""
+    """Blame a missing CA setting. That is only inferred, because Go looks for system CAs in more places than we do."""
     place = member.setup.place(side.flag("trusted-ca-file"))
     problem = f"{member.node} trusts only the system's CAs, which have not signed the cluster's certificates"
     symptom = Coded("wrong-certificate", f"{problem}: {place} is not set")
@@ -178,8 +177,8 @@ def quote_subject(name: str) -> str:
     return f'"{untrusted.quotable(name, 80)}"'
 
 
-def _trust(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
-    """Blame a certificate that its verifier's CAs have not signed. An odd CA at either end has its own cause."""
+def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
+    """Blame a certificate that none of the verifier's CAs has signed. `_odd_authorities` reports a deviating CA."""
     verifier = check.verifier
     side = check.side
     trusted = verifier.trusted(side)
@@ -188,14 +187,14 @@ def _trust(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | Non
         return None
     if side is Port.CLIENT and flag in verifier.setup.flags and anchors(check.shown, check.owner.system_cas):
         return None  # that file is for the clients' certificates, and their system trusts the server's
-    if _is_odd(evidence, verifier, side) or (
-        _is_odd(evidence, check.owner, side) and anchors(check.shown, check.owner.trusted(side))
+    if _has_odd_ca(evidence, verifier, side) or (
+        _has_odd_ca(evidence, check.owner, side) and anchors(check.shown, check.owner.trusted(side))
     ):
         return None
     if flag not in verifier.setup.flags:
         # Clients have CAs of their own. Only a member that asks for their certificates needs one.
         needs_ca = side is Port.PEER or (
-            _asks_for_certificates(verifier, side) and not _admits(evidence, verifier)
+            _asks_for_certificates(verifier, side) and not _admits_clients(evidence, verifier)
         )
         return _without_ca(verifier, side) if needs_ca else None
     if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
@@ -212,13 +211,13 @@ def _trust(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | Non
     return check.cause(Coded("wrong-certificate", f"{problem}, so {check.who} reject it"), fix)
 
 
-def _admits(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
+def _admits_clients(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
     paths = (attempt.path for attempt in evidence.attempts if attempt.works)
     return any((path.target, path.side) == (member.node, Port.CLIENT) for path in paths)
 
 
 def _other_server_ca(check: _Check, problem: str) -> ConnectionCause | None:
-    """`trusted-ca-file` verifies the clients. They may trust another CA, and a new certificate would lock them out."""
+    """Only warn: `trusted-ca-file` verifies clients, which may trust another CA. A new certificate would lock them out."""
     if anchors(check.shown, check.owner.certificates("peer-trusted-ca-file")):
         return None  # one CA for the members, and another for the clients
     fix = (
@@ -228,7 +227,7 @@ def _other_server_ca(check: _Check, problem: str) -> ConnectionCause | None:
     return check.cause(Coded("wrong-certificate", problem), fix, Basis.INFERRED)
 
 
-def _dates(check: _Check) -> ConnectionCause | None:
+def _date_fault(check: _Check) -> ConnectionCause | None:
     """Judge the dates of a chain and of its CA, by the verifier's clock."""
     verifier = check.verifier
     now = datetime.fromtimestamp(verifier.observed.clock, UTC)
@@ -252,8 +251,8 @@ def _dates(check: _Check) -> ConnectionCause | None:
     return None
 
 
-def _purpose(check: _Check) -> ConnectionCause | None:
-    """Judge the usages and the names."""
+def _usage_fault(check: _Check) -> ConnectionCause | None:
+    """Check the usages and the names."""
     leaf = check.shown[0]
     if not usable_as(leaf, check.usage):
         problem = f"may not be used as a {check.usage} certificate, so {check.who} reject it"
@@ -274,13 +273,13 @@ def _purpose(check: _Check) -> ConnectionCause | None:
 
 
 def _is_at(member: MemberFacts, url: Url) -> bool:
-    """Whether a URL leads to the member. If it does not, the URL is wrong, and not the certificate."""
+    """Whether a URL leads to the member. If it does not, the URL is at fault, not the certificate."""
     own = {*member.setup.addresses, *map(str, member.host.addresses)}
     return url.host in own or not (url.is_local or url.is_address)
 
 
 def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause | None:
-    """Explain a connection that the target has ended, although the files allow it."""
+    """Explain why the target has ended a connection that its certificate files should allow."""
     cause = _explain_rejection(evidence, attempt)
     return cause and replace(cause, basis=Basis.SEEN)
 
@@ -321,7 +320,7 @@ def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Connec
 
 
 def _source_address(source: MemberFacts, target: MemberFacts, attempt: Attempt) -> ConnectionCause | None:
-    """etcd closes a peer's connection if its certificate does not name the address that it comes from."""
+    """Blame a peer certificate that lacks the connection's source address. etcd closes such a connection."""
     check = _Check(source, peer_client_flag(source.setup), Port.PEER, "client", target)
     address = attempt.route and attempt.route.source
     closed = attempt.path.side is Port.PEER and attempt.reply.outcome is Reach.CLOSED

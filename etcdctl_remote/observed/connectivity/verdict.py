@@ -1,11 +1,11 @@
-"""Apply the rules in the order of a connection, and keep each cause without its consequences. Pure.
+"""Apply the rules in the order in which a connection is made. Report each cause, but not its consequences. Pure.
 
 1. The member starts with its settings and its files: `tls_files`, `start_rules`.
 2. It listens where it is advertised, and has room for connections: `path_rules`.
-3. Each peer gets there, by its names, routes and environment: `path_rules`, `firewall_rules`.
+3. Each peer reaches it, with its own names, routes and environment: `path_rules`, `firewall_rules`.
 4. TLS succeeds in both directions: `tls_rules`.
 5. The members are one cluster: `start_rules`. `status` then tests a write.
-6. A client on another host gets in at each advertised URL: the same rules as for a peer.
+6. A client on another host can connect to each advertised URL: the same rules as for a peer.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ def find_causes(evidence: ConnectionEvidence, explained: Collection[str] = ()) -
     own = [cause for member in members for cause in _own_causes(evidence, member)]
     own += (cause for cause in start_rules.other_clusters(evidence) if cause.node not in explained)
     certificates = list(tls_rules.certificate_causes(evidence))
-    causes = own + _follow(evidence, Port.PEER, {*explained, *_nodes(own, Port.PEER)}, certificates)
-    causes += _follow(evidence, Port.CLIENT, {*explained, *_nodes(causes, *Port)}, certificates)
+    causes = own + _port_causes(evidence, Port.PEER, {*explained, *_nodes(own, Port.PEER)}, certificates)
+    causes += _port_causes(evidence, Port.CLIENT, {*explained, *_nodes(causes, *Port)}, certificates)
     victims = {node for cause in causes for node in cause.victims}
     unexplained = (member for member in members if member.node not in victims)
     causes += filter(None, (start_rules.stalled_cause(evidence, member) for member in unexplained))
@@ -40,17 +40,17 @@ def _own_causes(evidence: ConnectionEvidence, member: MemberFacts) -> list[Conne
     """Find what is wrong on a member's own host. A file that cannot be loaded explains its exit."""
     files = list(tls_files.unloadable_files(member))
     start = None if _nodes(files, Port.PEER) else start_rules.start_cause(evidence, member)
-    return [*files, *filter(None, (path_rules.no_room(member), start))]
+    return [*files, *filter(None, (path_rules.file_limit_fault(member), start))]
 
 
 def _nodes(causes: Iterable[ConnectionCause], *sides: Port) -> set[str]:
     return {cause.node for cause in causes if cause.side in sides}
 
 
-def _follow(
+def _port_causes(
     evidence: ConnectionEvidence, side: Port, settled: Collection[str], certificates: list[ConnectionCause]
 ) -> list[ConnectionCause]:
-    """Judge the connections of one side. A wrong certificate explains a failed handshake, unless its URL is wrong."""
+    """Judge the connections to one port. A wrong certificate explains a failed handshake, unless the URL is wrong."""
     causes = []
     blocked = []
     certificates = [cause for cause in certificates if cause.side is side]
@@ -58,7 +58,7 @@ def _follow(
     confirmed: set[str] = set()
     for hop in _hops(evidence, side, settled):
         ends = {hop.source.node, hop.target.node} if side is Port.PEER else {hop.target.node}
-        cause = path_rules.proxy(hop) if hop.attempt.works else path_rules.first_fault(hop)
+        cause = path_rules.proxy_fault(hop) if hop.attempt.works else path_rules.first_fault(hop)
         is_consequence = cause is not None and cause.tls and bool(ends & with_wrong_certificate)
         if is_consequence:
             confirmed |= ends
@@ -68,16 +68,16 @@ def _follow(
         elif not cause and path_rules.is_blocked(hop):
             blocked.append(hop)
     misplaced = {cause.node for cause in causes if cause.topic in (side.advertise, side.listen)}
-    kept = [
+    remaining = [
         _with_peers(evidence, replace(cause, basis=Basis.SEEN) if cause.node in confirmed else cause)
         for cause in certificates
         if cause.node not in {*settled, *misplaced}
     ]
-    return [*causes, *firewall_causes(blocked, side), *kept]
+    return [*causes, *firewall_causes(blocked, side), *remaining]
 
 
 def _with_peers(evidence: ConnectionEvidence, cause: ConnectionCause) -> ConnectionCause:
-    """A member that rejects its peers' certificates, or whose own they reject, may leave them without a quorum."""
+    """Without a quorum, count all running members as victims of a wrong peer certificate or CA."""
     has_quorum = any(member.observed.health.serves_reads for member in evidence.members.values())
     if cause.side is Port.CLIENT or has_quorum:
         return cause
@@ -85,7 +85,7 @@ def _with_peers(evidence: ConnectionEvidence, cause: ConnectionCause) -> Connect
 
 
 def _hops(evidence: ConnectionEvidence, side: Port, settled: Collection[str]) -> Iterator[Hop]:
-    """List the connections to judge. A client URL works if one other host gets in: a firewall may admit only some."""
+    """List the connections to judge. A client URL works if one other host can connect: a firewall may admit only some."""
     attempts = [attempt for attempt in evidence.attempts if attempt.path.side is side]
     from_others = [attempt for attempt in attempts if attempt.path.source != attempt.path.target] or attempts
     reached = {(attempt.path.target, attempt.path.url) for attempt in from_others if attempt.works}
@@ -104,10 +104,10 @@ def _hops(evidence: ConnectionEvidence, side: Port, settled: Collection[str]) ->
 
 
 def _distinct(causes: Iterable[ConnectionCause]) -> list[ConnectionCause]:
-    """Keep the first cause for each node and topic, with the victims of all. An inference yields to a fact."""
+    """Keep one cause for each node and topic, with the victims of all: the first proven one, or else the first."""
     first: dict[tuple[str, str], ConnectionCause] = {}
     for cause in causes:
-        kept = first.setdefault((cause.node, cause.topic), cause)
-        better = cause if cause.basis.is_decisive and not kept.basis.is_decisive else kept
-        first[cause.node, cause.topic] = replace(better, victims=kept.victims | cause.victims)
+        earlier = first.setdefault((cause.node, cause.topic), cause)
+        better = cause if cause.basis.is_decisive and not earlier.basis.is_decisive else earlier
+        first[cause.node, cause.topic] = replace(better, victims=earlier.victims | cause.victims)
     return list(first.values())

@@ -108,13 +108,13 @@ def request_port(
         error = f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
     if not reply.connected:
         return Served(error=error), ""
-    without_a_word = isinstance(reply.error, http.client.RemoteDisconnected) or not str(reply.error)
+    sent_nothing = isinstance(reply.error, http.client.RemoteDisconnected) or not str(reply.error)
     served = Served(
         reply.certificate,
         accepted=reply.outcome is Reach.OK,
         error=error,
         carried=reply.intermediates,
-        closed=reply.outcome is Reach.CLOSED and without_a_word,
+        closed=reply.outcome is Reach.CLOSED and sent_nothing,
         plain=plain,
     )
     return served, reply.body
@@ -137,7 +137,7 @@ def request_peer_url(
 
 
 def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) -> bool:
-    """Whether a server responds at a peer URL. If `own` is None, a refusal in the handshake counts too.
+    """Whether a server responds at a peer URL. If `own` is None, a refused handshake counts as a response.
 
     An open port proves little: etcd binds its ports early, and does handshakes while it still loads its data.
     """

@@ -18,7 +18,7 @@ from .setup import Port
 def findings(
     evidence: ConnectionEvidence, causes: Iterable[ConnectionCause], wording: Wording, layer: Layer
 ) -> Iterator[StatusFinding]:
-    """Say each cause once, for all the nodes that have it."""
+    """Yield one finding for each cause, which names all nodes that have it."""
     groups: dict[tuple[str, str, str], list[ConnectionCause]] = {}
     for cause in causes:
         groups.setdefault((cause.symptom.code, cause.topic, cause.fix), []).append(cause)
@@ -32,7 +32,7 @@ def findings(
 
 
 def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> Coded:
-    """Say a cause as the first of these nodes has it, and its fix."""
+    """Describe a cause that several nodes may share, in the words for the first node, and add its fix."""
     first, *rest = group
     also = f" It is the same on {enumerated(cause.node for cause in rest)}." if rest else ""
     fix = _describe_fix(evidence, group, wording)
@@ -71,7 +71,7 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
 
 
 def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Coded:
-    """Say what was tested and what could not be. `status` adds the evidence on the nodes that do not serve."""
+    """Say that no cause was found, what was tested, and what was not. `status` adds the evidence on each node."""
     lines = [f"no cause was {verb} for {enumerated(nodes)}. Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
         lines.append(f"Not tested: {'; '.join(gaps)}")
@@ -79,7 +79,7 @@ def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: st
 
 
 def summary(evidence: ConnectionEvidence) -> str:
-    """Say what a test of the connections between the members has shown, and what it has left out."""
+    """Say how many peer connections work, and what was not tested."""
     gaps = "; ".join(_describe_untested(evidence))
     tested = f"tested for a restart: {_count_working(evidence, Port.PEER)} work"
     return f"{tested}. Not tested: {gaps}" if gaps else tested
@@ -110,5 +110,5 @@ def _describe_untested(evidence: ConnectionEvidence) -> Iterator[str]:
     for name, member in evidence.members.items():
         if unknown := [path for path, leaves in member.bundles.items() if not leaves]:
             yield f"the rules for {enumerated(unknown)} on {name}, because this program cannot parse it"
-    if blind := [name for name, member in evidence.members.items() if member.host.listeners is None]:
-        yield f"the listeners on {enumerated(blind)}, because ss is not installed"
+    if without_ss := [name for name, member in evidence.members.items() if member.host.listeners is None]:
+        yield f"the listeners on {enumerated(without_ss)}, because ss is not installed"
