@@ -24,8 +24,6 @@ _FIX = {
 
 @dataclass(frozen=True)
 class Alarm:
-    """One alarm."""
-
     kind: str
     member: int
     """The id of the member that raised the alarm, or `NO_ID`."""
@@ -36,7 +34,6 @@ class Alarm:
     fix: str
 
     def __str__(self) -> str:
-        """Format the alarm as a line of advice."""
         return f"{self.who} raised {self.kind}: {self.fix}"
 
 

@@ -177,7 +177,7 @@ class MemberConnections:
         )
 
     def passes_through_log(self, host: Host, address: str, port: int) -> bool:
-        """Whether the member lists the alarms, which takes a log entry as a write does."""
+        """Whether the member can list the alarms. Like a write, that request goes through the raft log."""
         connect = partial(self.connect, host, address, port, TIMEOUT)
         answer = self._for_requests.use((host.name, address, port), connect, lambda etcd: etcd.ask(ALARM, {}))
         return answer is not None
@@ -209,7 +209,7 @@ def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answer
         listed = _with_numbers(
             gateway.ask(MEMBERS, {"linearizable": True} if quorum and not lists_from_memory else {})
         )
-        return Answers(endpoint, etcdctl.listed(listed), etcdctl.source(listed))
+        return Answers(endpoint, etcdctl.members_in(listed), etcdctl.source(listed))
     except (LookupError, TypeError, AttributeError) as error:
         raise ValueError(f"not a valid etcd response: {error}") from error
 

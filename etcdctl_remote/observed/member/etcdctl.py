@@ -64,10 +64,10 @@ def _downgrade(info: dict[str, Any]) -> str:
 def members(text: str) -> tuple[Member, ...]:
     """Read `member list -w json`, ordered by id. ValueError on anything that is not etcdctl's."""
     with _strict("member list"):
-        return listed(json.loads(text))
+        return members_in(json.loads(text))
 
 
-def listed(answer: dict[str, Any]) -> tuple[Member, ...]:
+def members_in(answer: dict[str, Any]) -> tuple[Member, ...]:
     """Read the members of one answer, ordered by id; LookupError or TypeError on anything else.
 
     A member whose name is another member's id could be mistaken for it, so it gets its own id as its name.
@@ -209,7 +209,7 @@ def error_line(stderr: str) -> str:
 def _plain_cause(line: str) -> str:
     """Return a plain line without the endpoint's name, which the caller knows."""
     match = re.fullmatch(r"Failed to get the status of endpoint \S+ \((.*)\)", line)
-    return _unwrapped(match[1] if match else line.removeprefix("Error: "))
+    return _unwrap_cause(match[1] if match else line.removeprefix("Error: "))
 
 
 def _logged_cause(line: str) -> str:
@@ -219,10 +219,10 @@ def _logged_cause(line: str) -> str:
     except (ValueError, RecursionError):
         return ""
     entry = entry[0] if isinstance(entry, list) and entry else entry
-    return _unwrapped(str(entry.get("error") or "")) if isinstance(entry, dict) else ""
+    return _unwrap_cause(str(entry.get("error") or "")) if isinstance(entry, dict) else ""
 
 
-def _unwrapped(cause: str) -> str:
+def _unwrap_cause(cause: str) -> str:
     cause = untrusted.line(cause)
     while match := _WRAPPING.match(cause):
         cause = cause[match.end() :].removesuffix('"')
@@ -237,5 +237,5 @@ def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
 def listed_by_peer_port(text: str) -> tuple[Member, ...]:
     """Read a peer port's answer to `/members`; empty if it is no member list."""
     with suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        return listed({"members": [{**member, "ID": member["id"]} for member in json.loads(text)]})
+        return members_in({"members": [{**member, "ID": member["id"]} for member in json.loads(text)]})
     return ()

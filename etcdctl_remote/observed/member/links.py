@@ -55,7 +55,7 @@ class PeerLink:
 
 @dataclass(frozen=True)
 class LinkTrial:
-    """Whether a link was found up, and when, by `clock`."""
+    """Whether a link was up, and when it was tried, by `clock`."""
 
     at: float
     up: bool
@@ -83,7 +83,7 @@ class LinkProbe:
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
     def corrected(self, generation: Generation | None, state: ClusterState) -> ClusterState:
-        """Return the observation with its links as new connections find them."""
+        """Return the observation with its links corrected by new connections."""
         links = [link for link in questionable(state) if self._can_try(link, generation)]
         due = {f"{link.node} to {link.id:x}": link for link in links if self._is_due(link)}
         answers = self.fleet.spread(due, lambda link: _is_up(self.fleet.hosts[link.node], link, generation))
@@ -109,11 +109,11 @@ class LinkProbe:
 
 def _is_up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
     if link.reported:
-        return not link.urls or not all(_closed(host, link.pid, url) for url in link.urls)
-    return generation is not None and any(_accepted(host, url, generation) for url in link.urls)
+        return not link.urls or not all(_is_blocked(host, link.pid, url) for url in link.urls)
+    return generation is not None and any(_peer_accepts(host, url, generation) for url in link.urls)
 
 
-def _accepted(host: Host, url: str, generation: Generation) -> bool:
+def _peer_accepts(host: Host, url: str, generation: Generation) -> bool:
     """Whether the peer accepts the host's certificate and presents a valid one."""
     try:
         context = peer(generation, host.name) if urlsplit(url).scheme == "https" else None
@@ -122,7 +122,7 @@ def _accepted(host: Host, url: str, generation: Generation) -> bool:
     return _try(host, url, PortRequest(context, seconds=LINK_SECONDS)) is Reach.OK
 
 
-def _closed(host: Host, pid: int, url: str) -> bool:
+def _is_blocked(host: Host, pid: int, url: str) -> bool:
     """Whether it is certain that the member does not reach this address.
 
     The second attempt also keeps a busy host, or one lost packet, from looking like a firewall.

@@ -20,8 +20,6 @@ _CRASH = re.compile(
 
 @dataclass(frozen=True)
 class LogEntry:
-    """A message with its level and fields."""
-
     level: str
     text: str
     fields: Mapping[str, object] = field(default_factory=dict)

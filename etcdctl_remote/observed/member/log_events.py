@@ -142,7 +142,7 @@ def _event(line: str) -> LogEvent | None:
 
 def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
     """Recognise an event by its message alone, because the fields may hold a client's keys."""
-    entry = plain_log.structured(LogEntry.read(text))
+    entry = plain_log.to_structured(LogEntry.read(text))
     if _PLAIN_SIGNAL.fullmatch(entry.text):
         return LogEvent(at, EventKind.PLAIN_SIGNAL)
     if EventKind.GATEWAY_FAILED.value in entry.text:

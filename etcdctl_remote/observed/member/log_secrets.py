@@ -39,9 +39,9 @@ def without_secrets(message: str) -> str:
     with suppress(ValueError, RecursionError):
         if isinstance(fields := json.loads(message), dict):
             shown = _in_fields(fields)
-            return (
-                message if shown == fields else json.dumps(shown, separators=(",", ":"), ensure_ascii=False)
-            )
+            if shown == fields:
+                return message
+            return json.dumps(shown, separators=(",", ":"), ensure_ascii=False)
     return _in_text(message, of_discovery="discovery" in message.lower())
 
 
@@ -61,34 +61,34 @@ def _flag_of(variable: str) -> str:
 
 
 def _in_fields(fields: dict[str, object]) -> dict[str, object]:
-    """etcd also logs the token of a discovery as that of the cluster, so a secret is hidden in every field."""
+    """Hide the secrets in a JSON entry, in every field: etcd also logs a discovery's token as the cluster token."""
     of_discovery = any("discovery" in str(fields.get(name)) for name in ("msg", "caller"))
     hidden = {"args", *filter(_is_secret, fields), *(_WITH_TOKEN if of_discovery else ())}
     if not is_shown(_flag_of(str(fields.get("variable-name")))):
         hidden.add("variable-value")
     secrets = [fields[name] for name in hidden if fields.get(name)]
 
-    def shown(value: object) -> object:
+    def hide(value: object) -> object:
         if value in secrets:
             return HIDDEN
         if isinstance(value, list):
-            return list(map(shown, value))
+            return list(map(hide, value))
         return _in_text(value, of_discovery=of_discovery) if isinstance(value, str) else value
 
-    return {name: shown(value) for name, value in fields.items()}
+    return {name: hide(value) for name, value in fields.items()}
 
 
 def _in_text(text: str, *, of_discovery: bool) -> str:
-    """Where a secret value ends is unknown, so the rest of the text goes with it."""
+    """Hide the secrets in plain text. We cannot tell where a secret ends, so the rest of the text is hidden too."""
     if of_discovery:
         text = _URL_PATH.sub(rf"\1{HIDDEN}", text)
     text = _UNIT_LINE.sub(rf"\1{HIDDEN}", redacted(text))
     text = _REJECTED_VALUE.sub(lambda value: HIDDEN if _is_secret(_flag_of(value[1])) else value[0], text)
-    starts = [found.end() for found in _VARIABLE.finditer(text) if not is_shown(_flag_of(found[1]))]
+    starts = [match.end() for match in _VARIABLE.finditer(text) if not is_shown(_flag_of(match[1]))]
     starts += [
-        found.end()
-        for found in _FLAG.finditer(text)
-        if found[1] == "user" or _is_secret(found[1] or found[2])
+        match.end()
+        for match in _FLAG.finditer(text)
+        if match[1] == "user" or _is_secret(match[1] or match[2])
     ]
     if not starts:
         return text

@@ -33,27 +33,25 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     """
     inventory_urls = {url.lower(): url for node in cluster.nodes if (url := peer_url(cluster, node))}
 
-    def spelled(url: str) -> str:
+    def respell(url: str) -> str:
         return inventory_urls.get(url.lower(), url)
 
-    def listed(members: Sequence[Member]) -> tuple[Member, ...]:
-        return tuple(replace(member, peer_urls=tuple(map(spelled, member.peer_urls))) for member in members)
+    def respell_all(members: Sequence[Member]) -> tuple[Member, ...]:
+        return tuple(replace(member, peer_urls=tuple(map(respell, member.peer_urls))) for member in members)
 
-    def matched(host: HostState) -> HostState:
-        host = replace(
-            host, members=host.members and listed(host.members), own_members=listed(host.own_members)
-        )
+    def respell_host(host: HostState) -> HostState:
+        members = host.members and respell_all(host.members)
+        host = replace(host, members=members, own_members=respell_all(host.own_members))
         if host.installed:
             pairs = (pair.partition("=") for pair in host.installed.listed)
-            initial = tuple(f"{name}={spelled(url)}" for name, _, url in pairs)
+            initial = tuple(f"{name}={respell(url)}" for name, _, url in pairs)
             host = replace(host, installed=replace(host.installed, listed=initial))
         return host
 
-    return replace(state, hosts={name: matched(host) for name, host in state.hosts.items()})
+    return replace(state, hosts={name: respell_host(host) for name, host in state.hosts.items()})
 
 
 def member_at_url(members: Sequence[Member], url: str) -> Member | None:
-    """Find the member with exactly this peer URL."""
     return next((member for member in members if url and url in member.peer_urls), None)
 
 
@@ -98,10 +96,10 @@ def name_argument(cluster: ClusterSpec, state: ClusterState, id: int) -> str:
 
 def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
     """Whether a member is listed at its node's address, with another peer port or scheme."""
-    wanted = urlsplit(peer_url(cluster, node))
+    desired = urlsplit(peer_url(cluster, node))
     listed = [urlsplit(url) for url in member.peer_urls]
     return bool(listed) and all(
-        url.hostname == wanted.hostname and (url.scheme, url.port) != (wanted.scheme, wanted.port)
+        url.hostname == desired.hostname and (url.scheme, url.port) != (desired.scheme, desired.port)
         for url in listed
     )
 

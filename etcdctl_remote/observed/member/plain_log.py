@@ -31,7 +31,7 @@ _MESSAGES = {
         rf'failed to apply request "(?P<request>{_QUOTED})" with response .* to execute, err is (?P<error>.*)'
     ),
 }
-"""The pattern of each message, by its later text. The groups are its later fields."""
+"""The pattern of each message of 3.4, by the text that later versions log. The groups become their fields."""
 TEXTS = (
     "sync duration of ",
     "failed to send out heartbeat on time",
@@ -40,11 +40,11 @@ TEXTS = (
     " became active",
     "invalid authentication request",
 )
-"""What `diagnose/log.sh` finds these messages by, unless the later text finds them too."""
+"""The texts by which `diagnose/log.sh` finds these messages, where the text of later versions does not match."""
 
 
-def structured(entry: LogEntry) -> LogEntry:
-    """Give a plain message its later text and fields. Any other entry is returned as it is."""
+def to_structured(entry: LogEntry) -> LogEntry:
+    """Give a message of 3.4 the text and fields of later versions. Any other entry is returned as it is."""
     if entry.fields:
         return entry
     if raft := _RAFT.fullmatch(entry.text):
@@ -52,10 +52,10 @@ def structured(entry: LogEntry) -> LogEntry:
     text = _PACKAGE.sub("", entry.text.rstrip())
     for message, pattern in _MESSAGES.items():
         if match := re.fullmatch(pattern, text):
-            fields = {name.replace("_", "-"): _unquoted(value) for name, value in match.groupdict().items()}
+            fields = {name.replace("_", "-"): _unescape(value) for name, value in match.groupdict().items()}
             return LogEntry(entry.level, message, fields)
     return entry
 
 
-def _unquoted(text: str) -> str:
+def _unescape(text: str) -> str:
     return re.sub(r'\\(["\\])', r"\1", text)

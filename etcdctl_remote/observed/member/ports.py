@@ -15,17 +15,17 @@ _PEERS = "--listen-peer-urls="
 _ADVERTISED = "--initial-advertise-peer-urls="
 
 
-def listening(host: HostState) -> dict[str, int]:
+def ports_in_use(host: HostState) -> dict[str, int]:
     """Return a member's client and peer port. A port that is not known is left out."""
     client = host.installed.endpoint if host.installed else ""
     matches = {"client": _PORT.search(client), "peer": _PORT.search(_first_url(host, _PEERS))}
     return {kind: int(port[1]) for kind, port in matches.items() if port}
 
 
-def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
+def ports_of(host: HostState, desired: PortsSpec) -> PortsSpec:
     """Return the ports that a member uses, or the desired ones where they are unknown."""
-    in_use = listening(host)
-    return PortsSpec(in_use.get("client", wanted.client), in_use.get("peer", wanted.peer), wanted.metrics)
+    in_use = ports_in_use(host)
+    return PortsSpec(in_use.get("client", desired.client), in_use.get("peer", desired.peer), desired.metrics)
 
 
 def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
@@ -37,11 +37,11 @@ def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
         return current
     advertise = dialled if dialled not in ("", bound) else None
 
-    def running(node: NodeSpec) -> NodeSpec:
+    def as_bound(node: NodeSpec) -> NodeSpec:
         same = advertise == (node.advertise or "").lower()
         return replace(node, address=bound, advertise=node.advertise if same else advertise)
 
-    nodes = tuple(running(node) if node.name == host.node else node for node in cluster.nodes)
+    nodes = tuple(as_bound(node) if node.name == host.node else node for node in cluster.nodes)
     return replace(current, nodes=nodes)
 
 

@@ -16,7 +16,7 @@ from ..connectivity.sockets import as_address
 from .log_events import EventKind, Log, LogEvent
 
 RECENT = 30.0
-"""Seconds after its last rejection in which a client that never pauses counts as still trying."""
+"""Seconds after its last rejection for which a client counts as still trying, plus twice its longest pause."""
 SHOWN = 5
 """How many clients a report names."""
 _CERTIFICATE_REASON = re.compile(r"certificate: x509: (.*?)(?:: | \(|$)")
@@ -31,19 +31,19 @@ _FIXES = {
     "authentication failed": "correct that client's user and password",
     "permission denied": "give that user a role for these keys",
 }
-"""By a pattern in etcd's reason. The first that fits counts."""
+"""The fix for each pattern in etcd's reason. The first match counts."""
 
 
 @dataclass(frozen=True)
 class Rejection:
-    """One connection, login or write. `at` is by the clock of the log."""
+    """One rejected connection, login or write. `at` is by the clock of the log."""
 
     node: str
     at: float
     reason: str
     who: str
     address: str = ""
-    """That of the client's host; empty if etcd does not log it."""
+    """The address of the client's host; empty if etcd does not log it."""
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ class RejectedClient:
 
     @property
     def count(self) -> int:
-        """Every member logs the same denied write, so without an address only one member counts."""
+        """The number of rejections. Every member logs the same denied write, so without an address only one counts."""
         by_node = Counter(rejection.node for rejection in self.rejections)
         return by_node.total() if self.last.address else max(by_node.values())
 
@@ -68,7 +68,6 @@ class RejectedClient:
         return now - self.last.at < RECENT + 2 * pause
 
     def describe(self, now: float) -> str:
-        """Say who was rejected, how often, when last, and why."""
         last = self.last
         ago = seconds(max(now - last.at, 0.0))
         return f"rejected {last.who} at least {counted(self.count, 'time')}, last {ago} ago: {last.reason}"
@@ -90,14 +89,14 @@ def rejections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejection]
     yield from _connections(cluster, node, log)
     for event in log.of(EventKind.LOGIN_FAILED, EventKind.WRITE_DENIED):
         user = event.get("user") or "".join(_USER.findall(event.get("request"))[:1])
-        reason = _shown(event.get("error") or "auth: authentication failed")
+        reason = _quote(event.get("error") or "auth: authentication failed")
         is_ours = user.startswith(PROBE_NAME) or PROBE_NAME in event.get("request")
         if not is_ours:
-            yield Rejection(node, event.at, reason, f'the user "{_shown(user)}"' if user else "a client")
+            yield Rejection(node, event.at, reason, f'the user "{_quote(user)}"' if user else "a client")
 
 
 def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejection]:
-    """etcd 3.4 logs both ports alike, so there the hosts of the other members are left out."""
+    """List the rejected connections. etcd 3.4 logs both ports alike, so there the other members' hosts are left out."""
     others = (other for other in cluster.nodes if other.name != node)
     peers = {
         as_address(name or "") for other in others for name in (other.address, other.advertise, *other.names)
@@ -118,7 +117,7 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
 
 
 def _may_be_gateway(event: LogEvent) -> bool:
-    """etcd's JSON gateway connects with the server's certificate, which need not be valid for a client.
+    """Whether etcd may have rejected its own JSON gateway, whose server certificate need not be valid for a client.
 
     etcd 3.4 does not always log that its gateway has failed.
     """
@@ -127,17 +126,17 @@ def _may_be_gateway(event: LogEvent) -> bool:
 
 def _reason(event: LogEvent) -> str:
     about_certificate = _CERTIFICATE_REASON.search(event.get("error"))
-    return _shown(about_certificate[1] if about_certificate else event.get("error"))
+    return _quote(about_certificate[1] if about_certificate else event.get("error"))
 
 
-def _shown(text: str) -> str:
+def _quote(text: str) -> str:
     return untrusted.quotable(text, 100)
 
 
-def repeated(found: Iterable[Rejection]) -> list[RejectedClient]:
+def repeated(all_rejections: Iterable[Rejection]) -> list[RejectedClient]:
     """Group by client and reason, the most frequent first. A single rejection may be somebody's test."""
     groups: dict[tuple[str, str], list[Rejection]] = defaultdict(list)
-    for rejection in sorted(found, key=lambda rejection: rejection.at):
+    for rejection in sorted(all_rejections, key=lambda rejection: rejection.at):
         groups[rejection.address or rejection.who, rejection.reason].append(rejection)
     clients = (RejectedClient(tuple(group)) for group in groups.values())
     return sorted((client for client in clients if client.count > 1), key=lambda client: -client.count)
