@@ -38,12 +38,12 @@ def read_activity(lines: Iterable[str]) -> HostActivity:
     for line in lines:
         key, _, value = line.partition("=")
         facts.setdefault(key, []).append(value)
-    halting = untrusted.line(_halting(facts))
+    halting = untrusted.line(_describe_shutdown(facts))
     packaging = untrusted.line("; ".join(_holders(facts)))
     release = re.match(r"[0-9]{1,4}", _first(facts, "Version"))
     up = _seconds(_first(facts, "uptime"))
     systemd = int(release[0]) if release else 0
-    return HostActivity(_booted(facts), halting, packaging, up, systemd, selinux="selinux" in facts)
+    return HostActivity(_boot_age(facts), halting, packaging, up, systemd, selinux="selinux" in facts)
 
 
 def since(lines: Iterable[str], start: str) -> float | None:
@@ -54,7 +54,7 @@ def since(lines: Iterable[str], start: str) -> float | None:
     return uptime - began if uptime is not None and began and began <= uptime else None
 
 
-def _booted(facts: Mapping[str, Sequence[str]]) -> float | None:
+def _boot_age(facts: Mapping[str, Sequence[str]]) -> float | None:
     """Return the seconds since the latest start of the kernel, PID 1 or userspace.
 
     PID 1 starts with a container, userspace with a soft reboot. A container may show its own uptime but the machine's
@@ -78,17 +78,17 @@ def _seconds(text: str, units: int = 1) -> float | None:
     return float(text) / units if re.fullmatch(r"\d{1,18}(\.\d{1,9})?", text, re.ASCII) else None
 
 
-def _halting(facts: Mapping[str, Sequence[str]]) -> str:
+def _describe_shutdown(facts: Mapping[str, Sequence[str]]) -> str:
     """Describe a pending or running shutdown of the host."""
     jobs = (_ENDINGS.search(job) for job in facts.get("job", ()))
     signs = [f"a job for {job[0]} is queued" for job in jobs if job]
     if _first(facts, "SystemState") == "stopping":
         signs.append("systemd is shutting down")
-    signs += _scheduled(facts.get("scheduled", ()))
+    signs += _scheduled_shutdown(facts.get("scheduled", ()))
     return "; ".join(signs or [f"logins are blocked by {text.strip()}" for text in facts.get("nologin", ())])
 
 
-def _scheduled(lines: Sequence[str]) -> list[str]:
+def _scheduled_shutdown(lines: Sequence[str]) -> list[str]:
     """Read logind's file: `USEC=` when, `MODE=` what."""
     if not lines:
         return []

@@ -55,7 +55,6 @@ class Addresses:
         return [url for entry in entries if (url := untrusted.url(entry.strip().rstrip("/")))]
 
     def in_settings(self, *flags: str) -> set[str]:
-        """Collect the addresses in these settings."""
         return addresses_in(url for flag in flags for url in self.urls(flag))
 
     def settings_with(self, address: str) -> list[str]:

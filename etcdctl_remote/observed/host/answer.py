@@ -66,7 +66,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         dropins=tuple(
             sorted({untrusted.clean(line.partition("  ")[2]) for line in answer.get("dropins", [])})
         ),
-        emptied=tuple(_emptied(line) for line in answer.get("emptied", [])),
+        emptied=tuple(_cleared_key(line) for line in answer.get("emptied", [])),
         missing=tuple(missing),
         wrong_dir=wrong_dir,
         scheduled="scheduled" in answer,
@@ -208,11 +208,11 @@ def _unit_config(lines: list[str], real_location: DataLocation | None) -> UnitCo
         etcdctl=etcdctl,
         endpoint=endpoint,
         token=token,
-        listed=_listed(fields.get("members", "")),
+        listed=_initial_cluster(fields.get("members", "")),
     )
 
 
-def _listed(members: str) -> tuple[str, ...]:
+def _initial_cluster(members: str) -> tuple[str, ...]:
     """Read `--initial-cluster`, which may be quoted. The count matters, so an invalid entry stays, without its name."""
     pairs = [pair.partition("=") for pair in members.removesuffix('"').split(",") if pair]
     return tuple(
@@ -221,7 +221,7 @@ def _listed(members: str) -> tuple[str, ...]:
     )
 
 
-def _emptied(line: str) -> ClearedKey:
+def _cleared_key(line: str) -> ClearedKey:
     path, _, key = untrusted.clean(line).rpartition(":")
     return ClearedKey(path, key.partition("=")[0].strip())
 

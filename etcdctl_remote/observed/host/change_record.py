@@ -80,8 +80,6 @@ class SharedCopy:
 
 @dataclass(frozen=True)
 class Record:
-    """The last change."""
-
     cluster: Word
     by: Author
     token: Text = ""

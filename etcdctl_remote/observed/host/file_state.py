@@ -29,7 +29,7 @@ class PathState:
         return "UNKNOWN" in (self.owner, self.group)
 
     def takes_files_of(self, user: str) -> bool:
-        """Whether a user, with a group of the same name, can create files there. A link is assumed to allow it."""
+        """Whether a user, with a group of the same name, can create files here. A link is assumed to allow it."""
         if self.owner == user:
             needed = 0o300
         elif self.group == user:

@@ -8,7 +8,7 @@ from enum import StrEnum
 
 
 class Grade(StrEnum):
-    """The result of a check. A failure may block a task; a warning never does."""
+    """A failure may block a task; a warning never does."""
 
     PASS = "pass"  # noqa: S105 (the word, not a password)
     WARN = "warn"

@@ -44,7 +44,6 @@ class Foreign:
     ports: frozenset[int] = PORTS
 
     def __str__(self) -> str:
-        """Describe what it is, where it is, and how much data it holds."""
         what = f"etcd {self.version}" if self.version else "an etcd"
         condition = "is running here and has data" if self.runs else "is stopped here and has data"
         data = f"{self.data} ({size(self.size)})" if self.size else self.data

@@ -1,4 +1,4 @@
-"""Read files with the rights of etcd's user. Its settings choose the paths, so it must gain nothing by that."""
+"""Read files with the rights of etcd's user. etcd's settings choose the paths, so reading as root would be unsafe."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _GROUP = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@-]{0,254}")
 
 @dataclass(frozen=True)
 class Reader:
-    """Whose rights a read has, and whose view of the files."""
+    """The user as whom files are read, and the process whose view of the file system counts."""
 
     user: str = "0"
     """A name or an ID."""
