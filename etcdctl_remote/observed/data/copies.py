@@ -18,7 +18,7 @@ from math import inf
 ANEW = "anew"
 """The `side` of members that serve although they have lost the cluster's history, and of backups taken from them."""
 ENDED = "ended"
-"""The `side` of copies from before a fall that the operator has accepted."""
+"""The `side` of copies from before a fall of the revision that the operator has accepted."""
 _CLOCK_TOLERANCE = timedelta(minutes=5)
 
 
@@ -33,8 +33,6 @@ class CopyKind(StrEnum):
 
 @dataclass(frozen=True)
 class DataCopy:
-    """One copy of a cluster's data."""
-
     name: str
     """A node, or else what `restore --from` takes."""
     kind: CopyKind
@@ -153,7 +151,7 @@ def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
 
 
 def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
-    """Set apart what is older than a backup that counts, but has a higher revision. Such a backup was accepted."""
+    """Mark a copy as `ENDED` if a later confirmed backup has a lower revision: the operator has accepted that fall."""
     stored = (copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision)
     counting = [copy for copy in stored if not copy.unconfirmed and copy.side != ANEW]
     for copy in copies:

@@ -23,8 +23,6 @@ _NO_END = b"\0"
 
 @dataclass(frozen=True)
 class Selection:
-    """Some prefixes, and some single keys."""
-
     prefixes: tuple[bytes, ...] = ()
     keys: tuple[bytes, ...] = ()
 
@@ -33,7 +31,6 @@ class Selection:
 
     @property
     def ranges(self) -> list[Range]:
-        """The range of each prefix and key."""
         return [
             *((prefix, _range_end(prefix)) for prefix in self.prefixes),
             *((key, key + b"\0") for key in self.keys),
@@ -117,7 +114,6 @@ def _fetch_pages(
 
 
 def text(data: bytes) -> str:
-    """Encode a key or a value for a request."""
     return b64encode(data).decode()
 
 

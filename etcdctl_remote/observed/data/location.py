@@ -82,7 +82,6 @@ def directory(host: HostState, path: str) -> PathState | None:
 
 
 def is_link(host: HostState, path: str) -> bool:
-    """Whether an observed path is a symbolic link."""
     return path in host.paths and host.paths[path].kind == "link"
 
 

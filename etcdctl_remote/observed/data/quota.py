@@ -47,7 +47,6 @@ def with_reported_quota(host: HostState, page: str) -> HostState:
 
 
 def advise_raising(host: HostState) -> str:
-    """Say how a member gets a higher quota."""
     file = host.installed.quota_source if host.installed else ""
     return wording_on(host).say(Remedy.RAISE_QUOTA, flag=FLAG, file=file)
 

@@ -37,8 +37,6 @@ class V2Key:
 
 @dataclass(frozen=True)
 class V2Files:
-    """What a member's files hold."""
-
     keys: tuple[V2Key, ...]
     """The keys in the newest raft snapshot, including the hidden ones, whose name begins with `_`."""
     logged: bool
@@ -76,9 +74,9 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
     answer = sections(host.run(command).text)
     encoded = "".join(answer.get("snapshot", []))
     try:
-        directories = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in answer else {}
-        keys = tuple(_stored(directories.get("1", {})))
-        accounts = any(entry.key.count("/") > 2 for entry in _stored(directories.get("2", {})))
+        directories = _top_directories(untrusted.decoded(encoded) or b"") if "snapshot" in answer else {}
+        keys = tuple(_keys_in_snapshot(directories.get("1", {})))
+        accounts = any(entry.key.count("/") > 2 for entry in _keys_in_snapshot(directories.get("2", {})))
     except _MALFORMED:
         if tries > 1:
             return read_files(host, data, log, tries - 1)
@@ -93,12 +91,13 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
 def snapshot_has_keys(file: bytes) -> bool | None:
     """Whether a `.snap` file has keys of the v2 API; None if it cannot be read."""
     try:
-        return any(entry.value is not None for entry in _stored(_in_snapshot(file).get("1", {})))
+        keys = _keys_in_snapshot(_top_directories(file).get("1", {}))
+        return any(key.value is not None for key in keys)
     except _MALFORMED:
         return None
 
 
-def _in_snapshot(file: bytes) -> Any:
+def _top_directories(file: bytes) -> Any:
     """Return the top directories of the v2 store in a `.snap` file. /1 has the keys, and /2 the accounts.
 
     The file's field 2 is raft's snapshot, whose field 1 is the store in JSON.
@@ -109,26 +108,23 @@ def _in_snapshot(file: bytes) -> Any:
     return json.loads(content)["Root"]["Children"]
 
 
-def _stored(directory: Any) -> Iterator[V2Key]:
+def _keys_in_snapshot(directory: Any) -> Iterator[V2Key]:
     for node in (directory.get("Children") or {}).values():
         value = node["Value"] if node["Children"] is None else None
         expires = None if node["ExpireTime"].startswith("0001-") else node["ExpireTime"]
         yield V2Key(node["Path"].removeprefix("/1"), value, int(node["ModifiedIndex"]), expires)
-        yield from _stored(node)
+        yield from _keys_in_snapshot(node)
 
 
 @dataclass(frozen=True)
 class V2Api:
-    """The v2 API of one member."""
-
     node: str
     connect: Callable[[], Gateway]
 
     def listed(self) -> tuple[V2Key, ...]:
         """List all keys but the hidden ones."""
-        return tuple(
-            self.ask("GET", "/v2/keys/?recursive=true&sorted=true", lambda answer: [*_listed(answer["node"])])
-        )
+        path = "/v2/keys/?recursive=true&sorted=true"
+        return tuple(self.ask("GET", path, lambda answer: [*_keys_in_answer(answer["node"])]))
 
     def writes(self) -> int:
         """Count the successful writes so far, through any member."""
@@ -152,7 +148,7 @@ class V2Api:
             ) from error
 
 
-def _listed(directory: Any) -> Iterator[V2Key]:
+def _keys_in_answer(directory: Any) -> Iterator[V2Key]:
     for node in directory.get("nodes", ()):
         yield V2Key(str(node["key"]), node.get("value"), int(node["modifiedIndex"]), node.get("expiration"))
-        yield from _listed(node)
+        yield from _keys_in_answer(node)

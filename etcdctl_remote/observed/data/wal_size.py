@@ -15,15 +15,12 @@ FILE = 64_000_000
 
 
 def advise_shrinking(wording: Wording) -> str:
-    """Say what makes a large log smaller."""
     setting = wording.say(Remedy.SET, settings="snapshot-count: 1000, max-wals: 2")
     return f"etcd deletes old log files only after each `snapshot-count` writes. Write large values less often, or {setting}"
 
 
 @dataclass(frozen=True)
 class WalSize:
-    """The files of one log."""
-
     size: int = 0
     age: int = 0
     """Seconds since the oldest file was last written."""
@@ -34,7 +31,6 @@ class WalSize:
 
 
 def measure(directory: str, host: Host) -> WalSize:
-    """Measure the log on a host."""
     command = Command(
         scripts.load("diagnose/wal_size"), (directory,), "measure the log", writes=False, timeout=10
     )
