@@ -73,8 +73,8 @@ def start_is_enough(cluster: ClusterSpec, state: ClusterState, ranking: CopyRank
 def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking) -> int:
     """Count the voters. Without a member list, the members' data knows better than the inventory."""
     in_data = [history.usable_members[0].members for history in ranking.candidates if history.usable_members]
-    known = data_loss.voter_count(cluster, state)
-    return known if state.last_members else max(in_data, default=0) or known
+    voters = data_loss.voter_count(cluster, state)
+    return voters if state.last_members else max(in_data, default=0) or voters
 
 
 def advise_rebuild(ranking: CopyRanking) -> str:

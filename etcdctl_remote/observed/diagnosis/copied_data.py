@@ -38,14 +38,14 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
             else member
         )
 
-    def corrected(host: HostState) -> HostState:
+    def without_copy(host: HostState) -> HostState:
         owner = owners.get(host.data_member_id or 0, host.node)
         if owner == host.node or not host.unit.running or host.node not in owners_by_marker.values():
             return replace(host, members=host.members and tuple(map(with_own_name, host.members)))
         error = f"it runs a copy of {owner}'s data"
         return replace(host, copy_of=owner, endpoint=None, endpoint_error=error, members=None, listed_by=None)
 
-    return replace(state, hosts={name: corrected(host) for name, host in state.hosts.items()})
+    return replace(state, hosts={name: without_copy(host) for name, host in state.hosts.items()})
 
 
 def describe_copy(state: ClusterState, host: HostState) -> str:

@@ -48,7 +48,7 @@ FOREIGN_FILES_ADVICE = (
 
 
 class NoneToStart(str):
-    """The advice when all members run. Its callers tell it by this class."""
+    """The advice when all members run. Callers recognise it by this class."""
 
 
 def describe_shared_directory(cluster: ClusterSpec, path: str) -> str:
@@ -295,7 +295,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     able = len(able_hosts)
     if state.rebuild_advice and not state.unreachable:
         return state.rebuild_advice
-    blocked = _blocked(able_hosts)
+    blocked = _obstacles_by_node(able_hosts)
     if able - len(blocked) < needed <= able:
         return _advise_unblocking(blocked)
     is_new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
@@ -315,7 +315,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     if unseen and able + len(unseen) >= needed:
         return f"the data of {', '.join(unseen)} could not be looked at: mend that first, then {task}"
     if _may_be_new(cluster, state):
-        blocked = _blocked(state.hosts.values())
+        blocked = _obstacles_by_node(state.hosts.values())
         fix = f"fix what keeps {', '.join(sorted(blocked))} from running, then {task}" if blocked else task
         return f"if the cluster is new, {task}" if node else f"{_UNLESS_NEW}. If it is new, {fix}"
     return advise_recovery(state)
@@ -330,7 +330,7 @@ def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
     return all_blank and cluster.cluster_id is None and not state.formed
 
 
-def _blocked(hosts: Iterable[HostState]) -> dict[str, Obstacle]:
+def _obstacles_by_node(hosts: Iterable[HostState]) -> dict[str, Obstacle]:
     return {host.node: obstacle for host in hosts if (obstacle := current_obstacle(host))}
 
 

@@ -29,8 +29,6 @@ from .vacancies import vacancies
 
 
 class Fault(enum.Enum):
-    """The kinds of trouble that a member can have."""
-
     COPY = enum.auto()
     """Its host is a clone of another member's, runs a copy of its data, or is a cluster of its own."""
     DATA_GONE = enum.auto()
@@ -84,7 +82,6 @@ def has_data_only(host: HostState) -> bool:
 
 
 def member_of_row(state: ClusterState, row: StatusRow) -> Member | None:
-    """Return a row's entry in the member list, if it has one."""
     return next(
         (member for member in state.members if member.id == row.id and row.role != "not a member"), None
     )
@@ -179,9 +176,9 @@ def _identity(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Stat
             if name not in ("", node.name):
                 fix = matching.advise_name(cluster, node.name, name)
                 yield row, Coded("wrong-name", f"its member is named {name}: {fix}")
-            elif (wanted := matching.peer_url(cluster, node)) not in ("", *member.peer_urls):
+            elif (desired_url := matching.peer_url(cluster, node)) not in ("", *member.peer_urls):
                 fix = matching.advise_peer_url(cluster, node, member)
-                yield row, Coded("new-address", f"its peer URL in the inventory is {wanted}: {fix}")
+                yield row, Coded("new-address", f"its peer URL in the inventory is {desired_url}: {fix}")
 
 
 def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:

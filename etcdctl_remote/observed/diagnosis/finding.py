@@ -12,7 +12,7 @@ from ..basis import Basis
 ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
 """The codes that say that a member must not start with the data that it has."""
 _SYMPTOMS = ("unhealthy", "needs-repair", "never-started", "told-to-stop", "no-cause-found")
-"""The codes of what follows when systemd cannot run etcd as its settings say."""
+"""The codes that are only a consequence if systemd cannot run etcd."""
 
 
 class Layer(IntEnum):
@@ -50,7 +50,6 @@ class StatusFinding:
 
     @property
     def sentence(self) -> Coded:
-        """All of it in one line."""
         new = [f"{clue.label}: {clue.text}" for clue in self.evidence if clue.text not in self.advice]
         return self.advice.reworded(f"{self.advice}. Seen: {'; '.join(new)}") if new else self.advice
 
@@ -67,7 +66,7 @@ def select(findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
 
 
 def _without_unsafe_advice(findings: Sequence[StatusFinding]) -> list[StatusFinding]:
-    """A member that has lost its data must not be helped to start. Our own unit refuses it on purpose."""
+    """Drop advice that would help a member to start without its data. Our own unit refuses that start on purpose."""
     without_data = _nodes(finding for finding in findings if _concerns_data(finding))
     return [
         finding

@@ -58,20 +58,20 @@ def has_ended(lines: Sequence[Line]) -> bool:
 
 
 def could_not_run(lines: Sequence[Line]) -> bool:
-    said = " ".join(line.text for line in lines if line.by_systemd)
+    messages = " ".join(line.text for line in lines if line.by_systemd)
     has_logged = any(line.level and not line.by_systemd for line in lines)
-    failed_before = "Control process exited" in said and not has_logged
-    return bool(_DECLINED.search(said) or _NOT_RUN.search(said) or failed_before)
+    failed_before = "Control process exited" in messages and not has_logged
+    return bool(_DECLINED.search(messages) or _NOT_RUN.search(messages) or failed_before)
 
 
 def systemd_lines(lines: Iterable[Line]) -> list[Line]:
-    """Select what systemd says beyond its routine. Of similar lines, such as one for each variable, the first stands."""
+    """Select systemd's lines that are not routine. Of similar lines, such as one for each variable, keep the first."""
     first: dict[str, Line] = {}
     for line in lines:
         if line.by_systemd and not _ROUTINE.search(line.text):
             first.setdefault(line.text.partition("'")[0], line)
-    said = list(first.values())
-    return [line for line in said if not _FAILED.search(line.text)] or said
+    distinct = list(first.values())
+    return [line for line in distinct if not _FAILED.search(line.text)] or distinct
 
 
 def last_starts(journal: Iterable[str]) -> list[list[Line]]:
@@ -95,9 +95,8 @@ def last_starts(journal: Iterable[str]) -> list[list[Line]]:
         return [last]
     if not has_ended(last):
         return [last, before[-1]]
-    has_lost_its_lines = all(
-        line.by_systemd for line in last
-    )  # journald misses those of a process that ends at once
+    # journald misses the lines of a process that ends at once.
+    has_lost_its_lines = all(line.by_systemd for line in last)
     return [before[-1] if has_lost_its_lines else last]
 
 
@@ -133,15 +132,15 @@ def _plain_level(message: str, record: Mapping[str, object]) -> str:
     return _PRIORITIES.get(str(record.get("PRIORITY")), "")
 
 
-def shortened(line: Line) -> str:
+def format_line(line: Line) -> str:
     """Show a line as a person reads it: level, message, and the fields that matter."""
     if not line.fields:
-        return quoted(_OWN_UNIT.sub("", line.text) if line.by_systemd else line.text, 300)
+        return quote_log(_OWN_UNIT.sub("", line.text) if line.by_systemd else line.text, 300)
     shown_fields = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
     extra = "".join(f" {key}={line.fields[key]}" for key in sorted(shown_fields))
-    return quoted(f"{line.level}: {line.summary}{extra}", 400)
+    return quote_log(f"{line.level}: {line.summary}{extra}", 400)
 
 
-def quoted(text: str, most: int) -> str:
-    """Take text from the log. Backticks would make it look like a command of ours."""
+def quote_log(text: str, most: int) -> str:
+    """Make text from the log safe to show. Backticks would make it look like a command of ours."""
     return untrusted.line(text, most).replace("`", "'")

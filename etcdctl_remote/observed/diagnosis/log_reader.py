@@ -11,10 +11,10 @@ from .journal_lines import (
     FATAL,
     Line,
     could_not_run,
+    format_line,
     has_ended,
     last_starts,
-    quoted,
-    shortened,
+    quote_log,
     systemd_lines,
 )
 from .log_patterns import KNOWN, Cause, Topic
@@ -89,19 +89,19 @@ def find_failure(
             means = cause.means.format_map(values).rstrip(": ")
             fix = cause.fix.format_map(values)
             return Failure(
-                lines=tuple(map(shortened, hits[-SHOWN:])),
+                lines=tuple(map(format_line, hits[-SHOWN:])),
                 means=means,
                 fix=fix,
                 kind=cause.kind,
                 ended=ended,
                 at=hits[-1].at,
             )
-        if could_not_run(lines) and (said := systemd_lines(lines)):
+        if could_not_run(lines) and (of_systemd := systemd_lines(lines)):
             fix = "mend what systemd names, then run `deploy`"
-            words = tuple(map(shortened, said[:SHOWN]))
-            return Failure(words, "systemd cannot run etcd", fix, ended=not running_at, at=said[-1].at)
+            words = tuple(map(format_line, of_systemd[:SHOWN]))
+            return Failure(words, "systemd cannot run etcd", fix, ended=not running_at, at=of_systemd[-1].at)
         if errors := _error_lines(decisive):
-            return Failure(tuple(map(shortened, errors[-SHOWN:])), ended=ended, at=errors[-1].at)
+            return Failure(tuple(map(format_line, errors[-SHOWN:])), ended=ended, at=errors[-1].at)
     return None
 
 
@@ -122,8 +122,8 @@ def frequent_complaints(journal: Iterable[Line], now: float) -> tuple[LogComplai
         )
         if is_trouble and line.at >= now - 5 * RECENT and not NORMAL_STOP_ERRORS.search(line.summary):
             alike.setdefault(without_numbers(line.summary), []).append(line)
-    found = (LogComplaint(shortened(lines[-1]), len(lines)) for lines in alike.values())
-    return tuple(sorted(found, key=lambda complaint: -complaint.count))
+    groups = (LogComplaint(format_line(lines[-1]), len(lines)) for lines in alike.values())
+    return tuple(sorted(groups, key=lambda complaint: -complaint.count))
 
 
 def without_numbers(text: str) -> str:
@@ -173,7 +173,7 @@ def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
     for match in matches:
         for name, value in match.groupdict().items():
             if value:
-                values[re.sub(r"\d$", "", name)] = quoted(value, 200)
+                values[re.sub(r"\d$", "", name)] = quote_log(value, 200)
     if peers := dict.fromkeys(match["peers"] for match in matches if "peers" in match.groupdict()):
-        values["peers"] = quoted(", ".join(peers), 200)
+        values["peers"] = quote_log(", ".join(peers), 200)
     return values

@@ -115,8 +115,8 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
 def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the nodes whose trouble is understood without a test of their connections.
 
-    The log of an attached member is left to that test, which can also say where its settings stand. So is another
-    cluster's data among members that had not formed one when they were attached.
+    Two cases are left to that test, because it can say where a setting is written: an error in an attached member's log,
+    and another cluster's data among members that had not formed a cluster when they were attached.
     """
     in_first_start = not allows(cluster, "deploy") and cluster.cluster_id is None
 

@@ -137,5 +137,4 @@ def _owner(state: ClusterState, host: HostState, id: int) -> str:
 
 
 def _command_to_show_keys(state: ClusterState, node: str) -> str:
-    """Return the command that shows some keys of a member."""
     return wording_on(state.hosts[node]).say(Remedy.READ_KEYS, node, keys="/ --prefix --keys-only --limit 9")

@@ -123,8 +123,7 @@ def without_split(state: ClusterState) -> ClusterState:
     without_loners = replace(
         state, hosts={name: _unless_founded_again(state, host) for name, host in state.hosts.items()}
     )
-    if 2 * len(without_loners.serving) > len(state.hosts) + len(state.unreachable) and not _is_split(
-        without_loners
-    ):
+    majority_serves = 2 * len(without_loners.serving) > len(state.hosts) + len(state.unreachable)
+    if majority_serves and not _is_split(without_loners):
         return without_loners
     return without_answers(state) if _is_split(state) else state

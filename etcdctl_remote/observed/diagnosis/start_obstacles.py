@@ -40,7 +40,7 @@ NEEDS = {
     "LimitNOFILE": Need("open files", least=151, usual=151),
     "TasksMax": Need("threads", least=5, usual=5),
 }
-"""By the limit of the unit. An empty etcd takes 30 to 60 MiB, much of it for its program, and reserves 150 files."""
+"""The need for each limit of the unit. An empty etcd takes 30 to 60 MiB, much of it its program, and reserves 150 files."""
 
 RETRY = 5.0
 """Seconds after which a new process has got past the data that its predecessor could not read."""
@@ -60,7 +60,7 @@ def obstacles(host: HostState) -> tuple[Obstacle, ...]:
 
 
 def doubts(host: HostState) -> tuple[Obstacle, ...]:
-    """List what we only infer to be in the way. Tasks warn of it, and go on."""
+    """List the obstacles that are only inferred. Tasks warn of them, and go on."""
     return tuple(obstacle for obstacle in _limits(host) if not obstacle.basis.is_decisive)
 
 
@@ -294,7 +294,6 @@ def _has_started_with(host: HostState, limit: Limit) -> bool:
 
 
 def _advise_raising_limit(host: HostState, limit: Limit) -> str:
-    """Advise how to lift a limit."""
     if limit.file == Layout.UNIT:
         return "raise or remove that limit under `service` in the inventory, then run `deploy`"
     return f"raise the limit in that file, or {_advise_disabling(host, limit.file)}"

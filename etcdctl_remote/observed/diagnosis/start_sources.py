@@ -21,8 +21,6 @@ _VARIABLE = re.compile(r"\$+\{?(\w+)\}?")
 
 
 class SourceKind(StrEnum):
-    """The kinds of sources."""
-
     UNIT = "unit"
     OTHER_UNIT = "other-unit"
     """An etcd.service in a directory that systemd prefers to ours."""
@@ -53,8 +51,6 @@ class StartSource:
 
 @dataclass(frozen=True)
 class SourcedValue:
-    """A value, and where it comes from."""
-
     value: str = field(repr=False)
     source: StartSource
     variable: str = ""
@@ -106,7 +102,7 @@ def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Laun
     """Work out a start from these unit files, with the environment that `sources` add."""
     environment = _environment(units, sources)
     commands = option(units, "ExecStart")
-    words = [word for command in commands for word in _expanded(command, environment)]
+    words = [word for command in commands for word in _expand_command(command, environment)]
     for word in words:  # as in `env NAME=value etcd`
         name, equals, value = word.value.partition("=")
         if equals:
@@ -158,7 +154,7 @@ def _words(line: str) -> list[str]:
         return line.split()
 
 
-def _expanded(command: SourcedValue, environment: Mapping[str, SourcedValue]) -> Iterator[SourcedValue]:
+def _expand_command(command: SourcedValue, environment: Mapping[str, SourcedValue]) -> Iterator[SourcedValue]:
     """Split a command line, and fill in its variables. Quotes are ignored, so that `sh -c '…'` hides nothing."""
 
     def value(match: re.Match[str]) -> str:

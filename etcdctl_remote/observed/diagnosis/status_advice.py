@@ -55,9 +55,8 @@ def advise(
     skipped = {*state.stalled} if cut_off and not members_answer else cut_off
     skipped -= {name for name, host in state.hosts.items() if obstacles(host)}
     faults = [diagnosis for diagnosis in diagnose(cluster, state) if diagnosis.row.node not in pending]
-    renewable = (
-        rows if has_store(cluster) else ()
-    )  # for an attached cluster, the caller advises on certificates
+    # For an attached cluster, the caller advises on certificates.
+    renewable = rows if has_store(cluster) else ()
     overdue = [row for row in renewable if row in expired and row.node not in explained]
     skip_quorum = members_answer or (explained and cut_off) or data_loss.quorum_may_be_unasked(cluster, state)
     advice = list(coded("certificate-expired", _certificates(overdue)))
@@ -66,8 +65,8 @@ def advise(
     advice += coded("several-clusters", _clusters(state))
     if not skip_quorum:
         advice += _quorum(cluster, state, served)
-    advice += coded("not-in-inventory", _unlisted(state, rows))
-    advice += coded("auth-denied", _denied(cluster, state))
+    advice += coded("not-in-inventory", _unlisted_voters(state, rows))
+    advice += coded("auth-denied", _auth_denials(cluster, state))
     advice += _advice_for([fault for fault in faults if fault.row.node not in skipped], Fault.DOWN)
     if members_answer:
         advice += _upkeep(cluster, state, rows, faults)
@@ -75,10 +74,10 @@ def advise(
     if members_answer and not pending:
         advice += coded("even-voters", _even_voters(cluster, state))
     advice += coded("certificate-expiring", _certificates([row for row in renewable if row not in expired]))
-    return tuple(_finding(line, faults) for line in advice)
+    return tuple(_to_finding(line, faults) for line in advice)
 
 
-def _finding(advice: Coded, faults: Iterable[Diagnosis]) -> StatusFinding:
+def _to_finding(advice: Coded, faults: Iterable[Diagnosis]) -> StatusFinding:
     own = [fault for fault in faults if fault.advice == advice]
     nodes = tuple(fault.row.node for fault in own if fault.row.node)
     is_doubt = advice.code == "needs-repair" and any(fault.fault is Fault.RISK for fault in own)
@@ -165,7 +164,7 @@ def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[
         yield Coded("no-quorum", message)
 
 
-def _unlisted(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
+def _unlisted_voters(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
     """Without a quorum, name the voters that count for it although the inventory does not have them."""
     if state.has_quorum:
         return
@@ -178,7 +177,7 @@ def _unlisted(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
             )
 
 
-def _denied(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+def _auth_denials(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     if state.denied and not has_store(cluster):
         yield f"etcd's auth denies access on {', '.join(state.denied)}: {auth.GIVE_PASSWORD}"
     elif state.denied:
@@ -201,12 +200,12 @@ def _versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
         yield f"mixed versions: {listing}. The cluster runs as the lowest version until all members match{fix}"
 
 
-def advise_one_version(running: Collection[Version], wanted: Version) -> str:
+def advise_one_version(running: Collection[Version], desired: Version) -> str:
     """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
     low = min(running)
     high = max(running)
     downgrade_target = low if low.line == high.line else low.line
-    return f"`upgrade --to {max(high, wanted)}` (or `downgrade --to {downgrade_target}`) brings all members to one version"
+    return f"`upgrade --to {max(high, desired)}` (or `downgrade --to {downgrade_target}`) brings all members to one version"
 
 
 def downgrade_notes(state: ClusterState) -> Iterator[str]:

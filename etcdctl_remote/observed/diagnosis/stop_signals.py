@@ -21,7 +21,7 @@ WINDOW = 1200
 SAME_STOP = 2.0
 """Seconds by which systemd's and etcd's lines about one stop may lie apart."""
 STOPS_IN_A_LOOP = 6
-"""So many stops are a loop even at irregular intervals."""
+"""This many stops count as a loop, even at irregular intervals."""
 _ENDED_BY_SIGNAL = ("status=143", "status=15/TERM", "status=130", "status=2/INT")
 
 
@@ -87,7 +87,7 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
 
 
 def _by_timeout(evidence: StopEvidence, stops: Sequence[float]) -> ToldToStop | None:
-    """A member that does not serve has systemd's own words in its evidence."""
+    """Report stops after a timeout, but only for a healthy member. For another, the evidence quotes systemd."""
     if not evidence.host.health.ok:
         return None
     return ToldToStop(
@@ -147,10 +147,10 @@ def _advise_drivers(evidence: StopEvidence) -> str:
         return "check that kubelet and the container runtime have the same cgroup driver"
     if kubelet.driver == kubelet.containerd_driver:
         return f"kubelet and containerd are both set to the cgroup driver {kubelet.driver}, as they must be"
-    wanted = "true" if kubelet.driver == "systemd" else "false"
+    setting = "true" if kubelet.driver == "systemd" else "false"
     return (
         f"the cgroup drivers differ, which makes kubelet stop pods: kubelet is set to {kubelet.driver}, and containerd to "
-        f"{kubelet.containerd_driver}. Set SystemdCgroup = {wanted} among runc's options in /etc/containerd/config.toml, "
+        f"{kubelet.containerd_driver}. Set SystemdCgroup = {setting} among runc's options in /etc/containerd/config.toml, "
         f"then run `sudo systemctl restart containerd kubelet` on {evidence.host.node}"
     )
 

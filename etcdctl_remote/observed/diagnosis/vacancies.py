@@ -25,11 +25,9 @@ class Vacancy:
 
     @property
     def command(self) -> str:
-        """The command that replaces the lost member with the new node."""
         return f"`replace-node --name {self.lost} --with {self.new}`"
 
     def __str__(self) -> str:
-        """Format the pair as a line of advice."""
         if self.named:
             return (
                 f"{self.new} is in the inventory but is not a member, and {self.lost} is unreachable. If {self.lost} is "
