@@ -1,4 +1,4 @@
-"""The causes that the evidence shows by itself. They come before all that is wrong with a member's settings. Pure."""
+"""The causes that the evidence alone proves. They take priority over faults in a member's settings. Pure."""
 
 from __future__ import annotations
 
@@ -10,29 +10,28 @@ from ..diagnosis.next_start import Obstacle
 from ..diagnosis.remedies import Remedy, runner_on, wording_on
 from ..diagnosis.start_obstacles import fails_to_start
 from . import unit_options
-from .clues import concerned_options, is_ours, restricting
+from .clues import concerned_options, is_ours, restricting_option
 from .gather import HostEvidence
 from .unit_options import UnitOption
 
 _NEVER_READY = ("forking", "dbus", "oneshot")
-"""The types of a service for which systemd waits for something that etcd never does."""
+"""The service types with which systemd waits for something that etcd never does."""
 
 
 def cause_in(member: HostEvidence) -> Obstacle | None:
     rules = (_other_process, _not_run, _wrong_type, _closed_path, _own_network)
-    found = next(filter(None, (rule(member) for rule in rules)), None)
-    if found is None:
+    cause = next(filter(None, (rule(member) for rule in rules)), None)
+    if cause is None:
         return None
-    symptom, fix = found
+    symptom, fix = cause
     then = wording_on(member.observed).say(Remedy.AFTER_EDIT, member.node)
     return Obstacle(symptom, f"{fix}, then {then}", Basis.SEEN)
 
 
 def doubts_account(member: HostEvidence) -> bool:
-    """Whether systemd fails at a user or a group that a drop-in names or has named. That may well be a typo."""
-    accounts = unit_options.named(
-        unit_options.concerned(member.options, member.log.systemd), ("User", "*Group*")
-    )
+    """Whether systemd fails on a user or group that a drop-in names, or named before an edit. That may be a typo."""
+    concerned = unit_options.in_messages(member.options, member.log.systemd)
+    accounts = unit_options.with_names(concerned, ("User", "*Group*"))
     is_edited = member.unit.get("NeedDaemonReload") == "yes"
     return any(is_edited or not is_ours(member, option) for option in accounts)
 
@@ -63,7 +62,7 @@ def _not_run(member: HostEvidence) -> tuple[str, str] | None:
 
 
 def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
-    for option in unit_options.named(member.options, ("Type",)):
+    for option in unit_options.with_names(member.options, ("Type",)):
         if option.value in _NEVER_READY and (member.holders or member.unit.get("Result") == "timeout"):
             symptom = f"with {option}, systemd never counts etcd as started, and stops it after a timeout"
             return symptom, f"set Type=notify in {option.place}"
@@ -71,7 +70,7 @@ def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
 
 
 def _own_network(member: HostEvidence) -> tuple[str, str] | None:
-    for option in unit_options.named(member.options, ("PrivateNetwork",)):
+    for option in unit_options.with_names(member.options, ("PrivateNetwork",)):
         if option.value in ("yes", "true", "on", "1") and "bind: " in " ".join(member.log.etcd):
             return "systemd hides the host's network from etcd", f"remove {option.name} from {option.place}"
     return None
@@ -79,15 +78,15 @@ def _own_network(member: HostEvidence) -> tuple[str, str] | None:
 
 def _closed_path(member: HostEvidence) -> tuple[str, str] | None:
     for state in member.paths if fails_to_start(member.observed) else ():
-        option = None if state.read_only_mount else restricting(member, state.path)
+        option = None if state.read_only_mount else restricting_option(member, state.path)
         if option:
-            return _restricted(member, state.path, option)
+            return _describe_restriction(member, state.path, option)
         if state.is_closed and "permission denied" in " ".join(member.log.etcd):
             return f"etcd's user cannot enter {state.entry}", "give that user access to this folder"
     return None
 
 
-def _restricted(member: HostEvidence, path: str, option: UnitOption) -> tuple[str, str]:
+def _describe_restriction(member: HostEvidence, path: str, option: UnitOption) -> tuple[str, str]:
     data = member.observed.installed.data if member.observed.installed else path
     is_in_data = f"{path}/".startswith(f"{data}/")
     place = "the data directory" if is_in_data else path

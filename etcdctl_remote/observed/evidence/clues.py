@@ -16,7 +16,7 @@ from .gather import HostEvidence, NamedPath
 from .unit_options import UnitOption
 
 MOST = 3
-"""Lines of one kind. More would push the others off the screen."""
+"""The most lines of one kind. More would push the others off the screen."""
 _ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 _OF_OUR_GUARD = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
 _DENIED = "permission denied"
@@ -24,7 +24,7 @@ _DENIED = "permission denied"
 
 def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
     """List the evidence. `working` are the members that serve."""
-    odd_names = list(unit_options.differing(member.options, [other.options for other in working]))
+    odd_names = list(unit_options.differing_names(member.options, [other.options for other in working]))
     if is_deployed(member):
         odd_names = [name for name in odd_names if not _is_only_in_our_units(name, (member, *working))]
     odd = [option for option in member.options if option.name in odd_names]
@@ -33,17 +33,18 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
         *(_describe_option(member, working, name) for name in odd_names),
         *_settings(member, working),
     )
+    changed = [f"{', '.join(member.changed)}, since it last served"] if member.changed else []
     return (
-        *_first("systemd says", _systemd(member)),
-        *_first("etcd says", member.log.etcd),
-        *_first("path", dict.fromkeys(_describe_path(member, state) for state in member.paths)),
-        *_first("unit sets", (f"{option}   ({option.place})" for option in notable)),
-        *_first("differs", differing),
-        *_first("changed", [f"{', '.join(member.changed)}, since it last served"] if member.changed else ()),
+        *_first_clues("systemd says", _systemd(member)),
+        *_first_clues("etcd says", member.log.etcd),
+        *_first_clues("path", dict.fromkeys(_describe_path(member, state) for state in member.paths)),
+        *_first_clues("unit sets", (f"{option}   ({option.place})" for option in notable)),
+        *_first_clues("differs", differing),
+        *_first_clues("changed", changed),
     )
 
 
-def _first(label: str, texts: Iterable[str]) -> list[Clue]:
+def _first_clues(label: str, texts: Iterable[str]) -> list[Clue]:
     lines = list(texts)
     if len(lines) > MOST + 1:
         lines[MOST:] = [f"and {len(lines) - MOST} more"]
@@ -63,20 +64,20 @@ def _systemd(member: HostEvidence) -> Iterator[str]:
 
 
 def _describe_path(member: HostEvidence, state: NamedPath) -> str:
-    found = f"{state.entry} belongs to {state.owner}, with mode {state.mode}"
+    description = f"{state.entry} belongs to {state.owner}, with mode {state.mode}"
     if state.read_only_mount:
-        found += f", and {state.read_only_mount} is mounted read-only"
+        description += f", and {state.read_only_mount} is mounted read-only"
     if state.is_closed:
-        return f"{found}: etcd's user cannot enter it"
-    is_missed = state.entry != state.path and "no such file" in _said(member)
-    return f"{state.path} does not exist" if is_missed else found
+        return f"{description}: etcd's user cannot enter it"
+    is_missed = state.entry != state.path and "no such file" in _all_messages(member)
+    return f"{state.path} does not exist" if is_missed else description
 
 
-def _said(member: HostEvidence) -> str:
+def _all_messages(member: HostEvidence) -> str:
     return " ".join((*member.log.etcd, *member.log.systemd, *member.complaints)).lower()
 
 
-def restricting(member: HostEvidence, path: str) -> UnitOption | None:
+def restricting_option(member: HostEvidence, path: str) -> UnitOption | None:
     """Find the option of the unit that hides a path from etcd, or makes it read-only."""
     values: dict[str, list[str]] = {}
     for option in member.options:
@@ -91,19 +92,19 @@ def restricting(member: HostEvidence, path: str) -> UnitOption | None:
 
 def concerned_options(member: HostEvidence) -> list[UnitOption]:
     """Select the options that systemd's messages are about, except the checks by which our unit guards the data."""
-    guards = unit_options.named(member.options, ("Assert*", *_OF_OUR_GUARD))
+    guards = unit_options.with_names(member.options, ("Assert*", *_OF_OUR_GUARD))
     others = [option for option in member.options if not (option in guards and is_ours(member, option))]
-    return unit_options.concerned(others, (*member.log.systemd, *member.complaints))
+    return unit_options.in_messages(others, (*member.log.systemd, *member.complaints))
 
 
 def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption]:
     """Select the options that the messages concern. If no other unit can be compared, add all that confine etcd."""
     options = concerned_options(member)
-    options += filter(None, (restricting(member, state.path) for state in member.paths))
-    if _DENIED in _said(member):
-        options += unit_options.named(member.options, ("User",))
+    options += filter(None, (restricting_option(member, state.path) for state in member.paths))
+    if _DENIED in _all_messages(member):
+        options += unit_options.with_names(member.options, ("User",))
     if not compared and fails_to_start(member.observed):
-        confining = unit_options.named(member.options, unit_options.CONFINING)
+        confining = unit_options.with_names(member.options, unit_options.CONFINING)
         options += (option for option in confining if not is_ours(member, option))
     return list(dict.fromkeys(options))
 

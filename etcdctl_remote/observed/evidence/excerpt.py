@@ -1,4 +1,4 @@
-"""Select the words of systemd and of etcd that `status` shows of a member's last start. Pure."""
+"""Select the messages of systemd and etcd that `status` shows from a member's last start. Pure."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from ..diagnosis.journal_lines import (
     FATAL,
     Line,
     could_not_run,
+    format_line,
     has_ended,
     last_starts,
-    shortened,
     systemd_lines,
 )
 from ..diagnosis.log_reader import SHOWN, frequent_complaints, without_numbers
@@ -27,7 +27,7 @@ _START_WARNINGS = re.compile(
 
 @dataclass(frozen=True)
 class Excerpt:
-    """The words of systemd and of etcd about the last start."""
+    """The messages of systemd and etcd about the last start."""
 
     systemd: tuple[str, ...] = ()
     etcd: tuple[str, ...] = ()
@@ -36,18 +36,18 @@ class Excerpt:
 
 
 def excerpt(journal: Sequence[str], host: HostState) -> Excerpt:
-    """Select the words about the start that runs, or about the last that has failed if none has got further since."""
+    """Select the messages of the running start, or of the last failed one if no later start has got further."""
     starts = last_starts(journal)
     has_failed = fails_to_start(host)
     lines = next(filter(has_ended, starts), starts[0]) if has_failed else starts[0]
-    of_systemd = {shortened(line) for start in starts for line in start if line.by_systemd}
+    of_systemd = {format_line(line) for start in starts for line in start if line.by_systemd}
     is_current = host.failure is not None and (has_failed or not host.failure.ended)
     decisive = (
         [text for text in host.failure.lines if text not in of_systemd] if host.failure and is_current else []
     )
     is_stopped = host.unit.result == "success" and host.unit.stopped and not has_failed
     return Excerpt(
-        systemd=tuple(map(shortened, systemd_lines(lines)[: SHOWN + 1])),
+        systemd=tuple(map(format_line, systemd_lines(lines)[: SHOWN + 1])),
         etcd=() if is_stopped else tuple(_words_of_etcd(lines, decisive, host.clock)),
         could_not_run=has_failed and could_not_run(lines),
     )
@@ -57,11 +57,11 @@ def _words_of_etcd(start: Sequence[Line], decisive: list[str], now: float) -> li
     """Select the fatal line, or else the most frequent errors, or else the last words before an exit."""
     own = [line for line in start if not line.by_systemd]
     if fatal := [line for line in own if line.level in FATAL]:
-        return decisive or [shortened(fatal[-1])]
+        return decisive or [format_line(fatal[-1])]
     complaints = frequent_complaints(own, start[-1].at if has_ended(start) else now)
     frequent = [each for each in complaints if not _START_WARNINGS.search(each.text)][:SHOWN]
     patterns = {without_numbers(each.text) for each in frequent}
-    said = [text for text in decisive[-1:] if without_numbers(text) not in patterns]
-    said += (str(each) if each.count > 1 else each.text for each in frequent)
-    last_words = [shortened(line) for line in own if not line.level][-1:] if has_ended(start) else []
-    return said[:SHOWN] or last_words
+    messages = [text for text in decisive[-1:] if without_numbers(text) not in patterns]
+    messages += (str(each) if each.count > 1 else each.text for each in frequent)
+    last_words = [format_line(line) for line in own if not line.level][-1:] if has_ended(start) else []
+    return messages[:SHOWN] or last_words

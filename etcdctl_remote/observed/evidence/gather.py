@@ -14,7 +14,7 @@ from ...values.secret import HIDDEN, redacted
 from ..connectivity.setup import MemberSetup
 from ..diagnosis.examine import LINES, failure_in
 from ..diagnosis.journal_lines import parse as parse_line
-from ..diagnosis.journal_lines import quoted
+from ..diagnosis.journal_lines import quote_log
 from ..diagnosis.remedies import runner_on
 from ..member.log_secrets import without_secrets
 from ..state import HostState
@@ -29,7 +29,7 @@ _PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)
 _PATH_STATE = re.compile(r"(open|closed)\|([\w.:@-]+)\|([0-7]{1,4})\|([^|]*)\|([^|]+)\|([^|]+)")
 _READY = "ready to serve client requests"
 _NO_CAUSE = re.compile(r"/run/systemd/(?:unit-root|mount-rootfs)|(?<!EXEC) spawning \S+")
-"""The root of systemd's sandbox, and the program that it names whichever step has failed."""
+"""Paths in systemd's messages that are no cause: its sandbox's root, and the program that it names at any failed step."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class NamedPath:
 
 @dataclass(frozen=True)
 class HostEvidence:
-    """One member with its host. Of a member that works, only the settings and the options are read."""
+    """What was read from one member's host. For a working member, that is only its settings and unit options."""
 
     observed: HostState
     setup: MemberSetup | None
@@ -120,13 +120,13 @@ def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence
         ),
         flags=tuple(map(untrusted.line, sections.get("flags", ()))),
         paths=tuple(_paths(sections.get("paths", ()))),
-        changed=tuple(dict.fromkeys(_changed(sections, ready))),
+        changed=tuple(dict.fromkeys(_changed_files(sections, ready))),
         holders={int(holder[1]): _text(holder[2]) for holder in holders if holder},
     )
 
 
 def _text(text: str) -> str:
-    return quoted(redacted(text), 300)
+    return quote_log(redacted(text), 300)
 
 
 def _options(lines: Sequence[str]) -> Iterator[UnitOption]:
@@ -141,7 +141,7 @@ def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
         yield NamedPath(path, entry, owner, mode, verdict == "closed", mount)
 
 
-def _changed(sections: Mapping[str, Sequence[str]], ready: float) -> Iterator[str]:
+def _changed_files(sections: Mapping[str, Sequence[str]], ready: float) -> Iterator[str]:
     ready = untrusted.seconds("".join(sections.get("ready", ()))) or ready
     for line in sections.get("changed", ()) if ready else ():
         changed, path = untrusted.name_and_value(line, " ")

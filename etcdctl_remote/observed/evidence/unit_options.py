@@ -20,7 +20,7 @@ SHOWN = (
 )  # fmt: skip
 """The options whose values are shown. The others, such as command lines, may hold secrets, and stay on their host."""
 _NOT_COMPARED = ("Description", "Documentation", "ExecStart", "WantedBy", "Alias")
-"""Of `ExecStart`, the settings are compared instead."""
+"""Options that are not compared between units. For `ExecStart`, etcd's settings are compared instead."""
 _CONCERNED = {
     "/CHDIR": "WorkingDirectory",
     "/CHROOT": "Root*",
@@ -44,7 +44,7 @@ _CONCERNED = {
     "[Ww]atchdog": "WatchdogSec",
     "OOM killer|oom-kill": "Memory*",
 }
-"""By what systemd logs, the options that are behind it. The names after a slash are its steps; see systemd.exec(5)."""
+"""The options behind each message of systemd. The names after a slash are its steps; see systemd.exec(5)."""
 
 
 @dataclass(frozen=True)
@@ -65,41 +65,41 @@ class UnitOption:
         return f"{self.file}:{self.line}"
 
 
-def named(options: Iterable[UnitOption], patterns: Sequence[str]) -> list[UnitOption]:
+def with_names(options: Iterable[UnitOption], patterns: Sequence[str]) -> list[UnitOption]:
     return [option for option in options if any(fnmatchcase(option.name, each) for each in patterns)]
 
 
 def in_force(options: Iterable[UnitOption]) -> tuple[UnitOption, ...]:
     """Drop the lines that a later one overrides. Lists add up, until a line without a value empties them."""
-    kept: list[UnitOption] = []
+    effective: list[UnitOption] = []
     for option in options:
         is_list = re.search(
             "^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|(Paths|Groups)$", option.name
         )
         if not (option.value and is_list):
-            kept = [earlier for earlier in kept if earlier.name != option.name]
+            effective = [earlier for earlier in effective if earlier.name != option.name]
         if option.value:
-            kept.append(option)
-    return tuple(kept)
+            effective.append(option)
+    return tuple(effective)
 
 
-def concerned(options: Iterable[UnitOption], messages: Iterable[str]) -> list[UnitOption]:
+def in_messages(options: Iterable[UnitOption], messages: Iterable[str]) -> list[UnitOption]:
     """Select the options that systemd's messages are about. A path in them singles out the options that have it."""
     text = " ".join(messages)
     patterns = [
         name for words, names in _CONCERNED.items() if re.search(words, text) for name in names.split()
     ]
-    found = named(options, patterns)
-    with_path = [option for option in found if any(path in text for path in paths_of(option))]
-    return with_path or found
+    candidates = with_names(options, patterns)
+    with_path = [option for option in candidates if any(path in text for path in paths_of(option))]
+    return with_path or candidates
 
 
 def paths_of(option: UnitOption) -> list[str]:
     return re.findall(r"/[^\s:]+", option.value)
 
 
-def differing(own: Sequence[UnitOption], working: Sequence[Sequence[UnitOption]]) -> Iterator[str]:
-    """Name the options in which a unit differs from all that work, while those agree."""
+def differing_names(own: Sequence[UnitOption], working: Sequence[Sequence[UnitOption]]) -> Iterator[str]:
+    """Name the options on which all working units agree, and this unit differs."""
     for name in dict.fromkeys(option.name for options in (own, *working) for option in options):
         usual = {values_of(options, name) for options in working}
         if len(usual) == 1 and values_of(own, name) not in usual and name not in _NOT_COMPARED:
