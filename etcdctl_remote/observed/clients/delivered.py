@@ -23,8 +23,6 @@ _TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE)
 
 @dataclass(frozen=True)
 class Delivered:
-    """One directory of one client."""
-
     current: str = ""
     """The name of the set in use; empty if there is none."""
     loaded: str = ""

@@ -105,7 +105,6 @@ class Position(NamedTuple):
 
 
 def position(report: Mapping[str, Any]) -> Position:
-    """Read the position from a member's key."""
     values = (report.get("timeline"), report.get("xlog_location"))
     return Position(*(value if isinstance(value, int) else 0 for value in values))
 

@@ -1,6 +1,6 @@
-"""Find Patroni's prefixes in a running cluster, with one listing of its keys for a whole run.
+"""Find Patroni's prefixes in a running cluster, with only one full listing of its keys in a run.
 
-A Patroni may start while a plan waits for its answer. So each later look asks for the keys that were created since the
+A Patroni may start while a plan waits for confirmation. So each later search asks for the keys that were created since the
 last one. That downloads only their names, and its result is as fresh as that of a new listing. A restore brings
 other keys with old revisions, but also a new cluster id, which begins a new search.
 """
@@ -17,7 +17,7 @@ from . import patroni
 
 @dataclass(frozen=True)
 class Search:
-    """What is known of a cluster's keys. The defaults stand for nothing."""
+    """The progress of a search through a cluster's keys. With the defaults, it has not begun."""
 
     revision: int = 0
     """Every key that was created up to this revision, and still exists, has been seen."""
@@ -34,11 +34,11 @@ def find_scopes(etcd: MemberApi, searches: dict[int, Search]) -> patroni.Scopes:
     if revision < search.revision:  # the cluster has older data now
         search = Search()
     if not 0 < revision == search.revision:
-        search = searches[cluster_id] = _continued(etcd, search, revision)
+        search = searches[cluster_id] = _continue_search(etcd, search, revision)
     return patroni.read(etcd, patroni.prefixes(search.signs))
 
 
-def _continued(etcd: MemberApi, search: Search, revision: int) -> Search:
+def _continue_search(etcd: MemberApi, search: Search, revision: int) -> Search:
     """Add the new keys. `revision` was read before them, so the next look covers whatever is created meanwhile."""
     signs = set(search.signs)
     parts = []

@@ -20,15 +20,15 @@ ObservedClients = set[tuple[str, str]]
 """Addresses, each with what one of its connections showed: tls, plain or silent."""
 
 
-def watch(host: Host, port: int, pid: int, kept: Collection[str]) -> ObservedClients:
+def watch(host: Host, port: int, pid: int, http_addresses: Collection[str]) -> ObservedClients:
     """Watch one member's clients. `pid` is etcd's; `kept` are its addresses on which http stays."""
     about = "watch for connections without TLS"
     words = (str(port), str(SECONDS))
     command = Command(scripts.load("observe/plain_clients"), words, about=about, writes=False)
-    return read(host.run(command).text, port, pid, kept)
+    return read(host.run(command).text, port, pid, http_addresses)
 
 
-def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> ObservedClients:
+def read(output: str, port: int, pid: int, http_addresses: Collection[str] = ()) -> ObservedClients:
     """Read the script's output. Connections of etcd to itself, and ours through sshd, do not count."""
     answer = sections(output)
     before = read_connections(answer.get("before", []))
@@ -38,12 +38,12 @@ def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> Observ
     kinds = {
         client: "silent"
         for (server_address, server_port), client in before.keys() & after.keys()
-        if server_port == str(port) and server_address not in kept
+        if server_port == str(port) and server_address not in http_addresses
     }
     for words in map(str.split, answer.get("packets", [])):
         if len(words) == 3 and (ends := read_sockets(words[1:])):
             (server_address, _), client = ends
-            if server_address not in kept:
+            if server_address not in http_addresses:
                 kinds[client] = "tls" if "tls" in (words[0], kinds.get(client)) else "plain"
     return {
         (address, kind)
@@ -56,9 +56,9 @@ def plain_clients(by_node: Mapping[str, ObservedClients]) -> dict[str, list[str]
     """Describe, for each node that has some, the addresses that use http or may do so."""
     with_tls = {address for observed in by_node.values() for address, kind in observed if kind == "tls"}
 
-    def described(connections: ObservedClients) -> list[str]:
+    def describe(connections: ObservedClients) -> list[str]:
         plain = {address for address, kind in connections if kind == "plain"}
         silent = {address for address, _ in connections} - plain - with_tls
         return sorted((*plain, *(f"{address} (silent, so perhaps TLS)" for address in silent)))
 
-    return {node: addresses for node, connections in by_node.items() if (addresses := described(connections))}
+    return {node: addresses for node, connections in by_node.items() if (addresses := describe(connections))}
