@@ -11,25 +11,24 @@ from .objects import KubeObject, Objects, read_object
 from .places import ROOTS, KubePlace, place_of
 
 SINGLE_KEYS = 16
-"""Each key costs a round trip. If more than these are wanted from one folder, all of it is read instead."""
+"""Each key costs a round trip. If more keys than this are needed from one folder, the whole folder is read."""
 
 
 @dataclass(frozen=True)
 class LiveObjects:
-    """The present objects, by way of a member's keys."""
+    """The present objects, read from a member's keys."""
 
     read: Callable[[Selection], Iterator[KeyValue]]
     names: Callable[[Selection], Iterator[bytes]]
 
     def get(self, keys: Iterable[bytes]) -> Objects:
-        """Return the objects that exist at these keys."""
-        wanted = set(keys)
+        needed = set(keys)
         by_folder = defaultdict(list)
-        for place in filter(None, map(place_of, sorted(wanted))):
+        for place in filter(None, map(place_of, sorted(needed))):
             by_folder[place.folder].append(place.key)
-        folders = tuple(folder for folder, some in by_folder.items() if len(some) > SINGLE_KEYS)
-        singles = tuple(key for some in by_folder.values() if len(some) <= SINGLE_KEYS for key in some)
-        return {each.key: each for each in self._objects(Selection(folders, singles)) if each.key in wanted}
+        folders = tuple(folder for folder, group in by_folder.items() if len(group) > SINGLE_KEYS)
+        singles = tuple(key for group in by_folder.values() if len(group) <= SINGLE_KEYS for key in group)
+        return {each.key: each for each in self._objects(Selection(folders, singles)) if each.key in needed}
 
     def staying(self, keys: Iterable[bytes]) -> Objects:
         """Return the objects that exist at these keys, and are not being deleted."""
@@ -42,8 +41,8 @@ class LiveObjects:
 
     def find(self, matches: Callable[[KubePlace], bool]) -> Objects:
         """Return the objects whose place matches. This lists the names of all objects, so it is the slow way."""
-        found = filter(None, map(place_of, self.names(Selection(ROOTS))))
-        return self.get(place.key for place in found if matches(place))
+        places = filter(None, map(place_of, self.names(Selection(ROOTS))))
+        return self.get(place.key for place in places if matches(place))
 
     def _objects(self, selection: Selection) -> Iterator[KubeObject]:
         return filter(None, map(read_object, self.read(selection) if selection.ranges else ()))

@@ -66,7 +66,7 @@ class KubeObject:
         return not self.uid
 
     def is_named_by(self, owner: OwnerReference) -> bool:
-        """Whether a reference with this object's name means it. Without a UID, the resource must fit the kind."""
+        """Whether a reference with this object's name refers to it. Without a UID, the resource must fit the kind."""
         if self.opaque:
             return self.place.plural.startswith(owner.kind.lower().removesuffix(b"y"))
         return self.uid == owner.uid
@@ -77,15 +77,13 @@ Objects = Mapping[bytes, KubeObject]
 
 
 class OwnerIndex:
-    """Finds an object's owners among some objects."""
-
     def __init__(self, objects: Iterable[KubeObject]) -> None:
         self._by_name: dict[tuple[bytes, bytes], list[KubeObject]] = defaultdict(list)
         for each in objects:
             self._by_name[each.place.namespace, each.place.name].append(each)
 
     def owners_of(self, dependent: KubeObject) -> list[KubeObject]:
-        return [found for owner in dependent.owners for found in self.find(dependent, owner)]
+        return [match for owner in dependent.owners for match in self.find(dependent, owner)]
 
     def find(self, dependent: KubeObject, owner: OwnerReference) -> list[KubeObject]:
         namespaces = dict.fromkeys((dependent.place.namespace, b""))
@@ -105,7 +103,7 @@ def read_object(entry: KeyValue) -> KubeObject | None:
         return None
     type_meta, body = decode(entry.value)
     metadata = next(iter(body.at(_METADATA)), Fields())
-    found = KubeObject(
+    generic = KubeObject(
         entry.key,
         place,
         sha256(entry.value).digest(),
@@ -119,7 +117,7 @@ def read_object(entry: KeyValue) -> KubeObject | None:
         finalizers=tuple(metadata.texts((14, "finalizers"))),
     )
     read_more = _READERS.get(place.resource)
-    return read_more(found, body) if read_more and not found.opaque else found
+    return read_more(generic, body) if read_more and not generic.opaque else generic
 
 
 def _owner(reference: Fields) -> OwnerReference:
@@ -137,13 +135,13 @@ def _service(service: KubeObject, body: Fields) -> KubeObject:
 
 def _claim(claim: KubeObject, body: Fields) -> KubeObject:
     volume = body.text(_SPEC, (3, "volumeName"))
-    return replace(claim, bound_to=claim.place.related(places.VOLUMES, volume)) if volume else claim
+    return replace(claim, bound_to=claim.place.key_of(places.VOLUMES, volume)) if volume else claim
 
 
 def _volume(volume: KubeObject, body: Fields) -> KubeObject:
     fields = ((2, "namespace"), (3, "name"), (4, "uid"))
     namespace, name, uid = (body.text(_SPEC, (4, "claimRef"), field) for field in fields)
-    claim = volume.place.related(places.CLAIMS, name, namespace)
+    claim = volume.place.key_of(places.CLAIMS, name, namespace)
     return replace(volume, bound_to=claim, claim_uid=uid) if name else volume
 
 

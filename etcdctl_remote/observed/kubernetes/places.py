@@ -56,26 +56,26 @@ class KubePlace(NamedTuple):
         """The resource as kubectl calls it, but for a few old ones such as `minions`."""
         return b"services" if self.resource == SERVICES else self.resource.rpartition(b"/")[2]
 
-    def related(self, resource: bytes, name: bytes, namespace: bytes = b"") -> bytes:
+    def key_of(self, resource: bytes, name: bytes, namespace: bytes = b"") -> bytes:
         """Return the key of a built-in object in the same cluster."""
         return KubePlace(REGISTRY if self.root == REGISTRY else OPENSHIFT, resource, namespace, name).key
 
     @property
     def namespace_key(self) -> bytes:
         """The key of the object's namespace; empty if it has none."""
-        return self.related(NAMESPACES, self.namespace) if self.namespace else b""
+        return self.key_of(NAMESPACES, self.namespace) if self.namespace else b""
 
     @property
     def service_key(self) -> bytes:
         """The key of the Service to which Endpoints belong; empty for any other resource."""
-        return self.related(SERVICES, self.name, self.namespace) if self.resource == ENDPOINTS else b""
+        return self.key_of(SERVICES, self.name, self.namespace) if self.resource == ENDPOINTS else b""
 
     @property
     def definition_key(self) -> bytes:
         """The key of a custom resource's definition; empty for a built-in resource."""
         group, _, plural = self.resource.rpartition(b"/")
         is_custom = b"." in group and self.resource not in (DEFINITIONS, _API_SERVICES)
-        return self.related(DEFINITIONS, plural + b"." + group) if is_custom else b""
+        return self.key_of(DEFINITIONS, plural + b"." + group) if is_custom else b""
 
 
 def place_of(key: bytes) -> KubePlace | None:

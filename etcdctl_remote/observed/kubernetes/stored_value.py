@@ -26,11 +26,11 @@ class Fields:
     content: object = None
 
     def at(self, *path: Field) -> list[Fields]:
-        """Return all that lies at a path. A repeated field gives several."""
-        found = [self]
+        """Return all fields at a path. A repeated field gives several."""
+        level = [self]
         for field in path:
-            found = [Fields(child) for parent in found for child in parent._children(field)]
-        return found
+            level = [Fields(child) for parent in level for child in parent._children(field)]
+        return level
 
     def texts(self, *path: Field) -> list[bytes]:
         contents = (each.content for each in self.at(*path))
@@ -46,7 +46,7 @@ class Fields:
     def _children(self, field: Field) -> list[object]:
         number, name = field
         if isinstance(self.content, bytes):
-            return [value for found, value in protobuf.fields(self.content) if found == number]
+            return [value for tag, value in protobuf.fields(self.content) if tag == number]
         value = self.content.get(name) if isinstance(self.content, dict) else None
         if value is None:
             return []
