@@ -40,7 +40,6 @@ class Question:
 
 
 def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -> Command:
-    """Build the one command that observes a host."""
     node = question.node
     endpoint = cluster.endpoint(node.address or "127.0.0.1")
     ask = ("yes" if question.etcdctl else "no") + (",gzip" if packed else "")

@@ -37,8 +37,6 @@ def cluster_state(has_quorum: bool | None, alarms: Collection[str], *, all_healt
 
 @dataclass(frozen=True)
 class Status:
-    """The whole cluster at one glance."""
-
     cluster: str
     cluster_id: int | None
     version: str | None
@@ -69,12 +67,10 @@ class Status:
 
     @property
     def advice(self) -> tuple[Coded, ...]:
-        """Each finding as one line."""
         return tuple(finding.sentence for finding in self.findings)
 
     @property
     def state(self) -> State:
-        """The cluster in one word."""
         if self.writes_fail:
             return "down"
         has_quorum = None if self.tolerates is None else self.tolerates >= 0
@@ -123,15 +119,17 @@ def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[St
         return row.node in faulty or row.id not in serving or expired
 
     return tuple(
-        row.name for row in members if _ejected(state, row) or (member_of_row(state, row) and has_fault(row))
+        row.name
+        for row in members
+        if _is_ejected(state, row) or (member_of_row(state, row) and has_fault(row))
     )
 
 
 def _does_not_start(state: ClusterState, row: StatusRow) -> bool:
-    return row.name in state.hosts and fails_to_start(state.hosts[row.name]) and not _ejected(state, row)
+    return row.name in state.hosts and fails_to_start(state.hosts[row.name]) and not _is_ejected(state, row)
 
 
-def _ejected(state: ClusterState, row: StatusRow) -> bool:
+def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
     """Whether the member list lacks a node that was a member: by its own marker, or by the units of the others."""
     if not (row.node and state.members) or member_of_row(state, row):
         return False

@@ -45,7 +45,6 @@ def alarms_by_member(state: ClusterState) -> dict[int, tuple[str, ...]]:
 
 
 def _why_no_status(node: str, state: ClusterState) -> Coded:
-    """Explain why a node's member does not respond."""
     host = state.hosts.get(node)
     if keeps_first_identity(state, node):
         return Coded("first-identity", state.why_unseen(node))
