@@ -145,7 +145,6 @@ class Gateway:
 
 @contextmanager
 def close_on_failure(connection: C) -> Iterator[C]:
-    """Close the connection if the block fails."""
     try:
         yield connection
     except BaseException:
@@ -176,10 +175,8 @@ def refusal(message: str) -> OSError:
 
 
 def encoded(text: str) -> str:
-    """Encode a key or a value for the gateway."""
     return base64.b64encode(text.encode()).decode()
 
 
 def decoded(text: str) -> str:
-    """Read a key or a value."""
     return base64.b64decode(text).decode("utf-8", "replace")

@@ -38,7 +38,7 @@ class Stream:
         self._plain.begin(at_least)
 
     def handshake(self) -> None:
-        """Make the handshake, our own checks of the other side's certificate included."""
+        """Make the handshake, including our own checks of the other side's certificate."""
         with logged(self._plain.tunnel, "TLS handshake") as outcome:
             self._pump(self._tls.do_handshake)
             outcome.result = self.version

@@ -111,7 +111,6 @@ class Reading:
     _restored: bool = False
 
     def take(self, data: bytes) -> None:
-        """Read the next piece."""
         self._unread += data
         offset = 0
         while offset + _FRAME <= len(self._unread):

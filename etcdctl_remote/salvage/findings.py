@@ -44,7 +44,7 @@ class Examination:
 
     @property
     def rank(self) -> tuple[int, int]:
-        """The term and index of the last entry that comes back. raft compares members by these."""
+        """The term and index of the last entry that can be recovered. raft compares members by these."""
         method = self.method()
         return self.log.term_at(method.last) or method.base.applied.term, method.last
 
@@ -72,7 +72,7 @@ class Examination:
         return method.base.applied.revision + sum(map(may_raise_revision, requests))
 
     def damaged_parts(self) -> list[str]:
-        """Name what keeps etcd from starting with all that these files hold."""
+        """Name the parts that keep etcd from starting with all the data in these files: the database, the log, or both."""
         base = self.method().base
         has_sound_database = base.place is not None and base.place[0] == self.files.database
         parts = [] if has_sound_database and not base.is_previous else ["database"]
@@ -90,7 +90,7 @@ class Examination:
         return self.log.last_v2_write > 0
 
     def later_keys(self) -> list[bytes]:
-        """List the keys of the readable entries that do not come back, up to `LISTED_KEYS`."""
+        """List the keys of the readable entries that cannot be recovered, up to `LISTED_KEYS`."""
         requests = self.log.requests(after=self.method().last)
         if self.cut_off:
             before_cut = self.cut_off.extent.stretches[0]

@@ -65,8 +65,6 @@ def _prove_here(programs: Path, database: Path) -> DrillResult:
 
 @dataclass(frozen=True)
 class Salvaged:
-    """A snapshot, and what it holds."""
-
     path: Path
     outcome: Outcome
     proof: DrillResult
