@@ -17,7 +17,7 @@ from invoke.program import Program
 from . import __version__
 from .command_line.rewriting import rewritten
 from .console.terminal.std_streams import handle_write_errors, note
-from .tasks import all_tasks, tasks_up_to
+from .tasks.collection import all_tasks, tasks_up_to
 
 OPTIONS = {
     "complete": "print the words that complete a command line (shells call this)",
@@ -59,7 +59,7 @@ class EtcdctlRemote(Program):
         self.config.load_overrides(dry, merge=merge)
 
     def no_tasks_given(self) -> None:
-        from .command_line.executor import refuse_remainder
+        from .tasks.whole_line.executor import refuse_remainder
 
         refuse_remainder(self.core, [])
         super().no_tasks_given()
@@ -71,7 +71,7 @@ class EtcdctlRemote(Program):
 
             show_debug_log(self.tasks)
         if len(self.tasks) > 1 or self.core.remainder:
-            from .command_line.executor import WholeLineExecutor
+            from .tasks.whole_line.executor import WholeLineExecutor
 
             self.executor_class = WholeLineExecutor
         super().execute()

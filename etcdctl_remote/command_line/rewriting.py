@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
-from ..tasks import all_tasks, tasks_up_to
+from ..tasks.collection import all_tasks, tasks_up_to
 
 IMPLIED_FLAGS = {"overview": "--file", "help": "--topic", "completion": "--shell"}
 """The tasks that take words without a flag, and the flag that these stand for."""

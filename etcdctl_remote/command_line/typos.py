@@ -7,7 +7,7 @@ import re
 from invoke.exceptions import ParseError
 
 from ..desired.inventory.suggest import nearest
-from ..tasks import all_tasks
+from ..tasks.collection import all_tasks
 
 _FLAG = re.compile(r"<Argument: (\w+)[^>]*>")
 """How Invoke shows a flag in its messages."""

@@ -1,18 +1,19 @@
-"""A change: a task's own operation, and then the parts that follow it. One question covers them all."""
+"""The parts that follow a task's own operation, and how one question covers them all."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
+from ..plan.confirmed import ConfirmedPlan
 from ..plan.step import Plan, Stage
-from .carry_out import Operation, confirmed_session
+from .confirmation import Operation
 from .session.consent import Consent
-from .session.session import Session
+from .session.session import ConfirmedSession, Session
 
 
 class Part:
-    """Work that follows a task's own plan, such as updating the clients. `connect/perform.py` lists the parts."""
+    """Work that follows a task's own plan, such as updating the clients. `connect/parts.py` lists the parts."""
 
     forecasts_again = False
     """Whether `forecast` is called for each plan that is shown, instead of once."""
@@ -21,8 +22,8 @@ class Part:
         """Return what this part will do after `plan`, for the question or a dry run."""
         return Plan("")
 
-    def before_stage(self, stage: Stage) -> None:
-        """Prepare for a stage of the task, or of an earlier part."""
+    def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
+        """Prepare for a stage of the task, or of an earlier part. `session` has no hooks, and an empty plan."""
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         """Do this part's work after `plan` has run, and return what it adds to the result."""
@@ -45,7 +46,7 @@ class ChangeRun:
     """Set if the comparison, the clients or Patroni are left to do, unless a host that is away is the reason."""
     _forecasts: dict[Part, Plan] = field(default_factory=dict)
 
-    def run(self, operation: Operation) -> Plan:
+    def run_in_order(self, operation: Operation) -> Plan:
         """Run the operation and then each part. Return the whole plan; in a dry run, the one that would run."""
         waiting = list(self.parts)
         try:
@@ -66,16 +67,15 @@ class ChangeRun:
             self._forecasts[part] = part.forecast(plan)
         return self._forecasts[part]
 
-    def confirm(self, part: Part, plan: Plan) -> Session:
+    def confirm(self, part: Part, plan: Plan) -> ConfirmedSession:
         """Return a session that may run the steps that a part has forecast. If nobody has asked yet, ask now.
 
-        The session has no canary, because a part disturbs no member. It has only the hooks of later parts: a delivery
-        could otherwise enter its own hook.
+        The session has only the hooks of later parts: a delivery could otherwise enter its own hook.
         """
         place = self.parts.index(part)
         if not self.asked:
             self._with_forecasts(self.parts[place:]).obtain(plan)
-        return confirmed_session(self._with_hooks(self.parts[place + 1 :]), self.forecast(part, plan))
+        return _confirm_without_canary(self._with_hooks(self.parts[place + 1 :]), self.forecast(part, plan))
 
     def _with_forecasts(self, parts: Sequence[Part]) -> Consent:
         def extend(plan: Plan) -> Plan:
@@ -89,6 +89,11 @@ class ChangeRun:
     def _with_hooks(self, parts: Sequence[Part]) -> Session:
         def before_stage(stage: Stage) -> None:
             for part in parts:
-                part.before_stage(stage)
+                part.before_stage(_confirm_without_canary(self.session, Plan("")), stage)
 
         return replace(self.session, guards=replace(self.session.guards, before_stage=before_stage))
+
+
+def _confirm_without_canary(session: Session, plan: Plan) -> ConfirmedSession:
+    """A part disturbs no member, so it needs no canary."""
+    return session.with_confirmed_plan(ConfirmedPlan(plan), begin=lambda: None)

@@ -1,7 +1,7 @@
 """Run a plan: stage by stage, hosts in parallel, each stage behind its gate.
 
-Steps run only here. So nothing disturbs a member unless the gate of its stage is a `Permit` for that,
-and was open on members' answers younger than two seconds.
+Steps run only here. A step may disturb a member only if the gate of its stage is a `Permit` for that step,
+and the gate has opened on answers of the members that are less than two seconds old.
 
 Members are asked more often than their hosts: a busy host needs seconds to run the script that reads it, while its etcd
 still answers quickly. A short script checks the process and a pending shutdown just before the members are asked.
@@ -59,10 +59,10 @@ RETRY_PAUSE = 3.0
 """Seconds before a step that raised TooSoon is tried again. etcd counts a link only when it is five seconds old."""
 
 PATIENCE = 4.0
-"""Seconds a process may be gone while we wait for it; systemd restarts a crashed one after 5."""
+"""Seconds for which an awaited etcd may be down; systemd restarts a crashed one after 5."""
 
 CRASHES = 3
-"""Times a process may crash while we wait for it: observations seconds apart can miss every absence."""
+"""The number of crashes that ends a wait for etcd. Observations are seconds apart, and may never see it down."""
 
 
 LONGEST_PAUSE = 1.0
@@ -92,7 +92,7 @@ class Executor:
     refresh: Callable[[ClusterState], ClusterState | None] = lambda state: None
     """Updates an observation by asking only the members again. Returns None if the hosts must be read again too."""
 
-    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
+    def run_stages(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
         """Run every stage, and stop at the first that fails. `planned_from` is the observation behind the plan.
 
         Return the observation after the last step; None if there was none.
@@ -109,7 +109,7 @@ class Executor:
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
             reusable_state = undisturbed_state if isinstance(stage.gate, Permit) else state_after_stage
             state_at_gate: ClusterState | None
-            if reusable_state and self._opens(reusable_state, stage):
+            if reusable_state and self._opens_gate(reusable_state, stage):
                 state_at_gate = reusable_state
             else:
                 state_at_gate = self._check(stage, state_after_stage)
@@ -169,7 +169,7 @@ class Executor:
         pause = max(now - state.taken_at, (now - began) / 10)
         self.sleep(max(self.interval, min(LONGEST_PAUSE, pause)))
 
-    def _opens(self, state: ClusterState, stage: Stage) -> bool:
+    def _opens_gate(self, state: ClusterState, stage: Stage) -> bool:
         """Whether an observation from just before a stage opens its gate.
 
         For a permit, the caller must have disturbed no member since that observation. For any other gate, it must have

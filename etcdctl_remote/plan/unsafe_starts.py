@@ -1,7 +1,7 @@
 """Refuse to start a member whose next start would change its identity, membership or data. Pure.
 
-`carry_out` checks this before a plan is confirmed. The executor checks it again right before each stage that starts
-a member, and afterwards that the member still has its log.
+This is checked before a plan is confirmed. The executor checks it again right before each stage
+that starts a member, and afterwards that the member still has its log.
 
 The inode and birth time of the log's directory must stay the same, because a log that began anew can have the same IDs.
 """
@@ -69,15 +69,15 @@ def lost_logs(before: Mapping[str, HostState], state: ClusterState) -> Failed | 
     reasons = dict.fromkeys(lost, "its log was deleted during the start, or began anew")
     for name, host in before.items():
         if copy := copy_for(host):
-            seen = reasons.get(name, "its start may erase its data too")
-            reasons[name] = f"{seen}. {copy.advise_putting_back(name, host.log_id)}"
+            reason = reasons.get(name, "its start may erase its data too")
+            reasons[name] = f"{reason}. {copy.advise_putting_back(name, host.log_id)}"
     message = Coded("log-began-anew", f"{', '.join(lost)} lost the data that etcd was started with")
     hint = "`logs` shows the cause, and `status` shows what is left"
     return Failed(message, hint, dict(sorted(reasons.items())))
 
 
 def _has_lost_log(before: HostState, state: ClusterState) -> bool:
-    """Whether the log is gone or another one. A new log may have another cluster ID, which makes its host foreign."""
+    """Whether the log is gone or was replaced. A new log may have another cluster ID, which makes its host foreign."""
     host = state.hosts.get(before.node)
     if host is None:
         return before.node in state.foreign_hosts

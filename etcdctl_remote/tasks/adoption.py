@@ -17,7 +17,7 @@ from .certificate_store import passphrase_from
 from .runner.flags import choose_inventory, command, helps
 from .runner.inventory_choice import DEFAULT
 from .runner.printed_commands import naming
-from .runner.running import ChangeFlags, change, changing, screen, user_interface
+from .runner.running import ChangeFlags, changing, run_and_report, screen, user_interface
 
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
@@ -186,7 +186,7 @@ def _take_over(flags: ChangeFlags, imports: Imports, password: Passphrase) -> No
 
     run = functools.partial(take_over, imports=imports, root_password=password, backup=_take_backup)
     journal_flags = {"import": bool(imports.client or imports.peer)}
-    change(ADOPT, run, flags, "every member runs from our unit", journal_flags=journal_flags)
+    run_and_report(ADOPT, run, flags, "every member runs from our unit", journal_flags=journal_flags)
 
 
 def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
@@ -195,9 +195,11 @@ def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
 
     policy = replace(ADOPT, writes_units=False)
     if undo:
-        change(policy, give_back, flags, "every member runs from its old unit", journal_flags={"undo": True})
+        run_and_report(
+            policy, give_back, flags, "every member runs from its old unit", journal_flags={"undo": True}
+        )
     else:
-        change(policy, finish, flags, "done", journal_flags={"finish": True})
+        run_and_report(policy, finish, flags, "done", journal_flags={"finish": True})
 
 
 def _take_backup(session: Session) -> None:

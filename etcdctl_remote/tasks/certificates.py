@@ -19,11 +19,11 @@ from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import (
     ChangeFlags,
-    change,
     changing,
     changing_without_question,
     exit_if_undone,
     look,
+    run_and_report,
     screen,
     tell_notes,
     user_interface,
@@ -228,7 +228,7 @@ def certs_revoke(
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}
     on_success = "on new connections, every member rejects the revoked certificate and accepts a valid one"
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
-    change(
+    run_and_report(
         TaskPolicy("certs.revoke", store=store, clients=None),
         run,
         flags,

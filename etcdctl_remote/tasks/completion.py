@@ -10,7 +10,7 @@ from pathlib import Path
 from invoke.context import Context
 
 from ..errors import Problem, UsageError
-from . import all_tasks
+from .collection import all_tasks
 from .help import topics
 from .runner.flags import choose_inventory, command, helps
 
@@ -122,3 +122,6 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
         flag == "name" and not task.startswith(("certs.", "lab."))
     )
     return [node.name for node in cluster.nodes] if takes_node else []
+
+
+TASKS = (completion,)

@@ -16,7 +16,15 @@ from .check import check
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
 from .runner.printed_commands import naming
-from .runner.running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
+from .runner.running import (
+    ChangeFlags,
+    changing,
+    consent_on,
+    run_and_report,
+    screen,
+    show_plan,
+    user_interface,
+)
 
 if TYPE_CHECKING:
     from .runner.running import Operation
@@ -86,14 +94,14 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote plan`
     """
-    from ..operations.connect.perform import perform
+    from ..operations.connect.parts import run_with_parts
     from ..operations.deploy.deploy import deploy as operation
     from .runner.open_session import open_session
 
     out = screen(output)
     policy = dataclasses.replace(DEPLOY, task="plan", mode="read", needs_users=False)
     with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
-        deploy_plan = perform(session, consent_on(out, yes=False, dry_run=True), policy, operation)
+        deploy_plan = run_with_parts(session, consent_on(out, yes=False, dry_run=True), policy, operation)
     show_plan(out, deploy_plan)
     if deploy_plan:
         raise Exit(code=5)
@@ -126,7 +134,7 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False, replace
         "every member is healthy. Next: `health`, `status`; `certs.backup` saves a copy of the certs folder"
     )
     policy = dataclasses.replace(DEPLOY, unshared=unshared, replaces_other=replace)
-    change(policy, operation, flags, on_success, journal_flags={"replace": True} if replace else None)
+    run_and_report(policy, operation, flags, on_success, journal_flags={"replace": True} if replace else None)
 
 
 @command
@@ -149,7 +157,7 @@ def start(
     from ..operations.deploy.start_stop import start as operation
 
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
-    change(START, operation, flags, "every started member is healthy")
+    run_and_report(START, operation, flags, "every started member is healthy")
 
 
 @command
@@ -172,7 +180,7 @@ def stop(
     from ..operations.deploy.start_stop import stop as operation
 
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
-    change(
+    run_and_report(
         dataclasses.replace(_ALL_MEMBERS, task="stop", needs_all_hosts=True),
         operation,
         flags,
@@ -211,7 +219,9 @@ def restart(
 
     refuse_unknown(node, load(choose_inventory(flags.inventory)))
     on_success = "every restarted member is healthy"
-    change(upkeep_policy("restart"), run, flags, on_success, journal_flags={"node": node, "again": again})
+    run_and_report(
+        upkeep_policy("restart"), run, flags, on_success, journal_flags={"node": node, "again": again}
+    )
 
 
 @changing
@@ -249,7 +259,7 @@ def reboot(
     journal_flags = {"node": node, "run": bool(run), "if_needed": if_needed}
     on_success = "every member is back and healthy"
     reboot_hosts = functools.partial(operation, request=request)
-    change(upkeep_policy("reboot"), reboot_hosts, flags, on_success, journal_flags=journal_flags)
+    run_and_report(upkeep_policy("reboot"), reboot_hosts, flags, on_success, journal_flags=journal_flags)
 
 
 @command
@@ -296,7 +306,7 @@ def destroy(
         on_success = (
             "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
         )
-        change(
+        run_and_report(
             policy,
             functools.partial(undo_destroy, date=date),
             flags,
@@ -308,7 +318,7 @@ def destroy(
         f"the cluster is removed from its hosts{'' if delete_data else '; `destroy --undo` brings it back'}"
     )
     run = functools.partial(operation, delete_data=delete_data, outdated=outdated)
-    change(
+    run_and_report(
         dataclasses.replace(policy, writes_units=False, clients=None),
         run,
         flags,

@@ -15,7 +15,7 @@ from invoke.parser.argument import Argument
 
 from ..errors import UsageError
 from ..local.installed import manual
-from . import all_tasks
+from .collection import all_tasks
 from .runner.flags import command, helps
 from .runner.printed_commands import program_name
 
@@ -221,3 +221,6 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
             f"there is no task or topic {' '.join(topic)}",
             f"did you mean `help {meant}`?" if meant else "see `help` and `help topics`",
         )
+
+
+TASKS = (help_,)

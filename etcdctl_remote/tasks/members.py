@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 
 from ..engine.session.task_policy import ClientUpdate, TaskPolicy, upkeep_policy
 from .runner.flags import choose_inventory, command, helps
-from .runner.running import ChangeFlags, change, changing, look, screen
+from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
 if TYPE_CHECKING:
     from ..engine.session.consent import Consent
@@ -59,7 +59,7 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
     run = functools.partial(operation, to=to)
     on_success = f"{to or 'another member'} is the leader"
     policy = replace(upkeep_policy("move-leader"), repairs_data=True)
-    change(policy, run, flags, on_success, journal_flags={"to": to})
+    run_and_report(policy, run, flags, on_success, journal_flags={"to": to})
 
 
 @changing
@@ -83,7 +83,7 @@ def add_node(
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     on_success = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
-    change(_member_change("add-node"), run, flags, on_success, journal_flags={"name": name})
+    run_and_report(_member_change("add-node"), run, flags, on_success, journal_flags={"name": name})
 
 
 @changing
@@ -103,7 +103,7 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), name)
     run = functools.partial(operation, name=name)
     policy = replace(_member_change("promote"), writes_units=False)
-    change(policy, run, flags, "the member is a voter", journal_flags={"name": name})
+    run_and_report(policy, run, flags, "the member is a voter", journal_flags={"name": name})
 
 
 @changing
@@ -126,7 +126,7 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
     policy = replace(_member_change("remove-node", leaving=name), writes_units=False, repairs_data=True)
-    change(policy, run, flags, on_success, journal_flags=journal_flags)
+    run_and_report(policy, run, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -155,7 +155,7 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     policy = replace(
         _member_change("replace-node", leaving=leaving), during_adoption=not leaving, repairs_data=True
     )
-    change(policy, run, flags, on_success, journal_flags=journal_flags)
+    run_and_report(policy, run, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -189,7 +189,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
         "Next: give the new endpoints to applications that are not under `clients`"
     )
     with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
-        change(
+        run_and_report(
             TaskPolicy("readdress", ends_rebuild=True), run, flags, on_success, journal_flags=journal_flags
         )
 

@@ -13,7 +13,7 @@ from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
 from .runner.flags import choose_inventory, helps
-from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
+from .runner.running import ChangeFlags, changing, consent_on, run_and_report, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
@@ -118,7 +118,9 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
         )
         on_success = "every member is healthy and serves the restored data. Next: `health`, `backup`"
         with hint_on_lost_host("restore", choose_inventory(flags.inventory)):
-            change(policy, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign})
+            run_and_report(
+                policy, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign}
+            )
 
 
 def _selection(prefixes: list[str], keys: list[str]) -> Selection:
@@ -166,7 +168,7 @@ def _restore_keys(
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
         journal_flags = {"from": name, "overwrite": overwrite}
         on_success = functools.partial(describe_success, wanted)
-        change(upkeep_policy("restore keys"), run, flags, on_success, journal_flags=journal_flags)
+        run_and_report(upkeep_policy("restore keys"), run, flags, on_success, journal_flags=journal_flags)
 
 
 def choose_backup(
@@ -220,7 +222,7 @@ def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
 
     with work_folder() as folder, hint_on_lost_host("restore --undo", choose_inventory(flags.inventory)):
         run = functools.partial(operation, folder=folder)
-        change(
+        run_and_report(
             rebuild_policy("restore", outdated=outdated),
             run,
             flags,
@@ -266,7 +268,7 @@ def recover(
         run = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)
         policy = replace(rebuild_policy("recover", outdated=outdated), needs_all_hosts=not flags.dry_run)
         on_success = "every member is healthy. Next: `health`, `backup`"
-        change(
+        run_and_report(
             policy,
             run,
             flags,

@@ -10,7 +10,7 @@ from invoke.context import Context
 from ..engine.session.task_policy import TaskPolicy
 from ..errors import UsageError
 from .runner.flags import choose_inventory, command, helps
-from .runner.running import ChangeFlags, change, changing, look, screen
+from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
 if TYPE_CHECKING:
     from ..engine.session.consent import Consent
@@ -73,7 +73,9 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
     target = parse_upgrade_target(to)
     load(choose_inventory(flags.inventory))  # refuses an invalid inventory
     run = functools.partial(operation, request=UpgradeRequest(target, pause))
-    change(TaskPolicy("upgrade", clients=None), run, flags, "done", journal_flags={"to": to, "pause": pause})
+    run_and_report(
+        TaskPolicy("upgrade", clients=None), run, flags, "done", journal_flags={"to": to, "pause": pause}
+    )
 
 
 @changing
@@ -100,7 +102,7 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
         return operation(session, consent, target, exact=names_patch)
 
-    change(
+    run_and_report(
         TaskPolicy("downgrade", clients=None), run, flags, "done. Next: `backup`", journal_flags={"to": to}
     )
 

@@ -14,7 +14,7 @@ from ..engine.session.task_policy import ClientUpdate, TaskPolicy
 from ..errors import UsageError, collecting, refuse_mistakes
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, helps
-from .runner.running import ChangeFlags, change, changing
+from .runner.running import ChangeFlags, changing, run_and_report
 
 if TYPE_CHECKING:
     from ..operations.certificates.replace_ca import CaRequest
@@ -91,7 +91,7 @@ def rotate_certs(
         from ..operations.clients.part import change_passwords
 
         policy = replace(RENEWAL, unshared=unshared, clients=ClientUpdate(sets_auth=True, new_passwords=True))
-        change(policy, change_passwords, flags, "done", journal_flags={"passwords": True})
+        run_and_report(policy, change_passwords, flags, "done", journal_flags={"passwords": True})
         return
     if replaces_ca:
         from ..operations.certificates.replace_ca import replace_ca
@@ -103,7 +103,9 @@ def rotate_certs(
         policy = TaskPolicy(
             "rotate-certs", clients=ClientUpdate(new_ca="client" in request.which), unshared=unshared
         )
-        change(policy, run, flags, "done", journal_flags={"ca": ca_only or "all", "pause": request.pause})
+        run_and_report(
+            policy, run, flags, "done", journal_flags={"ca": ca_only or "all", "pause": request.pause}
+        )
         return
     journal_flags = {"only": only, "node": node, "within": within, "force": force, "back": back}
     due = _due(only, node, within, force=force)
@@ -114,7 +116,7 @@ def rotate_certs(
         writes_units=back,
         clients=ClientUpdate(due=due if includes_clients and not back else None),
     )
-    change(
+    run_and_report(
         policy,
         Deferred(lambda: _renewal(due, back=back)),
         flags,

@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 
 from ..engine.session.task_policy import upkeep_policy
 from .runner.flags import choose_inventory, command, helps
-from .runner.running import ChangeFlags, change, look, screen
+from .runner.running import ChangeFlags, look, run_and_report, screen
 
 if TYPE_CHECKING:
     from ..engine.session.consent import Consent
@@ -71,7 +71,7 @@ def backup_schedule(
     )
     journal_flags = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
     flags = ChangeFlags(inventory, output, yes, dry_run)
-    change(upkeep_policy("backup.schedule"), run, flags, on_success, journal_flags=journal_flags)
+    run_and_report(upkeep_policy("backup.schedule"), run, flags, on_success, journal_flags=journal_flags)
     if not remove:
         cron_line = operation.cron(load(choose_inventory(inventory)), _program())
         screen(output).note(

@@ -13,7 +13,7 @@ from ..desired.inventory.durations import parse_duration
 from ..engine.session.task_policy import upkeep_policy
 from ..errors import UsageError
 from .runner.flags import choose_inventory, command, helps
-from .runner.running import ChangeFlags, change, changing, look, screen
+from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
 
 @changing
@@ -51,7 +51,9 @@ def defrag(
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), *node)
     run = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
     journal_flags = {"node": node, "free": free, "size": size, "budget": budget}
-    change(upkeep_policy("defrag"), run, flags, "every member has caught up", journal_flags=journal_flags)
+    run_and_report(
+        upkeep_policy("defrag"), run, flags, "every member has caught up", journal_flags=journal_flags
+    )
 
 
 @changing
@@ -82,7 +84,7 @@ def compact(context: Context, flags: ChangeFlags, revision: int = 0, older_than:
     run = functools.partial(operation, wanted=CompactRequest(revision, age))
     journal_flags = {"revision": revision, "older_than": older_than}
     on_success = "the old history is discarded. Next: `defrag` frees the disk space"
-    change(upkeep_policy("compact"), run, flags, on_success, journal_flags=journal_flags)
+    run_and_report(upkeep_policy("compact"), run, flags, on_success, journal_flags=journal_flags)
 
 
 @command
@@ -117,7 +119,7 @@ def alarms_resolve(context: Context, flags: ChangeFlags) -> None:
     from ..operations.upkeep.resolve_alarms import resolve as operation
 
     on_success = "the cluster accepts writes"
-    change(replace(upkeep_policy("alarms.resolve"), repairs_data=True), operation, flags, on_success)
+    run_and_report(replace(upkeep_policy("alarms.resolve"), repairs_data=True), operation, flags, on_success)
 
 
 TASKS = (defrag, compact)

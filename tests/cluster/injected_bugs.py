@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from etcdctl_remote.engine import carry_out
+from etcdctl_remote.engine import confirmation
 from etcdctl_remote.operations.deploy import restart
 from etcdctl_remote.operations.members import remove
 from etcdctl_remote.plan import execute, permit
@@ -22,7 +22,7 @@ from etcdctl_remote.program import main
 
 def without_gates() -> None:
     """Disable every check of the gate."""
-    vars(carry_out)["refuse_closed_gates"] = vars(execute)["refuse_unpermitted"] = lambda plan: None
+    vars(confirmation)["refuse_closed_gates"] = vars(execute)["refuse_unpermitted"] = lambda plan: None
     execute.Executor._check = lambda self, stage, last=None: None  # type: ignore[method-assign]
 
 

@@ -90,7 +90,7 @@ class Cluster:
 
         session = self.session
         consent = unattended_consent([], confirm="demo", dry_run=dry_run)
-        return ChangeRun(session, consent, [PatroniPart(session, revives=revives)]).run(operation)
+        return ChangeRun(session, consent, [PatroniPart(session, revives=revives)]).run_in_order(operation)
 
 
 @pytest.fixture

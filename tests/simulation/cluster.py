@@ -389,7 +389,7 @@ def run(
         clock=time,
         sleep=time.sleep,
     )
-    executor.execute(simulated_plan(plan, world))
+    executor.run_stages(simulated_plan(plan, world))
 
 
 __all__ = ["DATA", "IDENTITY", "MARKER", "ClusterWorld", "Crash", "Machine", "Stage", "run"]

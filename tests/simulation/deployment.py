@@ -16,7 +16,6 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.consent import Asker
-from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
 from etcdctl_remote.observed.member.member_state import Served
@@ -37,7 +36,7 @@ from tests.simulation.builders import blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.execution import NamedHost
-from tests.simulation.fake_hosts import SimulatedObserver, command_result, list_aside
+from tests.simulation.fake_hosts import PermissiveSession, SimulatedObserver, command_result, list_aside
 from tests.simulation.machine import PKI
 
 INVENTORY = """
@@ -87,7 +86,7 @@ class HashingHost(NamedHost):
 
 
 @dataclass(frozen=True, kw_only=True)
-class SimulatedSession(Session):
+class SimulatedSession(PermissiveSession):
     """A session whose hosts live in the world."""
 
     world: ClusterWorld
@@ -108,8 +107,7 @@ class SimulatedSession(Session):
         return SimulatedObserver(**vars(super().observer))
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
-        if self.guards.confirmed:
-            plan = self.guards.confirmed.admit(plan)
+        plan = self.confirmed.admit(plan)
         run(plan, self.world, observe=lambda dials: self.observe({}, dials))
 
 

@@ -13,7 +13,7 @@ from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.drill import DrillResult
 from etcdctl_remote.backups.folder import folder_of
 from etcdctl_remote.backups.manifest import Content
-from etcdctl_remote.engine.carry_out import carry_out
+from etcdctl_remote.engine.confirmation import confirm_and_execute
 from etcdctl_remote.engine.installation.attached.connections import AttachedConnections
 from etcdctl_remote.engine.session.task_policy import upkeep_policy
 from etcdctl_remote.errors import Unreachable
@@ -168,7 +168,9 @@ class Rescuer(Operator):
         state = session.observe()
         assert state.has_quorum
         plan = Plan("replace", (Stage("Move the data aside", (MoveAside(node, DATA, "now"),)),))
-        carry_out(session, consent, plan, state, lambda ready: self.world.replace_member(node), canary=False)
+        confirm_and_execute(
+            session, consent, plan, state, lambda ready: self.world.replace_member(node), canary=False
+        )
         return plan
 
 

@@ -11,10 +11,12 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.observer import Observer
-from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.session import ConfirmedSession, Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.plan.confirmed import ConfirmedPlan
+from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host, Result
 from tests.shells import sh
@@ -139,8 +141,21 @@ class SimulatedObserver(OfflineObserver):
         return now
 
 
+class AnyPlan(ConfirmedPlan):
+    def admit(self, part):
+        return part
+
+
 @dataclass(frozen=True, kw_only=True)
-class ReplaySession(Session):
+class PermissiveSession(ConfirmedSession):
+    """A session that admits every step until a plan is confirmed. Its subclasses keep their class after that."""
+
+    confirmed: ConfirmedPlan = field(default_factory=lambda: AnyPlan(Plan("")))
+    begin: Callable[[], object] = lambda: None
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReplaySession(PermissiveSession):
     """A session whose observations return the given states in order."""
 
     states: Iterator[ClusterState]

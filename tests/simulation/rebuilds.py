@@ -19,7 +19,7 @@ from etcdctl_remote.engine.session.task_policy import rebuild_policy, upkeep_pol
 from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.operations.backups import copy_survey, drill, newer_advice, newer_data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.connect.perform import perform
+from etcdctl_remote.operations.connect.parts import run_with_parts
 from etcdctl_remote.operations.deploy import empty_members, never_ran, start_refusals
 from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
@@ -143,7 +143,7 @@ class Operator:
         if session.cluster.managed:
             session = replace(session, records=self._records(session.cluster.paths.restore_note))
         consent = unattended_consent([], confirm="demo")
-        return perform(session, consent, policy, lambda *given: operation(*given, *arguments))
+        return run_with_parts(session, consent, policy, lambda *given: operation(*given, *arguments))
 
     def _records(self, path):
         """Read the hosts' notes, as a login does."""

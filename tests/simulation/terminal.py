@@ -1,6 +1,6 @@
 """Type command lines into the real program, whose hosts are those of a `SiteWorld`.
 
-Parser, tasks, sessions, `perform`, the executor and the certificate store are real. The world stands in for SSH, the
+Parser, tasks, sessions, `run_with_parts`, the executor and the certificate store are real. The world stands in for SSH, the
 lock, the observation, what steps do, etcd's API, and the checks of hosts and network.
 """
 
@@ -41,7 +41,7 @@ from etcdctl_remote.plan import execute, steps
 from etcdctl_remote.preflight import checks
 from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.tasks import all_tasks
+from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner import checked_session
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in

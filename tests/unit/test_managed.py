@@ -8,7 +8,7 @@ from tests.unit.syntax import find_all, tree_of
 
 CHOOSERS = {
     "observed/diagnosis/remedies.py",
-    "operations/connect/perform.py",
+    "operations/connect/parts.py",
     "engine/installation/choice.py",
     "operations/members/remove.py",
     "operations/status/may.py",

@@ -1,7 +1,4 @@
-"""The verbs that every change of the hosts shares: observe, refuse, check, execute, verify.
-
-`execute` and `verify` run within `carry_out`.
-"""
+"""The verbs that every change of the hosts shares: observe, refuse, check, execute, verify."""
 
 from __future__ import annotations
 
@@ -18,7 +15,7 @@ from ...preflight import checks, unit
 from ...releases.acquire import Archive, acquire_for_hosts, check_availability, planned
 from ...releases.distribution import Source, choose_packages
 from ..session.cache import cache_dir
-from ..session.session import Session
+from ..session.session import ConfirmedSession, Session
 from .checks.member_list import moving
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
@@ -92,9 +89,11 @@ def sign_certificates(session: Session, desired: DesiredState) -> DesiredState:
     return replace(desired, generation=session.certs.sign(desired.generation))
 
 
-def execute(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
+def save_and_execute(
+    session: ConfirmedSession, desired: DesiredState, state: ClusterState, plan: Plan
+) -> None:
     """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
-    session.guards.begin()
+    session.begin()
     session.certs.remember(desired.generation, state)
     session.certs.save(desired.generation)
     if plan:
@@ -109,9 +108,9 @@ def verify(session: Session, desired: DesiredState) -> ClusterState:
     return state
 
 
-def execute_and_verify(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
+def converge(session: ConfirmedSession, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Run the plan, and verify that the hosts have reached `desired`."""
-    execute(session, desired, state, plan)
+    save_and_execute(session, desired, state, plan)
     verify(session, desired)
 
 

@@ -50,17 +50,16 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
         if starts[name] and _needs_trial(desired, spec)
     ]
     start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name, wait=True)]]
-    stages = (
-        *set_aside_stages(desired.cluster, observed, stopping, _still_unformed),
-        Stage("Install on all hosts", tuple(install)),
-        Stage(
-            "Start all members together",
-            tuple(start),
-            gate=permit_for_steps(start, also=_may_begin(desired, observed, start)),
-            until=conditions.all_serve(list(specs)),
-            deadline=START_DEADLINE,
-        ),
+    ship_binaries_certificates_and_units = Stage("Install on all hosts", tuple(install))
+    start_together = Stage(
+        "Start all members together",
+        tuple(start),
+        gate=permit_for_steps(start, also=_may_begin(desired, observed, start)),
+        until=conditions.all_serve(list(specs)),
+        deadline=START_DEADLINE,
     )
+    clear_failed_starts = set_aside_stages(desired.cluster, observed, stopping, _still_unformed)
+    stages = (*clear_failed_starts, ship_binaries_certificates_and_units, start_together)
     return deploy_plan(desired, stages, desired.cluster.warnings)
 
 

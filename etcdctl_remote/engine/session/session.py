@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
@@ -23,12 +23,8 @@ if TYPE_CHECKING:
     from ...plan.confirmed import ConfirmedPlan
     from ...plan.events import Event
     from ...plan.journal import Journal
-    from ...plan.step import Plan, Stage
+    from ...plan.step import Plan, Stage, Step
     from .observer import Observer
-
-
-def _refuse_unconfirmed() -> None:
-    raise RuntimeError("a change was started outside `carry_out`")
 
 
 def _our_observer(*parts: Any) -> Observer:
@@ -43,7 +39,7 @@ def _no_client_hosts() -> tuple[Fleet, Mapping[str, Problem]]:
 
 @dataclass(frozen=True)
 class Guards:
-    """What a change must pass before it reaches a host. The defaults admit none."""
+    """What a change must pass before it reaches a host."""
 
     still_ours: Callable[[], None] = lambda: None
     """Raises when the lock on some host was lost."""
@@ -53,10 +49,6 @@ class Guards:
     """Called before each stage and its gate. It may wait, or stop the run."""
     unedited: Callable[[], None] = lambda: None
     """Raises if the inventory was edited after this session read it."""
-    begin: Callable[[], object] = _refuse_unconfirmed
-    """Called before each change. It raises unless the session comes from `carry_out`."""
-    confirmed: ConfirmedPlan | None = None
-    """The confirmed plan, from `carry_out`. No other step is executed."""
     record_change: Callable[[], None] = lambda: None
     """Leaves the record of this run on the hosts. Raises if they would get a CA whose key is not shared."""
     before_new_ca: Callable[[], None] = lambda: None
@@ -65,7 +57,7 @@ class Guards:
 
 @dataclass(frozen=True)
 class Session:
-    """One task's connection to its cluster, over which it executes plans."""
+    """One task's connection to its cluster. It observes; only a `ConfirmedSession` executes plans."""
 
     cluster: ClusterSpec
     fleet: Fleet
@@ -99,29 +91,9 @@ class Session:
         """See `Observer.observe`."""
         return self.observer.observe(paths, dials)
 
-    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
-        """Run a plan with journal, progress and gates (see `Executor`).
-
-        `planned_from` is the observation behind the plan. If it is recent and has all links, it may open the first gate.
-        """
-        from ...plan.execute import Executor  # noqa: PLC0415 (only a change needs the steps and the gate)
-
-        if self.guards.confirmed:
-            plan = self.guards.confirmed.admit(plan)
-        self.guards.begin()
-        self.guards.record_change()
-        if self.journal:
-            self.journal.plan(plan)
-        executor = Executor(
-            self.fleet,
-            lambda dials: self.observe(dials=dials),
-            self.announce,
-            self.observer.explain,
-            self.guards.still_ours,
-            before_stage=self.guards.before_stage,
-            refresh=self.observer.refresh,
-        )
-        return executor.execute(plan, planned_from)
+    def with_confirmed_plan(self, plan: ConfirmedPlan, begin: Callable[[], object]) -> ConfirmedSession:
+        """Return a session that may execute this plan. Only the code that asks the operator calls this."""
+        return ConfirmedSession(**vars(self), confirmed=plan, begin=begin)
 
     def announce(self, event: Event) -> None:
         """Tell the journal and the display."""
@@ -141,23 +113,70 @@ class Session:
         if not self.fleet.hosts:
             raise none_reached(self.unreachable)
 
-    def without(self, left_out: Mapping[str, Problem]) -> Session:
+    def without(self, left_out: Mapping[str, Problem]) -> Self:
         """Return the session without these hosts; they count as unreachable, for these reasons."""
         hosts = {name: host for name, host in self.fleet.hosts.items() if name not in left_out}
         unreachable = {**self.unreachable, **left_out}
         return replace(self, fleet=replace(self.fleet, hosts=hosts), unreachable=unreachable)
 
-    def with_proven_store(self) -> Session:
+    def with_proven_store(self) -> Self:
         """Return the session after a host has proved that it belongs to the cluster of our certificates."""
         return replace(self, access=replace(self.access, proven=True))
 
-    def among(self, names: Collection[str]) -> Session:
+    def among(self, names: Collection[str]) -> Self:
         """Return the session as if the inventory had only these nodes."""
         cluster = replace(
             self.cluster, nodes=tuple(node for node in self.cluster.nodes if node.name in names)
         )
         hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
         return replace(self, cluster=cluster, fleet=replace(self.fleet, hosts=hosts))
+
+
+@dataclass(frozen=True, kw_only=True)
+class ConfirmedSession(Session):
+    """A session whose plan the operator has confirmed. It executes the steps of that plan, and no others."""
+
+    confirmed: ConfirmedPlan
+    begin: Callable[[], object]
+    """Called before each change. The first call starts the canary."""
+
+    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
+        """Run all or part of the confirmed plan, with journal, progress and gates (see `Executor`).
+
+        `planned_from` is the observation behind the plan. If it is recent and has all links, it may open the first gate.
+        """
+        from ...plan.execute import Executor  # noqa: PLC0415 (only a change needs the steps and the gate)
+
+        plan = self.confirmed.admit(plan)
+        self.begin()
+        self.guards.record_change()
+        if self.journal:
+            self.journal.plan(plan)
+        executor = Executor(
+            self.fleet,
+            lambda dials: self.observe(dials=dials),
+            self.announce,
+            self.observer.explain,
+            self.guards.still_ours,
+            before_stage=self.guards.before_stage,
+            refresh=self.observer.refresh,
+        )
+        return executor.run_stages(plan, planned_from)
+
+    def with_confirmed_plan(self, plan: ConfirmedPlan, begin: Callable[[], object]) -> Self:
+        return replace(self, confirmed=plan, begin=begin)
+
+    def allowing(self, *kinds: type[Step]) -> Self:
+        """Also admit these kinds of steps, which depend on how earlier ones end. The plan must announce them in a note."""
+        return replace(self, confirmed=replace(self.confirmed, announced=(*self.confirmed.announced, *kinds)))
+
+    def without_canary(self) -> Self:
+        """Return the session for steps that must run before the canary can log in."""
+        return replace(self, begin=lambda: None)
+
+    def take_back(self, undo: Plan) -> None:
+        """Undo a confirmed step that has failed, within the accepted risks. That needs no further confirmation."""
+        self.allowing(*map(type, undo.steps)).execute(undo)
 
 
 def require_addresses(cluster: ClusterSpec) -> ClusterSpec:

@@ -1,6 +1,6 @@
 """The description of a task, which says which shared checks and additions apply to it.
 
-`checked_session.py` makes the checks at login, and `connect/perform.py` adds to the plan. Each default is the safe
+`checked_session.py` makes the checks at login, and `connect/parts.py` adds to the plan. Each default is the safe
 choice: a task that says nothing gets every check.
 """
 

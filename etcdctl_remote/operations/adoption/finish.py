@@ -6,7 +6,7 @@ Certificate folders stay, because others may read them. So do etcdctl, which old
 from __future__ import annotations
 
 from ...desired.layout import Layout
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
@@ -46,5 +46,5 @@ def finish(session: Session, consent: Consent) -> Plan:
     if steps:
         stage = Stage("Remove the old installation", steps, gate=conditions.all_serve(state.hosts))
         plan = with_package_warnings(Plan(plan.title, (stage,), (NOTE,)), cluster, session.fleet)
-        carry_out(session, consent, plan, state)
+        confirm_and_execute(session, consent, plan, state)
     return plan

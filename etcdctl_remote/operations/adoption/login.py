@@ -6,8 +6,7 @@ derive a user from them.
 
 from __future__ import annotations
 
-from ...engine.carry_out import allow_announced
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed
 from ...observed.clients.accounts import MARK
 from ...observed.state import ClusterState
@@ -18,7 +17,7 @@ from ..auth import admin
 from ..auth.changes import Account, Change, plan_grants
 
 
-def create(session: Session, state: ClusterState, our_login: Login, root: Login) -> None:
+def create(session: ConfirmedSession, state: ClusterState, our_login: Login, root: Login) -> None:
     """Create our user in etcd, before any host gets its password."""
     access = admin.find_root_access(session, state, [our_login], root)
     if access is None:
@@ -26,9 +25,7 @@ def create(session: Session, state: ClusterState, our_login: Login, root: Login)
             f"the etcd user {our_login.user} was not created, because no member serves", "run the task again"
         )
     changes = plan_grants([Account(our_login.user, password=our_login.password)], access.accounts)
-    allow_announced(session, ChangeAuth).execute(
-        Plan("adopt", access.stages("Create our user in etcd", changes))
-    )
+    session.allowing(ChangeAuth).execute(Plan("adopt", access.stages("Create our user in etcd", changes)))
 
 
 def deletion(session: Session, state: ClusterState) -> tuple[Stage, ...]:

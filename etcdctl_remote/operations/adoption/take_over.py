@@ -20,7 +20,7 @@ from dataclasses import replace
 
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.layout import Layout
-from ...engine.carry_out import carry_out, confirmed_session, take_back
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.discovery.root_password import root_login
 from ...engine.rollout import apply
 from ...engine.rollout.checks.safety import refuse_unreachable
@@ -29,7 +29,7 @@ from ...engine.rollout.install import release_steps
 from ...engine.rollout.restart_member import order
 from ...engine.rollout.trials.new_settings import refuse_unstartable
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Problem
 from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, Data, HostState
@@ -90,13 +90,11 @@ def take_over(
         return _save_certificates(session, consent, generation) if generation.issued else adoption
     adoption = with_package_warnings(adoption, cluster, session.fleet)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         certificates.save(session, generation)
         session.certs.remember(generation, state)
         if auth and generation.login:  # before the canary starts, which logs in as that user
-            login.create(
-                confirmed_session(session, adoption), state, generation.login, root_login(root_password)
-            )
+            login.create(session.without_canary(), state, generation.login, root_login(root_password))
         session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
         backup(session)
         refuse_unstartable(session, desired, observe_adoption(session, desired), _pending(desired, state))
@@ -104,7 +102,7 @@ def take_over(
             _take_member(session, desired, current, name)
         apply.verify(session, desired)
 
-    if carry_out(session, consent, adoption, state, run):
+    if confirm_and_execute(session, consent, adoption, state, run):
         for line in (WARNING, *notes.next_steps(cluster, generation)):
             session.ui.tell(f"→ {line}")
     return adoption
@@ -283,7 +281,7 @@ def _obsolete_files(etcd: RunningEtcd, our_programs: tuple[str, ...]) -> tuple[s
     return tuple(path for path in files if "etcd" in path and path not in our_programs)
 
 
-def _take_member(session: Session, desired: DesiredState, state: ClusterState, name: str) -> None:
+def _take_member(session: ConfirmedSession, desired: DesiredState, state: ClusterState, name: str) -> None:
     """Take over one member. If it does not come back, give it back and raise."""
     if name not in _pending(desired, state):  # a start that an interrupted run began has succeeded
         return
@@ -298,7 +296,7 @@ def _take_member(session: Session, desired: DesiredState, state: ClusterState, n
         state = observe_adoption(session, desired)
         if name not in state.hosts or not taken_over(state.hosts[name]) or state.hosts[name].health.ok:
             raise
-        take_back(session, Plan(f"give {name} back", (give_back_stage(name, old_unit(host), state),)))
+        session.take_back(Plan(f"give {name} back", (give_back_stage(name, old_unit(host), state),)))
         raise Failed(
             f"{name} did not come back from our unit, so it runs from its old unit again: {problem.message}",
             f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`",

@@ -13,12 +13,12 @@ from posixpath import dirname
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.checks.identity import advise_attached_repair
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.restart_member import order
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused, unchanged
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState
@@ -61,7 +61,7 @@ def undo(session: Session, consent: Consent) -> Plan:
         _left_stopped(cluster, state)
     )
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         for name, current in observe_in_turn(session, Plan("", turns).hosts):
             if refusal := _empty_start_refusal(current):
                 raise refusal
@@ -70,7 +70,7 @@ def undo(session: Session, consent: Consent) -> Plan:
         session.execute(Plan(plan.title, cleanup_stages))
 
     if plan:
-        carry_out(session, consent, plan, state, run)
+        confirm_and_execute(session, consent, plan, state, run)
     return plan
 
 

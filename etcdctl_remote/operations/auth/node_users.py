@@ -13,11 +13,11 @@ from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine import tokens
-from ...engine.carry_out import allow_announced, carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.pending_change import records
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
@@ -76,11 +76,11 @@ def create_before_task(session: Session, consent: Consent) -> None:
     except admin.NoRootAccess as problem:
         session.ui.tell(f"warning: {problem.message}: {problem.hint}")
         return
-    if plan and not carry_out(session, consent, plan, state):
+    if plan and not confirm_and_execute(session, consent, plan, state):
         session.ui.tell(f"without --dry-run, this task would first {'; '.join(map(str, plan.steps))}")
 
 
-def create_after_rebuild(session: Session, state: ClusterState) -> ClusterState:
+def create_after_rebuild(session: ConfirmedSession, state: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
     generation = session.certs.load()
     try:
@@ -89,7 +89,7 @@ def create_after_rebuild(session: Session, state: ClusterState) -> ClusterState:
         return state
     if not plan:
         return state
-    allow_announced(session, ChangeAuth).execute(plan)
+    session.allowing(ChangeAuth).execute(plan)
     return observe_stable(session)
 
 

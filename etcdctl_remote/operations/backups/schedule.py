@@ -19,7 +19,7 @@ from ...desired.host import schedule
 from ...desired.host.schedule import Schedule
 from ...desired.inventory.durations import duration, parse_duration
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.stability import observe_stable
 from ...engine.rollout.uninstall import unschedule_steps
 from ...engine.session.consent import Consent
@@ -93,7 +93,7 @@ def backup_schedule(session: Session, consent: Consent, request: ScheduleRequest
     """Install or change the schedule. It is done once the schedule has taken a backup."""
     observed = observe(session)
     planned = plan(session.cluster, observed, request)
-    if not planned or not carry_out(session, consent, planned, observed.state):
+    if not planned or not confirm_and_execute(session, consent, planned, observed.state):
         return planned
     refuse_unfinished(plan(session.cluster, observe(session), request))
     return planned
@@ -113,7 +113,7 @@ def remove(session: Session, consent: Consent) -> Plan:
     """Remove the schedule from all nodes. The backups stay."""
     observed = observe(session)
     if planned := plan_removal(session.cluster, observed):
-        carry_out(session, consent, planned, observed.state)
+        confirm_and_execute(session, consent, planned, observed.state)
     return planned
 
 

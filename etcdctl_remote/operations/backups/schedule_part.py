@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...backups.on_nodes import OnNode
-from ...engine.carry_out import allow_announced
 from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Problem
@@ -45,7 +44,7 @@ class SchedulePart(Part):
         shown = change.forecast(self, plan)
         if not (self._earlier_reports and (plan or shown)):
             return shown
-        confirmed = allow_announced(change.confirm(self, plan), WriteFiles, InstallTimer, TakeBackup)
+        confirmed = change.confirm(self, plan).allowing(WriteFiles, InstallTimer, TakeBackup)
         try:
             if update := _plan_update(self._session, self._earlier_reports):
                 confirmed.execute(update)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_non_members
@@ -20,7 +20,7 @@ from ...engine.rollout.switch_certificates import running_with_other_cas
 from ...engine.rollout.trials.new_certificates import refuse_invalid_leaves
 from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ...pki import rotation
@@ -55,15 +55,15 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     if not (consent.dry_run or generation.pending):
         refuse_invalid_leaves(desired, state)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal desired, planned
         if generation.pending:
             desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state)
             refuse_invalid_leaves(desired, state)
-        apply.execute(session, desired, state, planned)
+        apply.save_and_execute(session, desired, state, planned)
 
-    if not planned or not carry_out(session, consent, planned, state, run, canary=False):
+    if not planned or not confirm_and_execute(session, consent, planned, state, run, canary=False):
         return planned
     if remaining := plan(desired, apply.observe(session, desired)):
         raise Failed(

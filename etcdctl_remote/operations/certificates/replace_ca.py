@@ -22,7 +22,7 @@ from datetime import UTC, datetime
 from typing import Literal
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.desired_state import DesiredState, as_deployed
 from ...engine.rollout.lost_certificates import refuse_lacking, require_certificates
@@ -31,7 +31,7 @@ from ...engine.rollout.stability import look_again
 from ...engine.session.consent import Consent
 from ...engine.session.exposed_cas import removed_recipient_has_access
 from ...engine.session.laptop_clock import refuse_wrong_clock
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import rotation
@@ -115,7 +115,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         return plan
     reached = stored
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal reached
         if not (stored.rotation or cluster.pki.external):
             session.guards.before_new_ca()
@@ -126,7 +126,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
             reached = _enter_state(session, renew_leaves(rotation.next_ca_state(reached), cluster, now))
 
-    carry_out(session, consent, plan, state, run)
+    confirm_and_execute(session, consent, plan, state, run)
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
@@ -135,14 +135,14 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     return plan
 
 
-def _enter_state(session: Session, generation: Generation) -> Generation:
+def _enter_state(session: ConfirmedSession, generation: Generation) -> Generation:
     """Bring the cluster to one state, with a fresh plan; return the saved state."""
     desired = apply.sign_certificates(session, DesiredState(session.cluster, generation))
     state = apply.observe(session, desired)
     _refuse_unready(desired, state)
     plan = _plan_state(desired, state)
     apply.check_leaves(session, desired, state, plan)
-    apply.execute(session, desired, state, plan)
+    apply.save_and_execute(session, desired, state, plan)
     _verify(session, desired)
     reached = require_certificates(session)
     ca_replacement.deliver_for_ca_state(session, reached)

@@ -16,13 +16,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import SEALED, with_unsigned
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Refused
 from ...observed.state import ClusterState
 from ...pki import crl
@@ -80,7 +80,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     if consent.dry_run:
         return planned.with_notes(coverage)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal desired, planned
         if needs_sealed_key:  # a placeholder CA has signed the planned list
             signed = build_revocations(before, targets, wanted, now)
@@ -89,11 +89,11 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
             desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state, before, targets)
             apply.check_leaves(session, desired, state, planned)
-        apply.execute_and_verify(session, desired, state, planned)
+        apply.converge(session, desired, state, planned)
 
     if planned:
         apply.check(session, desired, state, planned)
-        carry_out(session, consent, planned, state, run)
+        confirm_and_execute(session, consent, planned, state, run)
     elif wanted.crl:
         session.certs.save(after)
     verify_revocation(session, session.certs.load() or after, targets)

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.lost_certificates import require_certificates
@@ -22,7 +22,7 @@ from ...engine.rollout.switch_certificates import running_with_other_cas
 from ...engine.rollout.trials.new_certificates import refuse_rejected_leaves
 from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...pki import chain
 from ...pki.authority import plain_name
 from ...pki.generation import Generation
@@ -51,15 +51,15 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     if not consent.dry_run:
         refuse_rejected_leaves(session, desired, state, tuple(plan.hosts))
 
-    def run(session: Session) -> None:
-        apply.execute(session, desired, state, plan)
+    def run(session: ConfirmedSession) -> None:
+        apply.save_and_execute(session, desired, state, plan)
         if needs_restarts:
             apply.verify(session, desired)
         else:
             rotate.verify(session, desired, now)
 
     if plan:
-        carry_out(session, consent, plan, state, run)
+        confirm_and_execute(session, consent, plan, state, run)
     return plan
 
 

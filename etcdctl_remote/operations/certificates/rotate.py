@@ -19,7 +19,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.reader import refuse_unknown
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, switch_certificates
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_non_members
@@ -32,7 +32,7 @@ from ...engine.rollout.trials.new_certificates import refuse_rejected_leaves
 from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Refused
 from ...local.background import start_in_background
 from ...observed.host.unit_state import YOUNG
@@ -68,17 +68,17 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
         sudo_log_check.result()
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal desired, planned
         if desired.generation.pending:  # the real leaves exist only after consent, so test them now
             desired = apply.sign_certificates(session, desired)
             planned = replace(planned, stages=plan(desired, state, now).stages)
             refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
-        apply.execute(session, desired, state, planned)
+        apply.save_and_execute(session, desired, state, planned)
         verify(session, desired, now)
 
     if planned:
-        carry_out(session, consent, planned, state, run)
+        confirm_and_execute(session, consent, planned, state, run)
     elif not (planned.incomplete or planned.notes):
         first_to_expire = min(stored.leaves.values(), key=lambda leaf: leaf.not_after)
         text = f"no node's certificate is due; the first expires on {first_to_expire.not_after:%Y-%m-%d}"

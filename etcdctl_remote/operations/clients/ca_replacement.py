@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import allow_announced
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed
 from ...pki import rotation
@@ -40,14 +39,14 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
     )
 
 
-def deliver_for_ca_state(session: Session, reached: Generation) -> None:
+def deliver_for_ca_state(session: ConfirmedSession, reached: Generation) -> None:
     """Give the clients the files of the state that was reached, so that the replacement is not closed without them.
 
     Failed if a client does not have them afterwards, and a next state would lock it out.
     """
     if not session.cluster.clients or "client" not in rotation.ports_being_replaced(reached):
         return
-    behind = deliver(allow_announced(session, *STEPS), ClientUpdate())
+    behind = deliver(session.allowing(*STEPS), ClientUpdate())
     if behind and rotation.require_rotation(reached).state is not State.TRUST_NEW:
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "

@@ -16,7 +16,7 @@ from datetime import UTC, datetime
 from typing import NoReturn, cast
 
 from ...engine.session.progress import LAPTOP
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, UsageError
 from ...observed.state import ClusterState
@@ -116,8 +116,8 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
     return plan.then(patroni.warnings(session, desired.cluster.version, auth=True))
 
 
-def deliver(session: Session, update: ClientUpdate) -> dict[Place, str]:
-    """Grant access, deliver the files, then restrict access. Call this within `carry_out`.
+def deliver(session: ConfirmedSession, update: ClientUpdate) -> dict[Place, str]:
+    """Grant access, deliver the files, then restrict access. Call this within `confirm_and_execute`.
 
     Return the places that still lack their files, each with the reason. Failed if auth is not as the inventory says.
     """
@@ -161,7 +161,7 @@ def _access_title(desired: DesiredClients) -> str:
 
 
 def _deliver_files(
-    session: Session, desired: DesiredClients, observed: ClientState, deliveries: planner.Deliveries
+    session: ConfirmedSession, desired: DesiredClients, observed: ClientState, deliveries: planner.Deliveries
 ) -> dict[Place, str]:
     """Run each client's stages until one fails; return the failures."""
     fleet, _ = session.client_hosts()
@@ -185,7 +185,9 @@ def _deliver_files(
     return failed
 
 
-def _change_auth(session: Session, observed: ClientState, title: str, changes: Iterable[Change]) -> None:
+def _change_auth(
+    session: ConfirmedSession, observed: ClientState, title: str, changes: Iterable[Change]
+) -> None:
     if not (changes := tuple(changes)):
         return
     if observed.admin is None:
@@ -207,7 +209,7 @@ def _refuse_denied(
 
 
 def _verify_auth(
-    session: Session, update: ClientUpdate, behind: Iterable[Place], *, just_enabled: bool
+    session: ConfirmedSession, update: ClientUpdate, behind: Iterable[Place], *, just_enabled: bool
 ) -> None:
     """Observe again: nothing may be left to change. If auth was `just_enabled`, every client must have access."""
     desired, observed = survey(session, update)

@@ -19,11 +19,10 @@ from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit
 
 from ...desired.client_files import ENDPOINTS
-from ...engine.carry_out import allow_announced, confirmed_session
 from ...engine.change import Part
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.progress import single_stage
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Refused, unchanged
 from ...observed.clients.connections import read_client_addresses
@@ -107,7 +106,7 @@ class EndpointChange(Part):
             return Plan("")
         return Plan("", notes=(LossNote(danger),))  # a stopped cluster shows no keys
 
-    def before_stage(self, stage: Stage) -> None:
+    def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
         """Prepare the clients for the loss of a member's endpoint, if this stage is the first that touches the member."""
         touched = {step.host for step in stage.steps if isinstance(step, InstallUnit)}
         touched |= {intent.target for intent in map(disturbance, stage.steps) if intent}
@@ -115,7 +114,7 @@ class EndpointChange(Part):
             self.going.remove(name)
             state = observe_stable(self.session)
             if name in state.serving and len(state.serving) > 1:
-                _deliver_first(self.session, state, name)
+                _deliver_first(session, state, name)
                 _await_patroni(self.session, state, name)
 
 
@@ -209,14 +208,14 @@ def _rebuild_dangers(
         yield Coded("locks-out", f"{_NONE_STAYS}. {RESTART}")
 
 
-def _deliver_first(session: Session, state: ClusterState, name: str) -> None:
+def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) -> None:
     """If some client may know no endpoint but that of the member `name`, give the clients new files now."""
     other_urls = [
         url for other, url in _endpoints(session).items() if other != name and other in state.serving
     ]
     if not (stranded := _stranded(session, other_urls)):
         return
-    behind = deliver(allow_announced(confirmed_session(session, Plan("")), *STEPS), ClientUpdate())
+    behind = deliver(session.allowing(*STEPS), ClientUpdate())
     if failed := {str(place): behind[place] for place in stranded if place in behind}:
         raise Failed(
             f"{name} keeps its endpoint, because it may be the last that some clients know; the cluster keeps working",

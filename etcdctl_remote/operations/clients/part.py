@@ -6,10 +6,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ...engine import tokens
-from ...engine.carry_out import allow_announced
 from ...engine.change import ChangeRun, Part
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
@@ -60,7 +59,7 @@ class ClientsPart(Part):
             change.holds_rebuild_open |= shown.incomplete and not self._lacks_only_absent_hosts(shown)
             advice = [f"when that is fixed, {_advise_finishing(self._update)}"] if shown.left_out else []
             return shown.with_notes(advice)
-        behind = _finish(allow_announced(change.confirm(self, plan), *announced_steps), self._update)
+        behind = _finish(change.confirm(self, plan).allowing(*announced_steps), self._update)
         change.holds_rebuild_open |= not all(map(is_absent, behind.values()))
         return _with_result(_without_served(shown, behind), behind, self._update)
 
@@ -90,7 +89,7 @@ def _has_clients_or_auth(session: Session) -> bool:
     )
 
 
-def _finish(session: Session, update: ClientUpdate) -> Mapping[Place, str]:
+def _finish(session: ConfirmedSession, update: ClientUpdate) -> Mapping[Place, str]:
     """Carry out the clients' part; return the places that stay behind.
 
     After a failure, the advice must not be to repeat the task: a second restore would make the first impossible

@@ -12,15 +12,15 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import open_metrics, with_unsigned
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...plan.step import Plan
@@ -33,16 +33,56 @@ from .start_refusals import refuse_diverging_start
 
 
 def deploy(session: Session, consent: Consent) -> Plan:
-    """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
-    desired = desired_state(session)
+    """Make the CA and the signing requests, ship binaries, certificates and units, start all members, check their health.
+
+    Returns the plan that ran, or would in a dry run.
+    """
+    desired = make_ca_and_requests(session)
     packages = start_in_background(package_warnings, desired.cluster, session.fleet)
     state = apply.observe(session, desired)
+    if enable_tls.moves_peers(desired, state):
+        return _deploy_with_move_to_tls(session, consent, desired, state, packages.result())
+    desired = _fetch_binaries(session, consent, desired, state)
+    plan = with_notes(planner.plan(desired, state), session, desired, state, packages.result())
+    return _check_and_confirm(
+        session, consent, desired, state, plan, lambda confirmed: roll_out(confirmed, desired, state, plan)
+    )
 
+
+def roll_out(session: ConfirmedSession, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
+    """Sign, ship, start, and check the health. An encrypted or external CA signs only now, after the operator's yes."""
+    signed = apply.sign_certificates(session, desired)
+    if desired.generation.pending:  # the plan that was shown had placeholders for certificates
+        plan = planner.plan(signed, state)
+        apply.check_leaves(session, signed, state, plan)
+    apply.save_and_execute(session, signed, state, plan)  # for a new cluster, see `first_start.bootstrap`
+    apply.verify(session, signed)
+
+
+def make_ca_and_requests(session: Session) -> DesiredState:
+    """Return the inventory's cluster with its certificates. Missing CAs, keys and requests are made in memory."""
+    cluster = require_addresses(session.cluster)
+    return DesiredState(cluster, session.certs.prepare(), defer_replacements=True, enables_tls=True)
+
+
+def _fetch_binaries(
+    session: Session, consent: Consent, desired: DesiredState, state: ClusterState
+) -> DesiredState:
+    """Add etcd's release for the hosts that lack it. Unsafe hosts are refused before anything is downloaded."""
     with naming_other_units(session, state):
-        apply.refuse(enable_tls.first_state(desired, state), state)
+        apply.refuse(desired, state)
+    return apply.with_archives(session, desired, state, dry_run=consent.dry_run)
 
-    desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
-    plan = plan_with_notes(session, desired, state, packages.result())
+
+def _check_and_confirm(
+    session: Session,
+    consent: Consent,
+    desired: DesiredState,
+    state: ClusterState,
+    plan: Plan,
+    procedure: Callable[[ConfirmedSession], None],
+) -> Plan:
+    """Test the hosts and the network, ask the operator, and run `procedure`. Return the plan as it was shown."""
     refuse_diverging_start(session, state, plan)
     if consent.dry_run:
         return plan
@@ -50,30 +90,29 @@ def deploy(session: Session, consent: Consent) -> Plan:
         # The run that started the cluster may have been killed before it recorded the cluster's ID.
         session.certs.remember(desired.generation, state)
         return plan
-
-    def run(session: Session) -> None:
-        signed = apply.sign_certificates(session, desired)  # the CA's key is decrypted only after a yes
-        first = enable_tls.first_state(signed, state)
-        restarts_twice = first is not signed
-        plan_again = restarts_twice or desired.generation.pending
-        first_plan = planner.plan(first, state) if plan_again else plan
-        if desired.generation.pending:  # the plan that was shown had placeholders for certificates
-            apply.check_leaves(session, first, state, first_plan)
-        apply.execute_and_verify(session, first, state, first_plan)
-        if restarts_twice:
-            enable_tls.run_second_restart(session, replace(signed, generation=session.certs.prepare()))
-
     with naming_other_units(session, state):
-        apply.check(session, enable_tls.first_state(desired, state), state, plan)
+        apply.check(session, desired, state, plan)
     if not consent.confirm:  # the watch takes seconds, and only serves the question
         plan = enable_tls.with_plain_clients(plan, session, desired, state)
-    carry_out(session, consent, plan, state, run)
+    confirm_and_execute(session, consent, plan, state, procedure)
     return plan
 
 
-def desired_state(session: Session) -> DesiredState:
-    cluster = require_addresses(session.cluster)
-    return DesiredState(cluster, session.certs.prepare(), defer_replacements=True, enables_tls=True)
+def _deploy_with_move_to_tls(
+    session: Session, consent: Consent, final: DesiredState, state: ClusterState, package_notes: Iterable[str]
+) -> Plan:
+    """Deploy an adopted cluster whose peers use http: one rollout for their files, and a second one for https."""
+    first = _fetch_binaries(session, consent, enable_tls.with_peers_on_http(final), state)
+    first_plan = planner.plan(first, state)
+    both_plans = first_plan.then(enable_tls.plan_second_restart(first, final.cluster, state))
+
+    def roll_out_twice(confirmed: ConfirmedSession) -> None:
+        roll_out(confirmed, first, state, first_plan)
+        second = replace(first, cluster=final.cluster, generation=confirmed.certs.prepare())
+        enable_tls.run_second_restart(confirmed, second)
+
+    plan = with_notes(both_plans, session, first, state, package_notes)
+    return _check_and_confirm(session, consent, first, state, plan, roll_out_twice)
 
 
 def _former_cluster_note(session: Session, desired: DesiredState, state: ClusterState) -> str:
@@ -82,12 +121,10 @@ def _former_cluster_note(session: Session, desired: DesiredState, state: Cluster
     return destroyed or backups_note(desired.cluster)
 
 
-def plan_with_notes(
-    session: Session, desired: DesiredState, state: ClusterState, package_notes: Iterable[str]
+def with_notes(
+    plan: Plan, session: Session, desired: DesiredState, state: ClusterState, package_notes: Iterable[str]
 ) -> Plan:
-    """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
-    first = enable_tls.first_state(desired, state)
-    plan = enable_tls.with_second_restart(planner.plan(first, state), first, desired, state)
+    """Add notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
     plan = with_unsigned(plan.with_notes(package_notes), desired)
     plan = plan.with_notes(open_metrics(desired, state))
     if plan and not state.formed and (note := _former_cluster_note(session, desired, state)):

@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.checks.misplaced_data import describe_changed_paths
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.lost_certificates import require_certificates
@@ -60,7 +60,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     elif not destroy_plan:
         return destroy_plan
     destroy_plan = _with_dangers(cluster, destroy_plan, delete_data=delete_data)
-    if not carry_out(session, consent, destroy_plan, state, canary=False):
+    if not confirm_and_execute(session, consent, destroy_plan, state, canary=False):
         return destroy_plan
     if remaining := plan_for(session.observe(installed_paths(cluster))):
         raise Failed("not everything was removed", "run the task again to remove the rest", remaining.by_host)

@@ -14,10 +14,10 @@ from typing import get_args
 from urllib.parse import urlsplit
 
 from ...desired.host.listeners import client_urls
-from ...desired.inventory.model import ClientTls
+from ...desired.inventory.model import ClientTls, ClusterSpec
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState, as_deployed
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused
 from ...observed.clients.plain_clients import SECONDS, ObservedClients, plain_clients, watch
 from ...observed.member.ports import ports_of
@@ -27,30 +27,30 @@ from ...remote.host import Host
 from ...values.codes import Coded
 
 
-def first_state(desired: DesiredState, state: ClusterState) -> DesiredState:
-    """Return the state that has to be reached first: `desired` itself, unless peers are about to get TLS."""
-    tls = desired.cluster.tls
+def moves_peers(desired: DesiredState, state: ClusterState) -> bool:
+    """Whether the inventory asks for TLS between members that all still use http."""
     urls = [url for member in state.members for url in member.peer_urls]
-    if tls.peers == "on" and urls and all(url.startswith("http://") for url in urls):
-        return replace(desired, cluster=replace(desired.cluster, tls=replace(tls, peers="ready")))
-    return desired
+    return desired.cluster.tls.peers == "on" and bool(urls) and all(url.startswith("http://") for url in urls)
 
 
-def with_second_restart(plan: Plan, first: DesiredState, desired: DesiredState, state: ClusterState) -> Plan:
-    """Add the restarts that move the peers to https, as if the `first` state were reached."""
-    if first.cluster == desired.cluster:
-        return plan
-    later = planner.plan(desired, as_deployed(first, state)).stages
+def with_peers_on_http(desired: DesiredState) -> DesiredState:
+    """Return the state after the first restart: the peers have their certificates, and still use http."""
+    return replace(desired, cluster=replace(desired.cluster, tls=replace(desired.cluster.tls, peers="ready")))
+
+
+def plan_second_restart(first: DesiredState, final: ClusterSpec, state: ClusterState) -> Plan:
+    """Plan the restarts that move the peers to https, as if the `first` state were reached."""
+    later = planner.plan(replace(first, cluster=final), as_deployed(first, state)).stages
     stages = (replace(stage, title=f"Peers to https: {stage.title}") for stage in later)
-    return plan.then(
-        Plan("", tuple(stages), ("TLS between members cannot be turned off again, and ends `adopt --undo`",))
+    return Plan(
+        "", tuple(stages), ("TLS between members cannot be turned off again, and ends `adopt --undo`",)
     )
 
 
-def run_second_restart(session: Session, desired: DesiredState) -> None:
+def run_second_restart(session: ConfirmedSession, desired: DesiredState) -> None:
     """Move the peers to https, with a plan from a new observation."""
     state = apply.observe(session, desired)
-    apply.execute_and_verify(session, desired, state, planner.plan(desired, state))
+    apply.converge(session, desired, state, planner.plan(desired, state))
 
 
 def ending_http(desired: DesiredState, state: ClusterState) -> list[str]:

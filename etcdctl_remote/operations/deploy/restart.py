@@ -17,14 +17,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.restart_member import RESTART_DEADLINE, order, refuse_obstacles, restart_stages
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused, unchanged
 from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
@@ -47,11 +47,11 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     restart_plan = plan(installation, state, nodes).with_notes(installation.restart_notes())
     refuse_diverging_start(session, state, restart_plan)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         _verify(restart_plan, state, session.execute(restart_plan, state) or observe_stable(session))
 
     if restart_plan:
-        carry_out(session, consent, restart_plan, state, run)
+        confirm_and_execute(session, consent, restart_plan, state, run)
     return restart_plan
 
 

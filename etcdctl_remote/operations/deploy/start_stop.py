@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.safety import refuse_unreachable
@@ -15,7 +15,7 @@ from ...engine.rollout.restart_member import refuse_obstacles, start_steps, stop
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.ownership import may_change, refuse_foreign, refuse_other_store
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused
 from ...local.installed import page
 from ...observed.diagnosis import data_loss
@@ -70,7 +70,7 @@ def start(session: Session, consent: Consent) -> Plan:
         installation, state, plan_whole_start(installation, state, generation, new, held_back)
     )
     if plan:
-        carry_out(session, consent, plan, state, canary=False)
+        confirm_and_execute(session, consent, plan, state, canary=False)
     return plan
 
 
@@ -111,13 +111,13 @@ def stop(session: Session, consent: Consent) -> Plan:
     state, generation = _observe(session)
     plan = plan_stop(session.cluster, state, generation)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal plan
         plan = plan_stop(session.cluster, *_observe(session))
         session.execute(plan)
 
     if plan:
-        carry_out(session, consent, plan, state, run, canary=False)
+        confirm_and_execute(session, consent, plan, state, run, canary=False)
     return plan
 
 

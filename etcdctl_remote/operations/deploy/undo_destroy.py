@@ -18,13 +18,13 @@ from dataclasses import replace
 from ...desired.host.identity import Identity
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import NotOurs, Refused, unchanged
 from ...observed.state import ClusterState, Data, quorum
 from ...pki.generation import Generation
@@ -60,14 +60,14 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
         if dangers(deploy_plan):  # the operator is then asked again
             consent.show(deploy_plan)
 
-    def run(session: Session) -> None:
-        session.guards.begin()
+    def run(session: ConfirmedSession) -> None:
+        session.begin()
         session.certs.save(former)
         session.execute(undo_plan)
         agreed = replace(consent, yes=True, show=show_if_dangerous, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
 
-    carry_out(session, consent, undo_plan, state, run, canary=False)
+    confirm_and_execute(session, consent, undo_plan, state, run, canary=False)
     return undo_plan
 
 
@@ -195,13 +195,13 @@ def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     """Deploy to the nodes that have their data. If a node is missing, the result is not verified against the inventory."""
     cluster = require_addresses(session.cluster)
     generation = session.certs.prepare(moving=True)
-    execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
+    execute = apply.converge if len(nodes) == len(cluster.nodes) else apply.save_and_execute
     session = session.among(nodes)
     desired = DesiredState(session.cluster, generation if consent.dry_run else session.certs.sign(generation))
     state = apply.observe(session, desired)
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     deploy_plan = planner.plan(desired, state)
-    carry_out(
+    confirm_and_execute(
         session,
         consent,
         deploy_plan,

@@ -17,14 +17,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, membership, pending_change
 from ...engine.rollout.checks.member_list import refuse_misplaced
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.rollout.plan_notes import with_unsigned
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
@@ -64,14 +64,14 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
         _keep(session, state, names)
         return task_plan
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal desired
         desired = new_hosts.issue_certificates(session, desired)
         signed_plan = _recorded(plan(desired, state, names), state, names)
         session.execute(node_users.with_missing_users(session, state, desired.generation, names, signed_plan))
 
     new_hosts.run_preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
-    carry_out(session, consent, task_plan, state, run)
+    confirm_and_execute(session, consent, task_plan, state, run)
 
     state = apply.observe(session, desired)
     membership.verify_done(plan(desired, state, names), "not every node has become a member")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership
 from ...engine.rollout.observe_members import observe_members
 from ...engine.rollout.restart_member import HAND_OVER
@@ -26,7 +26,7 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     state = observe_members(session)
     task_plan = membership.with_risks(plan(cluster, state, to))
     if task_plan:
-        carry_out(session, consent, task_plan, state)
+        confirm_and_execute(session, consent, task_plan, state)
     return task_plan
 
 

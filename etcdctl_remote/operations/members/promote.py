@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership, pending_change
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.rollout.observe_members import observe_members
@@ -33,7 +33,7 @@ def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     task_plan = membership.with_risks(plan(session.cluster, state, name))
     if task_plan:
         refuse_different(session, state, dry_run=consent.dry_run)
-        carry_out(session, consent, task_plan, state)
+        confirm_and_execute(session, consent, task_plan, state)
     return task_plan
 
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import mixed
@@ -75,7 +75,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     recreated = Coded("rebuilds", "the members are recreated at their new addresses")
     _loss_of_writes, *other_dangers = task_plan.dangers
     task_plan = replace(task_plan, dangers=(recreated, *other_dangers))
-    carry_out(
+    confirm_and_execute(
         session, consent, task_plan, state, lambda ready: execute(ready, task_plan, job, choice), canary=False
     )
     return task_plan
@@ -87,7 +87,7 @@ def _finish_with_units(session: Session, consent: Consent, end_of_switch: Stage,
     task_plan = task_plan.with_notes(
         ["a second plan follows, which gives the remaining members their new units"]
     )
-    if not carry_out(session, consent, task_plan, state, canary=False):
+    if not confirm_and_execute(session, consent, task_plan, state, canary=False):
         return task_plan
     return task_plan.then(deploy(session, consent))
 

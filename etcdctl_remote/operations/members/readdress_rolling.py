@@ -16,12 +16,12 @@ from dataclasses import dataclass, replace
 from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import allow_announced, carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, membership, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import with_unsigned
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused
 from ...observed.member.matching import member_at_url, member_of
 from ...observed.member.ports import as_running, rebinding
@@ -92,18 +92,18 @@ def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     desired = apply.with_archives(moving_session, desired, state, dry_run=consent.dry_run)
     plan = _plan(moving_session, desired, state, move)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         signed, signed_plan = _sign_and_plan(session, desired, state, risks(plan))
         # The inventory is edited first, so that after an interruption every task advises `readdress` to finish the move.
         for edit in edits:
             editing.set_address(*edit)
-        apply.execute_and_verify(session, signed, state, signed_plan)
+        apply.converge(session, signed, state, signed_plan)
         if move.during != move.after:
-            _drop_former_addresses(allow_announced(replace(session, cluster=move.after), WriteFiles))
+            _drop_former_addresses(replace(session, cluster=move.after).allowing(WriteFiles))
 
     if plan and not consent.dry_run:
         apply.check(moving_session, desired, state, plan)
-    carry_out(moving_session, consent, plan, state, run)
+    confirm_and_execute(moving_session, consent, plan, state, run)
     return plan
 
 
@@ -128,13 +128,13 @@ def _sign_and_plan(
     return signed, plan
 
 
-def _drop_former_addresses(session: Session) -> None:
+def _drop_former_addresses(session: ConfirmedSession) -> None:
     """Switch to certificates that name only the new addresses; that takes no restart."""
     desired = DesiredState(session.cluster, session.certs.prepare())
     state = apply.observe(session, desired)
     apply.check(session, desired, state, planner.plan(desired, state))
     signed, plan = _sign_and_plan(session, desired, state, ROUTINE)
-    apply.execute_and_verify(session, signed, state, plan)
+    apply.converge(session, signed, state, plan)
 
 
 def refuse_taken(cluster: ClusterSpec, state: ClusterState, moving: Collection[str]) -> None:

@@ -22,7 +22,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership, pending_change
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.rollout.observe_members import observe_members
@@ -62,7 +62,9 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     task_plan = membership.with_risks(plan(leaver, state))
     if (member := leaver.target.member) and member.started and not member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
-    agreed = carry_out(session, consent, task_plan, state) if task_plan else consent.obtain(task_plan)
+    agreed = (
+        confirm_and_execute(session, consent, task_plan, state) if task_plan else consent.obtain(task_plan)
+    )
     if not agreed:
         return task_plan
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from ...desired.inventory import editing
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership
 from ...engine.rollout.observe_members import observe_members
 from ...engine.session.consent import Consent
@@ -46,7 +46,7 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     task_plan = membership.with_risks(plan(Leaver(cluster, None, target, datetime.now(UTC)), state))
     if target.member and target.member.started and not target.member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
-    if carry_out(session, consent, task_plan, state) and target.node:
+    if confirm_and_execute(session, consent, task_plan, state) and target.node:
         leave.remove_from_inventory(session, observe_members(session), target.node)
     return task_plan
 

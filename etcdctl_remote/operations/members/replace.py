@@ -20,13 +20,13 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership, pending_change
 from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.rollout.restart_member import once_handed_over
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
 from ...observed.data.location import other_data_dir
 from ...observed.diagnosis.data_loss import advise_start, rescue_commands, runs_without_data
@@ -64,13 +64,13 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     hosts = hosts.with_release(session, new_hosts.with_only_hosts(state, [new]), dry_run=consent.dry_run)
     task_plan = hosts.completed(session, state, change, membership.with_risks(plan(hosts, state, change)))
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         hosts.execute(session, state, change, lambda ready: plan(ready, state, change))
 
     if task_plan and not consent.dry_run:
         hosts.preflight(session, state, task_plan, new_hosts.Turnover([new], [old]))
     leaving_node = None if change.same_host else leaver.target.node
-    if task_plan and carry_out(session, consent, task_plan, state, run):
+    if task_plan and confirm_and_execute(session, consent, task_plan, state, run):
         state = observe_stable(session)
     elif leaving_node:
         consent.obtain(task_plan)  # a part that asked later would find the inventory edited

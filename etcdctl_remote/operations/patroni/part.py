@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...engine.change import ChangeRun, Part
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan, Stage
 from ...plan.steps.edit_snapshot import EditSnapshot
@@ -30,7 +30,7 @@ class PatroniPart(Part):
         pause = self._outage.forecast(plan)
         return with_resume_notes(self._session, pause) if self._revives and not replaces_data(plan) else pause
 
-    def before_stage(self, stage: Stage) -> None:
+    def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
         self._outage.before_stage(stage)
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:

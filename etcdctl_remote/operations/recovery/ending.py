@@ -1,6 +1,6 @@
 """The parts that end a rebuild. Whichever task ends one runs them all, so it ends as if it had never been interrupted.
 
-The clients, the schedule and Patroni lie between `VerificationPart` and `ClosingPart`: see `connect/perform.py`.
+The clients, the schedule and Patroni lie between `VerificationPart` and `ClosingPart`: see `connect/parts.py`.
 """
 
 from __future__ import annotations

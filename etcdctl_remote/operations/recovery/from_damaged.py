@@ -9,12 +9,12 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import SALVAGED
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused, unchanged
 from ...observed.data.copies import DataCopy
 from ...observed.diagnosis.data_loss import with_data
@@ -90,7 +90,7 @@ def recover_salvaged(
     )
     plan = rebuild.with_warnings(job, plan).then(copies)
 
-    def run(ready: Session) -> None:
+    def run(ready: ConfirmedSession) -> None:
         signed_job = job.with_certificates()
         with rebuild.cleanup_on_failure(ready, signed_job):
             ready.execute(replace(plan, stages=_before_stop(signed_job)))
@@ -100,7 +100,7 @@ def recover_salvaged(
                 ready, signed_job, replace(plan, stages=rebuild.switch(signed_job)), expected
             )
 
-    carry_out(session, consent, plan, job.state, run, canary=False)
+    confirm_and_execute(session, consent, plan, job.state, run, canary=False)
     return plan
 
 

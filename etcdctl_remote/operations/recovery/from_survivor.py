@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from ...backups.spool import refuse_full
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed
 from ...observed.diagnosis import data_loss
 from ...observed.state import ClusterState, Data, HostState
@@ -97,7 +97,7 @@ def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     )
 
 
-def execute(session: Session, recovery: Plan, job: Rebuild, choice: Choice) -> None:
+def execute(session: ConfirmedSession, recovery: Plan, job: Rebuild, choice: Choice) -> None:
     """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
     refuse_full(job.snapshot.parent, choice.best.size)
     job = job.with_certificates()

@@ -18,7 +18,6 @@ from ...backups.manifest import Content
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...engine.carry_out import take_back
 from ...engine.installation.interface import Installation, MemberSettings
 from ...engine.rollout import pending_change
 from ...engine.rollout.checks.left_behind import v2_dangers
@@ -27,7 +26,7 @@ from ...engine.rollout.old_units import replace_old_unit, with_our_units
 from ...engine.rollout.restart_member import require_runner, start_steps, stop_all_stages
 from ...engine.rollout.restore_state import RestoreNote
 from ...engine.rollout.stability import observe_stable
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession
 from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
@@ -318,13 +317,13 @@ def lost_undo_notes(job: Rebuild) -> Iterator[LossNote]:
 
 
 @contextmanager
-def cleanup_on_failure(session: Session, job: Rebuild) -> Iterator[None]:
+def cleanup_on_failure(session: ConfirmedSession, job: Rebuild) -> Iterator[None]:
     """Remove the prepared data from all hosts if the block fails: running members need the disk space."""
     try:
         yield
     except Problem:
         with suppress(Problem):
-            take_back(session, Plan(f"restore {job.cluster.name}", (clean_up(job.installation, job.state),)))
+            session.take_back(Plan(f"restore {job.cluster.name}", (clean_up(job.installation, job.state),)))
         raise
 
 
@@ -340,7 +339,9 @@ def clean_up(installation: Installation, state: ClusterState) -> Stage:
     return Stage("Clean up", tuple(steps))
 
 
-def switch_and_verify(session: Session, job: Rebuild, plan: Plan, expected: Content | None = None) -> None:
+def switch_and_verify(
+    session: ConfirmedSession, job: Rebuild, plan: Plan, expected: Content | None = None
+) -> None:
     """Run the stages that end with the new cluster serving, and check that every member has the `expected` data."""
     known_ids = session.cluster.restored_ids | {job.cluster_id}
     session = replace(session, cluster=replace(job.cluster, restored_ids=known_ids))

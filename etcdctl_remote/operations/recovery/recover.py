@@ -21,7 +21,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.quota import refuse_beyond_quota
@@ -98,7 +98,7 @@ def recover(
     job = replace(job, earlier=earlier)
     size = cluster_size(cluster, state, survey.ranking)
     recovery = plan(job, choice, loss_note(state, size, choice)).then(copies)
-    carry_out(
+    confirm_and_execute(
         session, consent, recovery, state, lambda ready: execute(ready, recovery, job, choice), canary=False
     )
     return recovery

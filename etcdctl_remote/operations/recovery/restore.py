@@ -29,11 +29,11 @@ from pathlib import Path
 from ...backups.drill import DrillResult
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...etcd_files.bbolt import size_for_quota
 from ...local.background import start_in_background
 from ...plan.quorum_gate import Risk
@@ -99,7 +99,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         pause=Pause.of(session, keys_in_backup.result(), folder),
     )
     restore_plan = plan(job, backup, trial).with_notes(better_copies.result())
-    carry_out(
+    confirm_and_execute(
         session,
         consent,
         restore_plan,
@@ -148,7 +148,7 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
     )
 
 
-def _execute(session: Session, restore_plan: Plan, job: Rebuild, content: Content | None) -> None:
+def _execute(session: ConfirmedSession, restore_plan: Plan, job: Rebuild, content: Content | None) -> None:
     job = job.with_certificates()
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(restore_plan, stages=_before_stop(job)))

@@ -18,10 +18,10 @@ import time
 from collections.abc import Callable, Collection, Iterator
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.observe_members import observe_members
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Refused, unchanged
 from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
@@ -62,7 +62,7 @@ def restore_keys(
     naming = Naming(request.wanted.name) if isinstance(request.wanted, NamespaceKeys) else Naming()
     excused: list[str] = []
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         session.execute(plan)
         unwritten = _unwritten(written, former, member)
         found = SecondLook(session, member.objects, step, results, naming, sleep).judge(
@@ -74,7 +74,7 @@ def restore_keys(
 
     if plan:
         _refuse_without_room(cluster, state, bytes_needed(written.values()))
-        carry_out(session, consent, plan, state, run)
+        confirm_and_execute(session, consent, plan, state, run)
     return plan.with_notes(excused)
 
 

@@ -27,7 +27,7 @@ from ...backups.spool import refuse_full
 from ...desired.etcd import versions
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.release import member_versions
@@ -41,7 +41,7 @@ from ...engine.rollout.restore_state import (
 )
 from ...engine.session.cache import spool_dir
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
@@ -106,7 +106,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     job = replace(job, installation=installation.with_release(state, dry_run=consent.dry_run))
     undo_plan = plan(job, old_state, furthest(logs))
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal undo_plan
         signed_job = job.with_certificates()
         if failure := _prepare(session, signed_job, old_state, logs):
@@ -115,7 +115,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         with hint_on_failure():
             rebuild.switch_and_verify(session, signed_job, replace(undo_plan, stages=_switch(signed_job)))
 
-    carry_out(session, consent, undo_plan, state, run, canary=False)
+    confirm_and_execute(session, consent, undo_plan, state, run, canary=False)
     return undo_plan
 
 
@@ -145,11 +145,13 @@ def _undo_preparation(
     undo_plan = Plan(
         f"undo the preparation of new data in {session.cluster.name}", stages, notes
     ).as_outline()
-    carry_out(session, consent, undo_plan, state, canary=False)
+    confirm_and_execute(session, consent, undo_plan, state, canary=False)
     return undo_plan
 
 
-def _prepare(session: Session, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]) -> str:
+def _prepare(
+    session: ConfirmedSession, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]
+) -> str:
     """Restore the old data beside the present data. Return an empty string, or why that has failed.
 
     After such a failure the caller falls back to renames. Unreadable data is raised instead: renames would not help.
@@ -333,7 +335,7 @@ def _copy_stage(job: Rebuild, old_state: ClusterState, log: Survivor) -> Stage:
 
 
 def _copy_newest_data(
-    session: Session, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]
+    session: ConfirmedSession, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]
 ) -> None:
     """Snapshot the old member with the newest log. If it is damaged, try the next one.
 

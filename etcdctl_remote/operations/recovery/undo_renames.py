@@ -8,14 +8,14 @@ from datetime import UTC, datetime
 from itertools import chain
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import allow_announced, carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout import restore_state
 from ...engine.rollout.host_notes import stamp_of
 from ...engine.rollout.restore_state import MovedAside, RestoreNote
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, Data, quorum
@@ -51,7 +51,7 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
         undo_plan = replace(undo_plan, title=f"{undo_plan.title} by renaming directories")
         undo_plan = undo_plan.with_notes([note]).with_dangers([WATCHERS])
-    carry_out(
+    confirm_and_execute(
         installation.session,
         consent,
         undo_plan,
@@ -62,7 +62,7 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
     return undo_plan
 
 
-def _execute(session: Session, undo_plan: Plan, why: str) -> None:
+def _execute(session: ConfirmedSession, undo_plan: Plan, why: str) -> None:
     """Rename, and start the members if they can form a quorum. Otherwise end the note, which would block a recovery."""
     *renames, mark_serving = undo_plan.stages
     if renames:
@@ -74,12 +74,12 @@ def _execute(session: Session, undo_plan: Plan, why: str) -> None:
     members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
     if len(members) >= quorum(len(state.hosts)):
         start = plan_whole_start(installation, state, session.certs.load())
-        allow_announced(session, StartEtcd, StartApiServer).execute(start)
+        session.allowing(StartEtcd, StartApiServer).execute(start)
         session.execute(replace(undo_plan, stages=(mark_serving,)))
         return
     if note := installation.read_note(state):
         ending = installation.end_note(note.without_undo(), f"Give up {note}")
-        allow_announced(session, WriteFiles, Remove).execute(replace(undo_plan, stages=(ending,)))
+        session.allowing(WriteFiles, Remove).execute(replace(undo_plan, stages=(ending,)))
     raise Failed(
         f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
         f"{session.cluster.name}",

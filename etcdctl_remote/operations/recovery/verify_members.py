@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ...backups.drill import Compacted, read_content_at
 from ...backups.manifest import Content
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ..auth import node_users
@@ -28,7 +28,7 @@ def edited_content(content: Content | None, snapshot: Path, edited: Path) -> Con
 
 
 def verify_members(
-    session: Session, state: ClusterState, backup: Content | None, command: tuple[str, ...]
+    session: ConfirmedSession, state: ClusterState, backup: Content | None, command: tuple[str, ...]
 ) -> None:
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
     state = node_users.create_after_rebuild(session, state)

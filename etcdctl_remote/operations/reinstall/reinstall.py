@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 
 from ...desired.inventory.other_installation import advise_attaching
-from ...engine.carry_out import carry_out, take_back
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner
 from ...engine.rollout.checks.identity import refuse_adoption
 from ...engine.rollout.checks.safety import refuse_unreachable
@@ -24,7 +24,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
 from ...engine.session.ownership import has_our_name
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Problem, Refused, unchanged
 from ...plan.step import Plan
 from ...preflight import checks
@@ -43,7 +43,7 @@ IN_THE_WAY = ("ports", "service", "programs", "config", "data")
 def reinstall(session: Session, consent: Consent) -> Plan:
     """Replace the other installation, and return the plan. Without one, this is a plain deploy."""
     cluster = session.cluster
-    desired = deploy.desired_state(session)
+    desired = deploy.make_ca_and_requests(session)
     state = session.observe(paths_to_observe(desired))
     refuse_unreachable(state)
     refuse_adoption(state.hosts)
@@ -61,19 +61,20 @@ def reinstall(session: Session, consent: Consent) -> Plan:
     cleared = clearing.after(cluster, state, moving)
     apply.refuse(desired, cleared)
     desired = apply.with_archives(session, desired, cleared, dry_run=consent.dry_run)
-    deploying = deploy.plan_with_notes(session, desired, cleared, package_warnings(cluster, session.fleet))
+    package_notes = package_warnings(cluster, session.fleet)
+    deploying = deploy.with_notes(planner.plan(desired, cleared), session, desired, cleared, package_notes)
     plan = Plan(deploying.title).with_dangers([_danger(others)]).then(stopping).then(moving).then(deploying)
     if not consent.dry_run:
         scope = checks.Scope(network=False, ignored=dict.fromkeys(moving.hosts, IN_THE_WAY))
         checks.refuse_failing(cluster, desired.generation, session.fleet, scope)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         signed = apply.sign_certificates(session, desired)
         _stop_unless_used(session, stopping, others)
         session.execute(moving)
         _deploy(session, signed)
 
-    carry_out(session, consent, plan, cleared, run, canary=False)
+    confirm_and_execute(session, consent, plan, cleared, run, canary=False)
     return plan
 
 
@@ -103,7 +104,7 @@ def _refusal(session: Session, found: Iterable[tuple[str, str]]) -> Refused | No
     )
 
 
-def _stop_unless_used(session: Session, stopping: Plan, others: Sequence[OtherEtcd]) -> None:
+def _stop_unless_used(session: ConfirmedSession, stopping: Plan, others: Sequence[OtherEtcd]) -> None:
     """Stop the units. Start them again unless their files still show that nothing has arrived."""
     try:
         session.execute(stopping)
@@ -111,12 +112,12 @@ def _stop_unless_used(session: Session, stopping: Plan, others: Sequence[OtherEt
         if refusal := _refusal(session, obstacles.in_data(session.cluster, examined)):
             raise refusal
     except Problem as problem:
-        take_back(session, clearing.start_plan(others))
+        session.take_back(clearing.start_plan(others))
         problem.message = f"{problem.what}; its units were stopped, and are started again. Nothing was moved"
         raise
 
 
-def _deploy(session: Session, desired: DesiredState) -> None:
+def _deploy(session: ConfirmedSession, desired: DesiredState) -> None:
     """Deploy to the cleared hosts. Only now are the ports free for a test of the network."""
     state = apply.observe(session, desired)
     try:
@@ -125,4 +126,4 @@ def _deploy(session: Session, desired: DesiredState) -> None:
     except Refused as refusal:
         message = f"the other installation is moved aside, but {refusal.what}"
         raise Refused(message, refusal.with_rerun("then run `deploy`"), refusal.hosts) from refusal
-    apply.execute_and_verify(session, desired, state, plan)
+    apply.converge(session, desired, state, plan)

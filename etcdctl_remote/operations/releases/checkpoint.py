@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
@@ -56,7 +56,7 @@ def plan(change: ReleaseChange, state: ClusterState, running: Version) -> Plan:
     return Plan(f"checkpoint {cluster.name} on {running.line}", stages)
 
 
-def execute(session: Session, checkpoint: Plan) -> None:
+def execute(session: ConfirmedSession, checkpoint: Plan) -> None:
     """Run a checkpoint. If it fails, cancel the downgrade that it started.
 
     A run that was interrupted or has lost its lock does not cancel the downgrade. The next run begins by cancelling it.

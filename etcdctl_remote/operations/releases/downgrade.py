@@ -20,14 +20,14 @@ from functools import partial
 
 from ...desired.etcd import advisories, upgrade_path
 from ...desired.inventory.model import Version
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
 from ...engine.rollout.apply import acquire_all_archives
 from ...engine.rollout.checks.release import is_installed
 from ...engine.rollout.rolling import plan_rolling
 from ...engine.rollout.switch_certificates import refuse_lost_revocations
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
 from ...plan.permit import risks
@@ -76,14 +76,14 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     whole_plan = plan(change, preparation, state)
     change = replace(change, agreed=risks(whole_plan))
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         with add_versions_to_errors(session, cluster, state):
             release_change.refuse_different_data(session, state)
             session.execute(preparation)
             restart_members(session, change, target)
             verify(session, change, target)
 
-    if whole_plan and carry_out(session, consent, whole_plan, state, run):
+    if whole_plan and confirm_and_execute(session, consent, whole_plan, state, run):
         record_version(session, target)
     return whole_plan
 

@@ -15,7 +15,7 @@ from ...desired.inventory.model import Version
 from ...engine.rollout import membership
 from ...engine.rollout.desired_state import as_deployed
 from ...engine.rollout.rolling import plan_rolling
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession
 from ...errors import Failed, Locked, Refused
 from ...observed.data.v2_store import SNAPSHOT_COUNT, V2Key
 from ...observed.state import ClusterState
@@ -52,7 +52,7 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
     return Plan("leave the v2 API", tuple(stages), (*notes, danger), dangers=(danger,))
 
 
-def execute(session: Session, change: ReleaseChange, usage: V2Usage, running: Version) -> None:
+def execute(session: ConfirmedSession, change: ReleaseChange, usage: V2Usage, running: Version) -> None:
     """Do what `plan` has announced. An error says which settings it leaves behind."""
     try:
         _remove_keys_and_turn_off(session, change, usage, running)
@@ -68,7 +68,7 @@ def execute(session: Session, change: ReleaseChange, usage: V2Usage, running: Ve
 
 
 def _remove_keys_and_turn_off(
-    session: Session, change: ReleaseChange, usage: V2Usage, running: Version
+    session: ConfirmedSession, change: ReleaseChange, usage: V2Usage, running: Version
 ) -> None:
     def restart_and_read_keys(nodes: Iterable[str], *, enabled: bool) -> tuple[V2Key, ...]:
         restart_members(session, _with_v2(change, enabled=enabled), running)

@@ -18,7 +18,7 @@ from ...desired.host.render import systemd
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
-from ...engine.carry_out import carry_out, take_back
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.desired_state import stale, without_bootstrap_flags
@@ -27,7 +27,7 @@ from ...engine.rollout.stability import observe_stable
 from ...engine.rollout.trials.peer_links import refuse_partitioned
 from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Interrupted, Problem
 from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
@@ -59,7 +59,9 @@ def fallback(change: ReleaseChange, new: Version, state: ClusterState, node: str
     return Fallback(new, old, in_use or change.spec(old, state, node))
 
 
-def put_back(session: Session, change: ReleaseChange, way_back: Fallback, problem: Problem) -> NoReturn:
+def put_back(
+    session: ConfirmedSession, change: ReleaseChange, way_back: Fallback, problem: Problem
+) -> NoReturn:
     """End a run whose restart failed with `problem`. If the new version is the cause, roll the member back first."""
     state = _observe(session, change, way_back)
     host = state.hosts.get(way_back.node)
@@ -141,12 +143,12 @@ def put_back_stranded(
     change = replace(change, agreed=risks(rollback))
     problem = Failed(f"`logs --node {node}` shows why")
 
-    def run(ready: Session) -> None:
+    def run(ready: ConfirmedSession) -> None:
         _start_old(ready, change, way_back, state, problem)
         if not is_half_written:
             raise _rolled_back(way_back, problem)
 
-    return resume() if carry_out(session, consent, rollback, state, run, canary=False) else rollback
+    return resume() if confirm_and_execute(session, consent, rollback, state, run, canary=False) else rollback
 
 
 def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan:
@@ -165,7 +167,11 @@ def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan
 
 
 def _start_old(
-    session: Session, change: ReleaseChange, way_back: Fallback, state: ClusterState, problem: Problem
+    session: ConfirmedSession,
+    change: ReleaseChange,
+    way_back: Fallback,
+    state: ClusterState,
+    problem: Problem,
 ) -> None:
     """Restart the member with its former release. If that fails too, end the run with both results."""
     node = way_back.node
@@ -173,7 +179,7 @@ def _start_old(
     old = way_back.old
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
-        take_back(session, limit_risks(plan(change, way_back, state), change.agreed))
+        session.take_back(limit_risks(plan(change, way_back, state), change.agreed))
     except Interrupted:
         raise
     except Problem as rollback_problem:
@@ -196,7 +202,7 @@ def _rolled_back(way_back: Fallback, problem: Problem) -> Failed:
     )
 
 
-def _start_new(session: Session, change: ReleaseChange, way_back: Fallback) -> bool:
+def _start_new(session: ConfirmedSession, change: ReleaseChange, way_back: Fallback) -> bool:
     """Give a member the new version again after the old one failed too; return whether it is healthy.
 
     If the cluster version has risen unnoticed, the old version never starts again, but the new one starts as soon
@@ -210,7 +216,7 @@ def _start_new(session: Session, change: ReleaseChange, way_back: Fallback) -> b
         if way_back.node not in state.hosts:
             return False
         forward = Fallback(way_back.old, way_back.new, change.spec(way_back.new, state, way_back.node))
-        take_back(session, plan(change, forward, state))
+        session.take_back(plan(change, forward, state))
     except Interrupted:
         raise
     except Problem:

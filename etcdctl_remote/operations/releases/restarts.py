@@ -11,7 +11,7 @@ from ...engine.rollout import apply
 from ...engine.rollout.rolling import plan_rolling
 from ...engine.rollout.stability import look_again
 from ...engine.rollout.verify import refuse_stalled, verify_converged
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, TimedOut, Unreachable, UsageError
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
@@ -31,7 +31,7 @@ AGREEMENT = 60.0
 """Seconds for the members to agree on a cluster version. The leader checks every four seconds."""
 
 
-def restart_members(session: Session, change: ReleaseChange, version: Version) -> bool:
+def restart_members(session: ConfirmedSession, change: ReleaseChange, version: Version) -> bool:
     """Bring each member to a release, the leader last; False if the run paused before the last one.
 
     Each restart is planned from a new observation. A member that does not come back is rolled back, and the run ends.

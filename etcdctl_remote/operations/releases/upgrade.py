@@ -23,14 +23,14 @@ from datetime import UTC, datetime
 
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, membership
 from ...engine.rollout.apply import acquire_all_archives
 from ...engine.rollout.desired_state import as_deployed, stale
 from ...engine.rollout.rolling import plan_rolling
 from ...engine.rollout.switch_certificates import refuse_lost_revocations
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Refused
 from ...observed.data.v2_store import leaving_v2
 from ...observed.state import ClusterState
@@ -95,7 +95,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     change = replace(change, agreed=risks(whole_plan))
     finished = True
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         nonlocal finished
         with add_versions_to_errors(session, cluster, state):
             release_change.refuse_different_data(session, state)  # as late as possible: it compares live data
@@ -103,7 +103,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
             finished = _run_releases(session, change, usage)
 
     if whole_plan:
-        carry_out(session, consent, whole_plan, state, run)
+        confirm_and_execute(session, consent, whole_plan, state, run)
     if finished and not consent.dry_run:
         record_version(session, target)
         if usage:
@@ -144,7 +144,7 @@ def _tell_paused_patroni(session: Session) -> None:
             session.ui.tell(f"→ {scope} is paused, so it does not fail over: run `patronictl resume`")
 
 
-def _run_releases(session: Session, change: ReleaseChange, usage: V2Usage | None) -> bool:
+def _run_releases(session: ConfirmedSession, change: ReleaseChange, usage: V2Usage | None) -> bool:
     """Bring all members to each release in turn; False if the run paused."""
     for release in change.releases:
         _prepare_minor_version(session, change, release, usage)
@@ -225,7 +225,7 @@ def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
 
 
 def _prepare_minor_version(
-    session: Session, change: ReleaseChange, release: Version, usage: V2Usage | None
+    session: ConfirmedSession, change: ReleaseChange, release: Version, usage: V2Usage | None
 ) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
     state = observe_serving(session, change, release)

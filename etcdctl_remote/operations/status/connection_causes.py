@@ -20,7 +20,7 @@ from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
 from ...plan import fault_tolerance
 from ...values.codes import Coded
-from .connection_faults import ConnectionFaults, Known
+from .connection_report import ConnectionFaults, Known
 
 
 def find_connection_causes(session: Session, state: ClusterState, known: Known) -> ConnectionFaults:

@@ -38,7 +38,8 @@ from ..compare.revisions import RevisionGap, observed_gap
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
-from .connection_faults import ConnectionFaults, Known, connection_faults
+from .connection_faults import connection_faults
+from .connection_report import ConnectionFaults, Known
 from .during_restore import advise_during_restore
 from .own_installation import not_ours, with_own_advice
 from .rejected_clients import rejected_clients

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership
 from ...engine.rollout.canary import connect
 from ...engine.session.consent import Consent
@@ -64,7 +64,7 @@ def _report_and_refuse(
         raise refusal(comparison)
     plan = plan_named_alarm(session, state, comparison.differing[0])
     dry_run_note = ""
-    if plan and not carry_out(session, consent, plan, state):
+    if plan and not confirm_and_execute(session, consent, plan, state):
         dry_run_note = (
             "without --dry-run, this task first reports the member with the wrong data to etcd; then "
         )

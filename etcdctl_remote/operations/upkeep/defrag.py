@@ -17,11 +17,11 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership
 from ...engine.rollout.observe_members import observe_members
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...observed.data.quota import is_filled_by_free_pages
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
@@ -68,7 +68,7 @@ def defrag(
         defrag_steps.refuse_beyond_probe(due, state)
         defrag_steps.refuse_long(due, databases.limits)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         if cleanup := Plan(defrag_plan.title, tuple(defrag_steps.remove_leftover_copies(databases))):
             session.execute(cleanup)
         names = [step.host for step in due]
@@ -77,7 +77,7 @@ def defrag(
         )
 
     if defrag_plan:
-        carry_out(session, consent, defrag_plan, state, run)
+        confirm_and_execute(session, consent, defrag_plan, state, run)
     return defrag_plan
 
 

@@ -16,7 +16,7 @@ from ...desired.inventory.model import Version
 from ...engine.rollout import membership
 from ...engine.rollout.restart_member import hand_over_stages, order
 from ...engine.rollout.stability import observe_stable
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Problem, Refused, gather
 from ...observed.data.database_copies import DatabaseCopies, find_copies
 from ...observed.diagnosis.data_loss import rescue_commands, runs_without_data, runs_without_data_advice
@@ -217,7 +217,7 @@ def api_server_notes(state: ClusterState, nodes: Collection[str]) -> Iterator[st
 
 
 def run_turns(
-    session: Session,
+    session: ConfirmedSession,
     observe: Callable[[], ClusterState],
     nodes: Collection[str],
     limits: DefragLimits,
@@ -241,7 +241,7 @@ def run_turns(
         limits = replace(limits, measurements=(*limits.measurements, measurement))
 
 
-def _run_turn(session: Session, plan: Plan, state: ClusterState, name: str) -> Measurement:
+def _run_turn(session: ConfirmedSession, plan: Plan, state: ClusterState, name: str) -> Measurement:
     """Run one turn, report the space that it freed, and record its time for later runs."""
     step_seconds: list[float] = []
 

@@ -20,7 +20,7 @@ from functools import cache
 from pathlib import Path
 
 from ...engine import tokens
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_non_members
@@ -28,7 +28,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.rollout.restart_member import order, refuse_obstacles, restart_stages
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session, require_addresses
+from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Problem, Refused, unchanged
 from ...observed.host.boot import Boot, read_boot
 from ...observed.state import ClusterState
@@ -64,7 +64,7 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
     state = session.observer.with_unusable(apply.observe(session, desired, links=True))
     reboot_plan = plan(session, desired, state, request, boots)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         try:
             session.execute(reboot_plan, state)
         except Problem as problem:
@@ -77,7 +77,7 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
 
     if reboot_plan:
         reboot_plan = reboot_plan.with_notes(tokens.restart_notes(session))
-        carry_out(session, consent, reboot_plan, state, run)
+        confirm_and_execute(session, consent, reboot_plan, state, run)
     return reboot_plan
 
 

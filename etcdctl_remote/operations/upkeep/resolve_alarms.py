@@ -19,12 +19,12 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.carry_out import carry_out
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership
 from ...engine.rollout.observe_members import observe_members
 from ...engine.rollout.restart_member import order
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
 from ...observed.data.quota import NEARLY_FULL_SHARE, advise_raising, is_full, running_quota, used_share
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -83,7 +83,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if case.full:
         defrag_steps.refuse_risky_release(state)
 
-    def run(session: Session) -> None:
+    def run(session: ConfirmedSession) -> None:
         if preparation := Plan(resolve_plan.title, tuple(_preparing_stages(databases, case))):
             session.execute(preparation)
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
@@ -95,7 +95,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
         if not_compared:
             session.ui.tell(not_compared)
 
-    carry_out(session, consent, resolve_plan, state, run, canary=False)
+    confirm_and_execute(session, consent, resolve_plan, state, run, canary=False)
     return resolve_plan
 
 

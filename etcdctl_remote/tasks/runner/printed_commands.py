@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from .. import all_tasks
+from ..collection import all_tasks
 from .inventory_choice import inventory_flag
 
 if TYPE_CHECKING:

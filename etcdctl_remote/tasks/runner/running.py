@@ -102,10 +102,10 @@ def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
 
 
 @Deferred
-def _perform() -> Callable[[Session, Consent, TaskPolicy, Operation], Plan]:
-    from ...operations.connect.perform import perform
+def _run_with_parts() -> Callable[[Session, Consent, TaskPolicy, Operation], Plan]:
+    from ...operations.connect.parts import run_with_parts
 
-    return perform
+    return run_with_parts
 
 
 def screen(output: str) -> Output:
@@ -132,7 +132,7 @@ def look(
         return operation(session)
 
 
-def change(
+def run_and_report(
     policy: TaskPolicy,
     operation: Operation,
     flags: ChangeFlags,
@@ -161,7 +161,9 @@ def change(
             ui = replace(ui, tell=lambda line: None, unfinished=None)
         policy = replace(policy, mode="read") if flags.dry_run else policy
         arguments = {**flags.for_journal, **(journal_flags or {})}
-        with open_session(path, policy, ui=ui, arguments=arguments, needs=[operation, _perform]) as session:
+        with open_session(
+            path, policy, ui=ui, arguments=arguments, needs=[operation, _run_with_parts]
+        ) as session:
             followers = [numbers.follow, lambda shown: shown_notes.update(shown.notes)]
             if session.journal:
                 followers.append(session.journal.plan)
@@ -172,7 +174,7 @@ def change(
                 confirm=flags.confirm,
                 unedited=session.guards.unedited,
             )
-            plan = _perform(session, consent, policy, operation)
+            plan = _run_with_parts(session, consent, policy, operation)
             if _has_failed(plan, canary.report) and session.journal:
                 session.journal.exit = 1
     for part in ui.undone:

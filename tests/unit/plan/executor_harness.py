@@ -116,7 +116,7 @@ class ExecutorHarness:
             refresh=self.refresh,
             sleep=self.time.sleep,
         )
-        executor.execute(Plan("plan", stages), seen)
+        executor.run_stages(Plan("plan", stages), seen)
 
     def step_events(self, host: str) -> list[str]:
         """List the events of one host's steps, in order."""

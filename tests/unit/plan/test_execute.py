@@ -176,7 +176,7 @@ def test_an_interrupt_passes_through(where: str) -> None:
         sleep=interrupt if where == "sleep" else time.sleep,
     )
     with pytest.raises(KeyboardInterrupt):
-        executor.execute(Plan("p", (Stage("start", (FunctionStep("n1", "s"),), until=CLOSED),)))
+        executor.run_stages(Plan("p", (Stage("start", (FunctionStep("n1", "s"),), until=CLOSED),)))
 
 
 INTERRUPTED = r"""
@@ -195,7 +195,7 @@ def tell(event):
 first = Stage("one", (FunctionStep("n1", "hang", hang), FunctionStep("n2", "hang", hang)))
 stages = (first, Stage("two", (FunctionStep("n1", "x"),)))
 try:
-    Executor(Fleet({n: NamedHost(n) for n in ("n1", "n2")}), None, tell).execute(Plan("p", stages))
+    Executor(Fleet({n: NamedHost(n) for n in ("n1", "n2")}), None, tell).run_stages(Plan("p", stages))
 except KeyboardInterrupt:
     print("interrupted", flush=True)
     sys.exit(130)

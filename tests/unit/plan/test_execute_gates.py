@@ -351,7 +351,7 @@ def test_without_an_explanation_the_reason_is_raised() -> None:
     state = observed([Voter()])
     executor = Executor(Fleet({}), lambda dials: state, lambda event: None, clock=time, sleep=time.sleep)
     with pytest.raises(TimedOut, match="start: not now"):
-        executor.execute(Plan("p", (Stage("start", (), until=CLOSED, deadline=1),)))
+        executor.run_stages(Plan("p", (Stage("start", (), until=CLOSED, deadline=1),)))
 
 
 def state_with_down(*names: str) -> ClusterState:

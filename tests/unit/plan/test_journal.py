@@ -118,7 +118,7 @@ def test_a_step_is_on_disk_before_it_runs(tmp_path: Path) -> None:
 
     steps = (FunctionStep("n1", "first"), FunctionStep("n1", "look", look), FunctionStep("n1", "later"))
     fleet = Fleet({"n1": NamedHost("n1")})  # type: ignore[dict-item]
-    Executor(fleet, lambda dials: ClusterState({}), Journal(path)).execute(Plan("p", (Stage("s", steps),)))
+    Executor(fleet, lambda dials: ClusterState({}), Journal(path)).run_stages(Plan("p", (Stage("s", steps),)))
     assert on_disk == ["stage ", "step first", "done first", "step look"]
 
 
@@ -150,7 +150,7 @@ steps = (FunctionStep("n1", "first"), FunctionStep("n1", "fatal", die), Function
 plan = Plan("deploy", (Stage("s", steps),))
 journal.start("deploy", "demo", {})
 journal.plan(plan)
-Executor(Fleet({"n1": NamedHost("n1")}), None, journal).execute(plan)
+Executor(Fleet({"n1": NamedHost("n1")}), None, journal).run_stages(plan)
 """
 
 
@@ -226,7 +226,7 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
         for host in range(6)
     )
     fleet = Fleet({f"n{host}": NamedHost(f"n{host}") for host in range(6)})  # type: ignore[misc]
-    Executor(fleet, lambda dials: ClusterState({}), journal).execute(Plan("p", (Stage("s", steps),)))
+    Executor(fleet, lambda dials: ClusterState({}), journal).run_stages(Plan("p", (Stage("s", steps),)))
     assert sum(entry["event"] == "done" for entry in entries(path)) == 90
 
 

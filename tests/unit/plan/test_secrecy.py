@@ -137,7 +137,7 @@ def test_failed_run_leaks_no_key_to_events_journal_or_errors(journal_folder: Pat
     journal.start("deploy", "demo", {})
     journal.plan(plan)
     with pytest.raises(CommandFailed) as caught:
-        Executor(Fleet({"n1": host}), lambda dials: ClusterState({}), tell).execute(plan)  # type: ignore[dict-item]
+        Executor(Fleet({"n1": host}), lambda dials: ClusterState({}), tell).run_stages(plan)  # type: ignore[dict-item]
     journal.end(1, str(caught.value))
     assert any(secret in data for data in host.inputs if isinstance(data, bytes))
     both = gather({"n1": caught.value, "n2": caught.value}, "write")

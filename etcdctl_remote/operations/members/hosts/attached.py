@@ -21,7 +21,7 @@ from urllib.parse import urlsplit
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.inventory.value_checks import is_local
 from ....desired.layout import Layout
-from ....engine.carry_out import refuse_unfinishable
+from ....engine.confirmation import refuse_unfinishable
 from ....engine.installation.attached import member_update, stop_checks
 from ....engine.installation.attached.installation import AttachedInstallation
 from ....engine.installation.attached.rejoin_by_hand import RejoinByHand

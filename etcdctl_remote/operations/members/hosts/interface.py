@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import Self
 
 from ....desired.inventory.model import ClusterSpec, NodeSpec
-from ....engine.session.session import Session
+from ....engine.session.session import ConfirmedSession, Session
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState
 from ....pki.generation import Generation
@@ -71,7 +71,11 @@ class MemberHosts(ABC):
         return
 
     def execute(
-        self, session: Session, state: ClusterState, change: Replacement, plan: Callable[[MemberHosts], Plan]
+        self,
+        session: ConfirmedSession,
+        state: ClusterState,
+        change: Replacement,
+        plan: Callable[[MemberHosts], Plan],
     ) -> None:
         """Run the confirmed plan. It is made again, because certificates are signed only now."""
         session.execute(plan(self))

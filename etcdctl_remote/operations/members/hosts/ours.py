@@ -14,7 +14,7 @@ from ....engine.rollout.desired_state import DesiredState
 from ....engine.rollout.lost_certificates import require_certificates
 from ....engine.rollout.plan_notes import with_unsigned
 from ....engine.rollout.uninstall import OURS, move_aside
-from ....engine.session.session import Session
+from ....engine.session.session import ConfirmedSession, Session
 from ....errors import Refused
 from ....observed.data.location import has_other_files
 from ....observed.diagnosis.data_loss import data_paths
@@ -98,7 +98,11 @@ class OurHosts(MemberHosts):
         new_hosts.run_preflight(session, self.desired, state, plan, turnover)
 
     def execute(
-        self, session: Session, state: ClusterState, change: Replacement, plan: Callable[[MemberHosts], Plan]
+        self,
+        session: ConfirmedSession,
+        state: ClusterState,
+        change: Replacement,
+        plan: Callable[[MemberHosts], Plan],
     ) -> None:
         signed = new_hosts.issue_certificates(session, self.desired)
         signed_plan = plan(replace(self, desired=signed))

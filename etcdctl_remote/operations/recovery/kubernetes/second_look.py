@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
 from ....engine.session.progress import single_stage
-from ....engine.session.session import Session
+from ....engine.session.session import ConfirmedSession
 from ....errors import Failed
 from ....observed.data.keys import Keys
 from ....observed.kubernetes import places
@@ -42,7 +42,7 @@ class ExcusedNote(str):
 class SecondLook:
     """The end of a confirmed run."""
 
-    session: Session
+    session: ConfirmedSession
     live: LiveObjects
     step: WriteKeys
     """The template of the steps of the second write."""

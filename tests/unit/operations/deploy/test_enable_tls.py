@@ -37,18 +37,18 @@ def change(tmp_path):
 
 def test_peers_first_get_their_files_and_stay_on_http(change):
     want, now = change(TlsSpec("off", "off"), TlsSpec("off", "on"))
-    given = (
-        enable_tls.first_state(want, now).spec(want.cluster.node("n1"), now.hosts["n1"], formed=True).flags
-    )
+    assert enable_tls.moves_peers(want, now)
+    first = enable_tls.with_peers_on_http(want)
+    given = first.spec(want.cluster.node("n1"), now.hosts["n1"], formed=True).flags
     assert {
         "--listen-peer-urls=http://10.0.0.1:2380",
         "--peer-cert-file=/etc/etcd/pki/current/peer.crt",
     } <= given
 
 
-def test_a_cluster_with_tls_has_no_first_state(change):
+def test_a_cluster_with_tls_moves_no_peers(change):
     want, now = change(TlsSpec(), TlsSpec())
-    assert enable_tls.first_state(want, now) is want
+    assert not enable_tls.moves_peers(want, now)
 
 
 @pytest.mark.parametrize(("runs", "wanted"), [("off", "both"), ("both", "on"), ("on", "off")])

@@ -110,7 +110,7 @@ def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
 
 
 def close_run(installation: OurInstallation, world: SnapshotWorld) -> None:
-    """Do the last part of a change, for tests that run a plan without `perform`."""
+    """Do the last part of a change, for tests that run a plan without `run_with_parts`."""
     paths = dict.fromkeys(world.machines, (installation.cluster.paths.restore_note,))
     note = installation.read_note(world.observe(paths))
     assert note

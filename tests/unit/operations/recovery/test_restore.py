@@ -20,7 +20,6 @@ from etcdctl_remote.engine.rollout.restore_state import (
     read_note,
     unfinished,
 )
-from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.host.file_state import PathState
@@ -42,7 +41,7 @@ from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import new_deployment
-from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
+from tests.simulation.fake_hosts import CannedHost, PermissiveSession, command_result, fake_session
 from tests.simulation.kills import killed_runs
 from tests.simulation.snapshots import SnapshotWorld, restored_revision
 from tests.unit.backups.manifests import manifest
@@ -451,15 +450,18 @@ def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(
     want = desired_cluster(tmp_path)
     job = rebuild_job(want, world_with_backup(want).observe(), BACKUP.path)
     done: list[Plan] = []
-    monkeypatch.setattr(Session, "execute", lambda self, todo: done.append(todo))
-    with pytest.raises(Refused, match="no room"), cleanup_on_failure(fake_session(), job):
+    monkeypatch.setattr(PermissiveSession, "execute", lambda self, todo: done.append(todo))
+    with (
+        pytest.raises(Refused, match="no room"),
+        cleanup_on_failure(PermissiveSession(**vars(fake_session())), job),
+    ):
         raise Refused("n2: no room")
     ((stage,),) = (todo.stages for todo in done)
     assert stage.hosts == ("n1", "n2", "n3")
     assert {path for step in stage.steps if isinstance(step, Remove) for path in step.paths} == {
         "/var/lib/etcd/etcdctl-remote.restored"
     }
-    with cleanup_on_failure(fake_session(), job):
+    with cleanup_on_failure(PermissiveSession(**vars(fake_session())), job):
         pass
     assert len(done) == 1
 

@@ -165,7 +165,7 @@ def test_only_the_question_and_the_help_of_flags_name_the_flag_that_answers_it()
     assert naming == {
         "etcdctl_remote/engine/session/consent.py",
         "etcdctl_remote/tasks/runner/flags.py",
-        "etcdctl_remote/command_line/doubts.py",  # takes the flag out of the line that it suggests
+        "etcdctl_remote/tasks/whole_line/doubts.py",  # takes the flag out of the line that it suggests
     }
     answers = {"--confirm", "--yes", "-y"}
     assert [command for command in printed_commands() if answers & set(command.split())] == []

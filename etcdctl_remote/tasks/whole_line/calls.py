@@ -10,7 +10,7 @@ from invoke.collection import Collection as Tasks
 from invoke.parser.argument import Argument
 from invoke.parser.context import ParserContext
 
-from ..tasks.runner.flags import ShortFlagTask
+from ..runner.flags import ShortFlagTask
 
 Flags = Mapping[str, tuple[str, ...]]
 """The values of each typed flag, by its shortest spelling. A switch has none: `{"-y": (), "--node": ("n1",)}`."""

@@ -1,41 +1,39 @@
-"""The one way to change a cluster. A task makes a plan, and this module checks it, has it confirmed and runs it."""
+"""Check a plan and ask the operator. A yes gives the task a `ConfirmedSession`, which can execute the plan."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import replace
 from functools import cache
 
 from ..errors import unchanged
 from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
-from ..plan.step import Plan, Step
+from ..plan.step import Plan
 from ..plan.unsafe_starts import planned_copies, unsafe_start
 from .rollout.canary import with_canary
 from .rollout.checks.left_behind import refuse_unlinked_log
 from .rollout.trials.peer_links import refuse_unreachable_peers
 from .session.consent import Consent
-from .session.session import Session
+from .session.session import ConfirmedSession, Session
 
 Operation = Callable[[Session, Consent], Plan]
 
 
-def carry_out(
+def confirm_and_execute(
     session: Session,
     consent: Consent,
     plan: Plan,
     state: ClusterState,
-    run: Callable[[Session], object] | None = None,
+    procedure: Callable[[ConfirmedSession], object] | None = None,
     *,
     canary: bool = True,
 ) -> bool:
     """Refuse a plan that cannot finish, have it confirmed, and run it. False in a dry run; Declined after a no.
 
-    `run` is for a task that does more than execute `plan`, such as signing first or verifying afterwards. Only the
-    session that it gets can execute plans, and only the steps of `plan`. Pass `canary=False` if the cluster will not
-    take writes anyway.
+    `procedure` is for a task that does more than execute `plan`, such as signing first or verifying afterwards.
+    Pass `canary=False` if the cluster will not take writes anyway.
     """
     consent.uphold_objection(plan)
     refuse_unfinishable(session, plan, state)
@@ -47,9 +45,9 @@ def carry_out(
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, plan, on=canary and state.has_quorum)))
-        confirmed = confirmed_session(session, plan, begin)
-        if run:
-            run(confirmed)
+        confirmed = session.with_confirmed_plan(ConfirmedPlan(plan), begin)
+        if procedure:
+            procedure(confirmed)
         else:
             confirmed.execute(plan)
     return True
@@ -68,24 +66,3 @@ def _refuse_without_room(session: Session, plan: Plan) -> None:
     """Refuse before any member stops if its copy would not fit. A restore first adds its new data, so twice must fit."""
     for name, copy in planned_copies(plan.steps).items():
         copy.require_room(session.fleet.hosts[name], times=2)
-
-
-def confirmed_session(session: Session, plan: Plan, begin: Callable[[], object] = lambda: None) -> Session:
-    """Return a session that may run a confirmed plan. Without `begin` it has no canary, so disturb no member."""
-    return replace(session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(plan)))
-
-
-def allow_announced(session: Session, *kinds: type[Step]) -> Session:
-    """Return a session that also runs these kinds of steps, although the confirmed plan does not list them.
-
-    This is for steps that depend on how earlier ones turn out. A note in the plan must announce them.
-    """
-    confirmed = session.guards.confirmed
-    if confirmed:
-        confirmed = replace(confirmed, announced=(*confirmed.announced, *kinds))
-    return replace(session, guards=replace(session.guards, confirmed=confirmed))
-
-
-def take_back(session: Session, undo: Plan) -> None:
-    """Undo a confirmed step that has failed, within the accepted risks. That needs no further confirmation."""
-    allow_announced(session, *map(type, undo.steps)).execute(undo)

@@ -11,10 +11,10 @@ import pytest
 
 import etcdctl_remote
 from etcdctl_remote.console.run.plans import document
-from etcdctl_remote.engine import carry_out as module
-from etcdctl_remote.engine.carry_out import carry_out
+from etcdctl_remote.engine import confirmation as module
+from etcdctl_remote.engine.confirmation import confirm_and_execute
 from etcdctl_remote.engine.session.consent import Consent
-from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.session import ConfirmedSession, Session
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.step import Plan, Stage
@@ -50,7 +50,7 @@ def run(make_deployment, monkeypatch):
         def change(session):
             events.append("signed")
             for _ in range(2):
-                session.guards.begin()
+                session.begin()
                 events.append("changed")
 
         monkeypatch.setattr(module, "with_canary", canary)
@@ -58,7 +58,10 @@ def run(make_deployment, monkeypatch):
             module, "refuse_unreachable_peers", lambda *_, dry_run: events.append("peers checked")
         )
         consent = Consent(lambda plan: events.append("shown"), NoTerminal(), cluster="demo", **flags)
-        assert carry_out(cluster.session(), consent, todo, cluster.world.observe(), change) != consent.dry_run
+        assert (
+            confirm_and_execute(cluster.session(), consent, todo, cluster.world.observe(), change)
+            != consent.dry_run
+        )
         return events
 
     return run
@@ -94,16 +97,30 @@ def test_a_plan_with_dangers_needs_the_name_and_its_json_says_so(run):
     assert (document(todo)["dangers"], document(todo)["danger_codes"]) == (["all is lost"], ["loses-writes"])
 
 
-def test_a_session_that_did_not_come_from_carry_out_executes_nothing(make_deployment):
-    """So a new task cannot skip the checks."""
-    with pytest.raises(RuntimeError, match="outside `carry_out`"):
-        Session.execute(make_deployment().session(), PLAN)
+def files_with(pattern):
+    """Name the files of the package that match a regular expression."""
+    paths = (path for path in SOURCE.rglob("*.py") if re.search(pattern, path.read_text()))
+    return {str(path.relative_to(SOURCE)) for path in paths}
 
 
-@pytest.mark.parametrize("duty", ["with_canary", "refuse_closed_gates", "refuse_unreachable_peers"])
-def test_only_carry_out_calls_a_duty(duty):
-    call = re.compile(rf"(?<!def ){duty}\(")
-    assert [path.name for path in SOURCE.rglob("*.py") if call.search(path.read_text())] == ["carry_out.py"]
+def test_only_the_code_that_asks_the_operator_makes_a_session_that_executes():
+    """So a new task cannot skip the checks: mypy rejects `execute` on any other session."""
+    assert not hasattr(Session, "execute")
+    assert files_with(r"(?<!class )ConfirmedSession\(") == {"engine/session/session.py"}
+    assert files_with(r"\.with_confirmed_plan\(") == {"engine/confirmation.py", "engine/change.py"}
+
+
+def test_only_known_places_run_a_step_without_a_plan():
+    assert files_with(r"\.run\([^\n]*\bignore_progress\)") == {
+        "engine/rollout/pending_change.py",
+        "engine/rollout/trials/new_settings.py",
+        "operations/backups/without_quorum.py",
+    }
+
+
+@pytest.mark.parametrize("check", ["with_canary", "refuse_closed_gates", "refuse_unreachable_peers"])
+def test_no_task_calls_a_shared_check_itself(check):
+    assert files_with(rf"(?<!def ){check}\(") == {"engine/confirmation.py"}
 
 
 def test_a_task_cannot_execute_a_step_that_it_did_not_show(make_deployment):
@@ -112,4 +129,6 @@ def test_a_task_cannot_execute_a_step_that_it_did_not_show(make_deployment):
     consent = Consent(lambda plan: None, NoTerminal(), yes=True)
     now = cluster.world.observe()
     with pytest.raises(Refused, match="not in the confirmed plan"):
-        carry_out(cluster.session(), consent, PLAN, now, lambda ready: Session.execute(ready, other))
+        confirm_and_execute(
+            cluster.session(), consent, PLAN, now, lambda ready: ConfirmedSession.execute(ready, other)
+        )

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdctl_remote.engine.carry_out import carry_out
-from etcdctl_remote.engine.session.session import Guards, Session
+from etcdctl_remote.engine.confirmation import confirm_and_execute
+from etcdctl_remote.engine.session.session import ConfirmedSession, Guards
 from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.state import ClusterState, HostState
@@ -16,7 +16,7 @@ from etcdctl_remote.operations.auth import node_users
 from etcdctl_remote.operations.backups import schedule, schedule_part
 from etcdctl_remote.operations.clients import part as clients_part
 from etcdctl_remote.operations.clients.endpoint_change import EndpointChange
-from etcdctl_remote.operations.connect.perform import perform
+from etcdctl_remote.operations.connect.parts import run_with_parts
 from etcdctl_remote.operations.patroni import part as patroni_part
 from etcdctl_remote.operations.patroni.outage_pause import PlannedOutage
 from etcdctl_remote.plan.step import Plan, Stage
@@ -36,7 +36,7 @@ def titles(plan):
 
 
 def own_task(session, consent):
-    carry_out(session, consent, plan_of("task"), STATE, canary=False)
+    confirm_and_execute(session, consent, plan_of("task"), STATE, canary=False)
     return plan_of("task")
 
 
@@ -62,11 +62,11 @@ class Run:
         session.contact.listening["n1"] = HostState("n1", scheduled=True)
         guards = Guards(record_change=lambda: self.events.append("record"))
         consent = unattended_consent(self.shown, dry_run=dry_run)
-        return perform(replace(session, guards=guards), consent, TaskPolicy("deploy"), operation)
+        return run_with_parts(replace(session, guards=guards), consent, TaskPolicy("deploy"), operation)
 
     def execute(self, session, plan):
-        session.guards.confirmed.admit(plan)
-        session.guards.begin()
+        session.confirmed.admit(plan)
+        session.begin()
         session.guards.record_change()
         for stage in plan.stages:
             session.guards.before_stage(stage)
@@ -84,7 +84,7 @@ def run(monkeypatch):
     run = Run()
 
     def hook(part):
-        return lambda _, stage: run.hooks.setdefault(stage.title, []).append(part)
+        return lambda *arguments: run.hooks.setdefault(arguments[-1].title, []).append(part)
 
     def forecast_endpoints(_, plan):
         run.forecasts.append(("clients", titles(plan)))
@@ -99,7 +99,7 @@ def run(monkeypatch):
         return Plan("") if "schedule" in run.events else plan_of("schedule")
 
     real_forecast = PlannedOutage.forecast
-    monkeypatch.setattr(Session, "execute", lambda session, plan: run.execute(session, plan))
+    monkeypatch.setattr(ConfirmedSession, "execute", lambda session, plan: run.execute(session, plan))
     monkeypatch.setattr(EndpointChange, "forecast", forecast_endpoints)
     monkeypatch.setattr(EndpointChange, "before_stage", hook("clients"))
     monkeypatch.setattr(PlannedOutage, "forecast", forecast_pause)
@@ -152,7 +152,7 @@ def test_a_later_part_asks_if_only_it_has_work(run, monkeypatch):
 
 def test_missing_users_get_a_question_of_their_own_and_no_record_of_a_change(run, monkeypatch):
     def create(session, consent):
-        carry_out(session, consent, plan_of("users"), STATE, canary=False)
+        confirm_and_execute(session, consent, plan_of("users"), STATE, canary=False)
 
     monkeypatch.setattr(node_users, "create_before_task", create)
     run.perform()

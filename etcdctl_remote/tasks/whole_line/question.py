@@ -9,13 +9,13 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import TextIO
 
-from ..console.terminal.ask import TerminalAsker
-from ..console.terminal.output import Output
-from ..desired.inventory import reader
-from ..engine.session.consent import Declined
-from ..errors import Problem
-from ..tasks.runner.inventory_choice import default_inventory
-from ..tasks.runner.printed_commands import program_name
+from ...console.terminal.ask import TerminalAsker
+from ...console.terminal.output import Output
+from ...desired.inventory import reader
+from ...engine.session.consent import Declined
+from ...errors import Problem
+from ..runner.inventory_choice import default_inventory
+from ..runner.printed_commands import program_name
 from .calls import Call
 from .doubts import Doubt, Line
 

@@ -12,10 +12,10 @@ from invoke.parser.parser import ParseResult
 from invoke.program import Program
 from invoke.tasks import Call as InvokeCall
 
-from ..console.terminal.std_streams import ensure_streams, note
-from ..errors import UsageError
-from ..tasks.runner.flags import ShortFlagTask, report_problems
-from ..tasks.runner.inventory_choice import default_inventory
+from ...console.terminal.std_streams import ensure_streams, note
+from ...errors import UsageError
+from ..runner.flags import ShortFlagTask, report_problems
+from ..runner.inventory_choice import default_inventory
 from .calls import Call, TaskFacts, call_of, task_of
 from .doubts import Line, Surroundings, judge
 

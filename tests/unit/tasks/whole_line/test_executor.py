@@ -19,11 +19,11 @@ from invoke.collection import Collection
 from invoke.executor import Executor
 from invoke.program import Program
 
-from etcdctl_remote.command_line.calls import task_of
 from etcdctl_remote.program import EtcdctlRemote
-from etcdctl_remote.tasks import all_tasks
+from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner.flags import ShortFlagTask
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT, FORMER_ENVIRONMENT
+from etcdctl_remote.tasks.whole_line.calls import task_of
 from tests.cluster.screen import screen
 from tests.unit.program import CHECKOUT, LOADED, run
 

@@ -1,12 +1,12 @@
-"""The path of every change: what is refused first, and which parts follow the task's own operation."""
+"""Choose the parts that follow a task's own operation, such as the clients, the backup schedule and Patroni."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...engine.carry_out import Operation
 from ...engine.change import ChangeRun, Part
+from ...engine.confirmation import Operation
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.restore_state import refuse_task
 from ...engine.session.consent import Consent
@@ -28,8 +28,8 @@ from ..team.warnings_part import WarningsPart
 from .takeover import with_ending
 
 
-def perform(session: Session, consent: Consent, policy: TaskPolicy, operation: Operation) -> Plan:
-    """Run an operation with its policy. Return the plan that was carried out, or would be in a dry run."""
+def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, operation: Operation) -> Plan:
+    """Run an operation, and the parts that its policy asks for. Return the plan that ran, or would in a dry run."""
     cluster = session.cluster
     managed = cluster.managed
     note = installation_of(session).note_at_login()
@@ -66,7 +66,7 @@ def perform(session: Session, consent: Consent, policy: TaskPolicy, operation: O
     if managed and policy.needs_users and not session.access.behind:
         node_users.create_before_task(_without_record(session), consent)
     with inventory_check.correct_advice(session, reverts):
-        return change.run(operation)
+        return change.run_in_order(operation)
 
 
 def _without_record(session: Session) -> Session:

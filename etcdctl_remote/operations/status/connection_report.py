@@ -1,0 +1,43 @@
+"""What the test of the connections is told, and what it reports to `status`."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+
+from ...engine.session.client_urls import WorkingUrls
+from ...observed.diagnosis.finding import StatusFinding
+
+
+@dataclass(frozen=True)
+class ConnectionFaults:
+    """The advice, and what it means for the rest of the report."""
+
+    findings: tuple[StatusFinding, ...] = ()
+    """The causes, what was tested in vain, and the warnings about clients."""
+    explained: frozenset[str] = frozenset()
+    """The unhealthy nodes that need no other advice."""
+    wrong_certificates: tuple[str, ...] = ()
+    """The nodes whose certificates are not those of our store."""
+    unusable: tuple[str, ...] = ()
+    """The nodes that clients cannot use, whatever they answer us."""
+    files: frozenset[tuple[str, str]] = frozenset()
+    """The nodes and topics, such as the path of a file, that the test has blamed."""
+    links: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """How far each member gets to each other one; empty if all get through."""
+
+
+@dataclass(frozen=True)
+class Known:
+    """What `status` has found in other ways."""
+
+    working_urls: WorkingUrls
+    nodes: Collection[str] = ()
+    """The nodes with a known cause, or in the middle of a change."""
+    expired: Collection[str] = ()
+    """The nodes that are told to renew a certificate."""
+    readdressed: Collection[str] = ()
+    """The nodes that are told to correct a former address."""
+    revision_fell: bool = False
+    restoring: bool = False
+    """Whether a restore is unfinished. The members then have different data on purpose."""
