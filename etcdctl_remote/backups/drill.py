@@ -162,7 +162,7 @@ def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
 
 def _parse_content(hash_answer: str, count_answer: str) -> Content:
     """Parse etcdctl's answers to `hashkv`, and to `get` at the newest revision."""
-    _, compacted, hash = etcdctl.hashed(hash_answer)
+    _, compacted, hash = etcdctl.hashkv(hash_answer)
     answer = json.loads(count_answer)
     revision = answer["header"]["revision"]
     count = answer.get("count", 0)

@@ -8,7 +8,7 @@ from ..desired.etcd.settings import SKIP_SAN
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.connectivity.connections import Connection, Trial
 from ..observed.connectivity.firewall import SAVE, HostRules, advise_without_rule, opening_commands
-from ..observed.connectivity.sockets import Source, admitted
+from ..observed.connectivity.sockets import Source, is_admitted
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
@@ -192,7 +192,7 @@ def _rejected_addresses(source: Source, names: Iterable[str], probe: Probe, acce
     """List the source addresses that the acceptor's etcd would reject for a certificate with these names."""
     resolved = probe.resolved.get(acceptor, frozenset())
     return sorted(
-        str(address) for address in source.addresses if not admitted(address, tuple(names), resolved)
+        str(address) for address in source.addresses if not is_admitted(address, tuple(names), resolved)
     )
 
 

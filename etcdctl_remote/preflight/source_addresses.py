@@ -98,7 +98,7 @@ def resolve(
     names_by_acceptor: dict[str, set[str]] = {}
     for (dialler, acceptor), source in by_pair.items():
         names = generation.leaf(dialler, Kind.PEER).names
-        if not all(sockets.admitted(address, names) for address in source.addresses):
+        if not all(sockets.is_admitted(address, names) for address in source.addresses):
             dns = {name for name in names if as_address(name) is None and ":" not in name}
             names_by_acceptor.setdefault(acceptor, set()).update(dns)
 

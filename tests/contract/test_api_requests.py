@@ -44,7 +44,7 @@ def test_requests_through_the_api(programs, tmp_path, version):
         for key in ("/a/1", "/a/2", "/a0", "/a0", "/a0"):
             ask("/v3/kv/put", {"key": encoded(key), "value": encoded("x" * SMALL)})
         assert [member.count(prefix, prefix=True) for prefix in ("", "/a/")] == [3, 2]
-        assert member.hash(0) == etcdctl.hashed(etcd.etcdctl("endpoint", "hashkv", "-w", "json"))
+        assert member.hash(0) == etcdctl.hashkv(etcd.etcdctl("endpoint", "hashkv", "-w", "json"))
         before = snapshot.fetch(host, member.connect, tmp_path / "before", lambda size: None, 0)
 
         host.locked = False

@@ -15,7 +15,7 @@ from etcdctl_remote.errors import Damaged
 from etcdctl_remote.etcd_files.revisions import Revisions
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data import keys
-from etcdctl_remote.observed.data.keys import KeyValue, Selection, text
+from etcdctl_remote.observed.data.keys import KeyValue, Selection, to_base64
 from etcdctl_remote.observed.data.quota import MAX_WRITE_BYTES
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.recovery.key_source import keys_in_backup
@@ -89,7 +89,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
 
         with closing(connect()) as member:
             member.ask("/v3/lease/grant", {"ID": 7, "TTL": 600})
-            member.ask("/v3/kv/put", {"key": text(b"/lock"), "lease": 7})
+            member.ask("/v3/kv/put", {"key": to_base64(b"/lock"), "lease": 7})
         path = save_snapshot(etcd, tmp_path / "first.db")
         backup_keys = list(keys_in_backup(path, lambda key: key in ALL))
         assert values(backup_keys) == values(read(connect).values())

@@ -15,7 +15,7 @@ from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed.data.keys import text
+from etcdctl_remote.observed.data.keys import to_base64
 from etcdctl_remote.operations.patroni import outage_pause, patroni, resume
 from etcdctl_remote.operations.patroni.part import PatroniPart
 from etcdctl_remote.operations.patroni.record import read_records
@@ -58,7 +58,9 @@ class Cluster:
             return etcd.ask(f"/v3/{path}", body)
 
     def put(self, name, value, lease=0):
-        self.ask("kv/put", key=text(PREFIX + name.encode()), value=text(value.encode()), lease=lease)
+        self.ask(
+            "kv/put", key=to_base64(PREFIX + name.encode()), value=to_base64(value.encode()), lease=lease
+        )
 
     @property
     def scope(self):
@@ -120,9 +122,9 @@ def test_all_members_know_the_pause_before_the_outage_and_nothing_is_left_after_
 
 @pytest.mark.parametrize("other_scope", [False, True])
 def test_a_patroni_that_starts_while_the_plan_waits_is_paused(cluster, other_scope):
-    cluster.ask("kv/deleterange", key=text(PREFIX), range_end=text(PREFIX + b"~"))
+    cluster.ask("kv/deleterange", key=to_base64(PREFIX), range_end=to_base64(PREFIX + b"~"))
     for pair in keys({}, b"/other/stopped/") if other_scope else ():
-        cluster.ask("kv/put", key=text(pair.key), value=text(pair.value))
+        cluster.ask("kv/put", key=to_base64(pair.key), value=to_base64(pair.value))
 
     def start_patroni():
         cluster.put("config", json.dumps(CONFIG))

@@ -12,7 +12,7 @@ from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.clients.patroni_search import Search, find_scopes
 from etcdctl_remote.observed.data import keys
-from etcdctl_remote.observed.data.keys import text
+from etcdctl_remote.observed.data.keys import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost
 from tests.unit.operations.patroni import patroni_keys
@@ -45,7 +45,7 @@ class Member:
 
     def put(self, *names, value=b""):
         for name in names:
-            self.etcd.ask("/v3/kv/put", {"key": text(name), "value": text(value)})
+            self.etcd.ask("/v3/kv/put", {"key": to_base64(name), "value": to_base64(value)})
 
     def start_patroni(self, prefix):
         pairs = patroni_keys.keys({"a": patroni_keys.member("primary")}, prefix, leader="a")

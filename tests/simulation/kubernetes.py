@@ -23,7 +23,7 @@ from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.raw_database import append_checksum
 from etcdctl_remote.etcd_api.protobuf import message
 from etcdctl_remote.etcd_files.bbolt_writer import write_database
-from etcdctl_remote.observed.data.keys import Selection, text
+from etcdctl_remote.observed.data.keys import Selection, to_base64
 from etcdctl_remote.observed.kubernetes.places import NamespaceKeys
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
@@ -93,8 +93,8 @@ class KubeEtcd:
         found = sorted(key for key in keys if start <= key and (key < end or end == b"\0"))
         page = [
             {
-                "key": text(key),
-                "value": text(keys[key][0]),
+                "key": to_base64(key),
+                "value": to_base64(keys[key][0]),
                 "mod_revision": keys[key][1],
                 "create_revision": keys[key][2],
             }

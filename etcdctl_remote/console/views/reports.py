@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from ...observed.data.quota import NEARLY_FULL_SHARE
 from ...observed.health import StatusRow
-from ...observed.host.findings import Finding, Grade, ordered
+from ...observed.host.findings import Finding, Grade, worst_last
 from ...observed.report import Status
 from ...values.quantities import counted, enumerated, size
 from ..terminal.commands import Commands
@@ -225,7 +225,7 @@ def _last_change(record: Record) -> dict[str, object]:
 
 def findings_table(findings: Iterable[Finding]) -> Table:
     """Show every check, the failures last, right above the summary."""
-    by_grade = ordered(findings)
+    by_grade = worst_last(findings)
     rows = tuple((f.node, f.check, Cell(str(f.result), _GRADE_STYLES[f.result]), f.message) for f in by_grade)
     lines = (Cell(line) for finding in by_grade for line in finding.lines)
     return Table(("NODE", "CHECK", "RESULT", "MESSAGE"), rows, after=(*lines, _summary(by_grade)))
@@ -234,7 +234,7 @@ def findings_table(findings: Iterable[Finding]) -> Table:
 def findings_grid(findings: Iterable[Finding]) -> Table:
     """Show one row for each check and one column for each host, then each different finding once."""
     as_checked = tuple(findings)
-    by_grade = ordered(as_checked)
+    by_grade = worst_last(as_checked)
     nodes = list(dict.fromkeys(finding.node for finding in as_checked))
     worst_marks = {
         (finding.check, finding.node): Cell(_MARKS[finding.result], _GRADE_STYLES[finding.result])

@@ -260,7 +260,7 @@ class Observer:
 
     def _test_links(self, generation: Generation | None, state: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""
-        return LinkProbe(self.fleet, self.contact.link_trials).corrected(generation, state)
+        return LinkProbe(self.fleet, self.contact.link_trials).correct_links(generation, state)
 
     def _look(self, question: Question, host: Host) -> HostState:
         """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.

@@ -104,7 +104,7 @@ def source_of(dialled: Collection[End], accepted: Collection[End], explained: Co
     return Source(addresses, certain=len(addresses) == 1)
 
 
-def admitted(source: Address, names: Collection[str], resolved: Collection[Address] = ()) -> bool:
+def is_admitted(source: Address, names: Collection[str], resolved: Collection[Address] = ()) -> bool:
     """Whether etcd admits a peer from this address with these names in its certificate.
 
     This follows etcd's `checkCertSAN`. A certificate without any IP address or DNS name passes. Otherwise it must list

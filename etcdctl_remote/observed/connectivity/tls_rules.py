@@ -23,7 +23,7 @@ from .attempt import Reach
 from .cause import DEPLOY, ROTATE, ConnectionCause
 from .evidence import Attempt, ConnectionEvidence, MemberFacts
 from .setup import Port, Url
-from .sockets import admitted
+from .sockets import is_admitted
 from .tls_files import peer_client_flag
 
 _RESTRICTIONS = {
@@ -326,7 +326,7 @@ def _source_address(source: MemberFacts, target: MemberFacts, attempt: Attempt) 
     closed = attempt.path.side is Port.PEER and attempt.reply.outcome is Reach.CLOSED
     if not (closed and address and check.shown) or any(map(target.setup.is_on, SKIP_SAN)):
         return None
-    if admitted(address, check.shown[0].names):
+    if is_admitted(address, check.shown[0].names):
         if "peer-crl-file" in target.setup.flags:
             return None  # etcd closes the connection of a revoked certificate in the same way
         problem = (

@@ -79,7 +79,7 @@ def names_created_after(etcd: MemberApi, part: Range, revision: int) -> Iterator
 
 def present_revision(etcd: MemberApi) -> tuple[int, int]:
     """Return the cluster's id and its revision. Raises `gateway.ERRORS`."""
-    header = etcd.ask("/v3/kv/range", {"key": text(b"\0"), "keys_only": True}).get("header", {})
+    header = etcd.ask("/v3/kv/range", {"key": to_base64(b"\0"), "keys_only": True}).get("header", {})
     return header.get("cluster_id", 0), header.get("revision", 0)
 
 
@@ -96,7 +96,12 @@ def _fetch_pages(
         more = True
         limit = options["limit"]
         while more:
-            request = {"key": text(start or b"\0"), "range_end": text(end), **options, "limit": limit}
+            request = {
+                "key": to_base64(start or b"\0"),
+                "range_end": to_base64(end),
+                **options,
+                "limit": limit,
+            }
             answer = etcd.ask("/v3/kv/range", request)
             more = False
             largest = 1
@@ -113,7 +118,7 @@ def _fetch_pages(
             limit = max(1, min(most, PAGE_BYTES // largest))
 
 
-def text(data: bytes) -> str:
+def to_base64(data: bytes) -> str:
     return b64encode(data).decode()
 
 

@@ -54,7 +54,7 @@ class StatusFinding:
         return self.advice.reworded(f"{self.advice}. Seen: {'; '.join(new)}") if new else self.advice
 
 
-def seen(layer: Layer, advice: Iterable[Coded], *nodes: str) -> list[StatusFinding]:
+def seen_findings(layer: Layer, advice: Iterable[Coded], *nodes: str) -> list[StatusFinding]:
     """Make findings of advice that rests on what was observed."""
     return [StatusFinding(line, layer, Basis.SEEN, nodes) for line in advice]
 

@@ -12,7 +12,7 @@ from ...values.quantities import size
 from ..basis import Basis
 from ..host.disk import full
 from ..host.unit_state import YOUNG
-from ..member.ports import rebinding
+from ..member.ports import outdated_binds
 from ..state import ClusterState, HostState
 from . import data_loss
 from .log_patterns import Topic
@@ -48,7 +48,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         )
     if cause := current_obstacle(host):
         return cause
-    bound_address = rebinding(cluster, state).get(name)
+    bound_address = outdated_binds(cluster, state).get(name)
     outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
     if outdated and name not in data_loss.readdressed_nodes(cluster, state):
         return Obstacle(

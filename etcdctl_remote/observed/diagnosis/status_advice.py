@@ -18,7 +18,7 @@ from ..member.alarms import NOSPACE, active_alarms
 from ..state import ClusterState, quorum
 from . import data_loss
 from .faults import Diagnosis, Fault, diagnose
-from .finding import Layer, StatusFinding, seen
+from .finding import Layer, StatusFinding, seen_findings
 from .new_address import outdated_peer_urls
 from .other_clusters import advise_other_clusters, several_clusters
 from .split import describe_split
@@ -48,7 +48,7 @@ def advise(
     `explained` are the nodes whose connections fail for a cause that the caller names. They get no advice for being down.
     """
     if split := describe_split(state):
-        return tuple(seen(Layer.MEMBER, [Coded("several-clusters", split)]))
+        return tuple(seen_findings(Layer.MEMBER, [Coded("several-clusters", split)]))
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}
     members_answer = state.has_quorum or state.denied

@@ -97,7 +97,7 @@ class Addresses:
         candidates = self._in_subnet_of(former) or alike
         return candidates.pop() if len(candidates) == 1 else ""
 
-    def uncertified(self, flag: str, names: Collection[str]) -> tuple[str, ...]:
+    def missing_from_certificate(self, flag: str, names: Collection[str]) -> tuple[str, ...]:
         """List the host's addresses in the https URLs of `flag`, if a certificate with these `names` is for another address.
 
         That is so if `names` include an address that the host lacks, and match none of the URLs except the loopback.

@@ -32,7 +32,7 @@ class Finding:
 _SEVERITY = {Grade.PASS: 0, Grade.WARN: 1, Grade.FAIL: 2}
 
 
-def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+def worst_last(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Sort by severity, the worst last, because a terminal shows the end of a long table.
 
     Findings of the same severity keep their order.
@@ -42,7 +42,7 @@ def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 
 def document(findings: Iterable[Finding]) -> dict[str, object]:
     """Return the JSON shape: `{"result": [{"node", "check", "result", "message"}]}`; some have `lines`, too."""
-    return {"result": [_as_json(finding) for finding in ordered(findings)]}
+    return {"result": [_as_json(finding) for finding in worst_last(findings)]}
 
 
 def _as_json(finding: Finding) -> dict[str, object]:

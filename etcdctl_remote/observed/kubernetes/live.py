@@ -30,7 +30,7 @@ class LiveObjects:
         singles = tuple(key for group in by_folder.values() if len(group) <= SINGLE_KEYS for key in group)
         return {each.key: each for each in self._objects(Selection(folders, singles)) if each.key in needed}
 
-    def staying(self, keys: Iterable[bytes]) -> Objects:
+    def get_undeleted(self, keys: Iterable[bytes]) -> Objects:
         """Return the objects that exist at these keys, and are not being deleted."""
         return {key: each for key, each in self.get(keys).items() if not each.deleting}
 

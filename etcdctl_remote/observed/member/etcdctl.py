@@ -137,7 +137,7 @@ def revision_of(answer: dict[str, Any]) -> int:
         return _number(answer["header"], "revision", most=SIGNED)
 
 
-def hashed(text: str) -> tuple[int, int, int]:
+def hashkv(text: str) -> tuple[int, int, int]:
     """Read `endpoint hashkv -w json` of one endpoint: its revision, its compacted revision, and the hash.
 
     ValueError on anything that is not etcdctl's.

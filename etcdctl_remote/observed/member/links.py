@@ -61,7 +61,7 @@ class LinkTrial:
     up: bool
 
 
-def questionable(state: ClusterState) -> Iterator[PeerLink]:
+def links_to_try(state: ClusterState) -> Iterator[PeerLink]:
     """List the links between healthy members to try. A missing link is tried once both ends had time to connect."""
     urls = {member.id: member.peer_urls for member in state.members}
     serving = [host for host in state.serving.values() if host.member_id in urls]
@@ -82,9 +82,9 @@ class LinkProbe:
     fleet: Fleet
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
-    def corrected(self, generation: Generation | None, state: ClusterState) -> ClusterState:
+    def correct_links(self, generation: Generation | None, state: ClusterState) -> ClusterState:
         """Return the observation with its links corrected by new connections."""
-        links = [link for link in questionable(state) if self._can_try(link, generation)]
+        links = [link for link in links_to_try(state) if self._can_try(link, generation)]
         due = {f"{link.node} to {link.id:x}": link for link in links if self._is_due(link)}
         answers = self.fleet.spread(due, lambda link: _is_up(self.fleet.hosts[link.node], link, generation))
         for name, answer in answers.items():

@@ -45,7 +45,7 @@ def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     return replace(current, nodes=nodes)
 
 
-def rebinding(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
+def outdated_binds(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     """Find members that bind another address than the inventory's, by their process or else their unit.
 
     If they advertise a name, the member list does not show that.

@@ -133,7 +133,7 @@ def _quote(text: str) -> str:
     return untrusted.quotable(text, 100)
 
 
-def repeated(all_rejections: Iterable[Rejection]) -> list[RejectedClient]:
+def group_by_client(all_rejections: Iterable[Rejection]) -> list[RejectedClient]:
     """Group by client and reason, the most frequent first. A single rejection may be somebody's test."""
     groups: dict[tuple[str, str], list[Rejection]] = defaultdict(list)
     for rejection in sorted(all_rejections, key=lambda rejection: rejection.at):

@@ -13,7 +13,7 @@ from ...engine.session.session import Session
 from ...errors import message_without_host, split_answers
 from ...local.background import start_in_background
 from ...observed.basis import Basis
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.host.findings import Finding, Grade
 from ...observed.member.rejected_clients import SHOWN, RejectedClient
 from ...observed.state import ClusterState
@@ -62,9 +62,9 @@ def _no_writes(cluster: ClusterSpec, state: ClusterState) -> list[StatusFinding]
     )
     if all_were_asked and not state.has_quorum:
         down = Coded("no-quorum", f"{cluster.name} has no quorum, so no client can write")
-        return seen(Layer.CONNECTION, [down.with_fix("see `status`", ": ")])
+        return seen_findings(Layer.CONNECTION, [down.with_fix("see `status`", ": ")])
     doubt = Coded("unhealthy", f"{cluster.name} may take no writes from any client")
-    return seen(Layer.WARNING, [doubt.with_fix("see `status`", ": ")])
+    return seen_findings(Layer.WARNING, [doubt.with_fix("see `status`", ": ")])
 
 
 def _logged(
@@ -83,7 +83,7 @@ def _logged(
     ][:SHOWN]
     unknown = "see the logs of the programs on that host"
     advice = (describe_rejected(client, state).with_fix(client.known_fix or unknown) for client in from_there)
-    return seen(Layer.WARNING, advice)
+    return seen_findings(Layer.WARNING, advice)
 
 
 def _login_for(cluster: ClusterSpec, target: SshTarget) -> NodeSpec:

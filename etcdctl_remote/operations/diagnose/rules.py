@@ -188,7 +188,7 @@ def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 def client_rejected(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Find the clients that etcd turns away. For them the cluster is down, however healthy it is."""
     logged = rejected_clients.rejections(evidence.cluster, member.node, member.log)
-    if clients := rejected_clients.repeated(logged)[: rejected_clients.SHOWN]:
+    if clients := rejected_clients.group_by_client(logged)[: rejected_clients.SHOWN]:
         described = "; ".join(client.describe(evidence.now) for client in clients)
         lasts = any(client.goes_on(evidence.now) for client in clients)
         yield Sign(

@@ -24,7 +24,7 @@ from ...errors import Refused
 from ...observed.diagnosis.data_loss import majority_readdressed, readdressed_nodes
 from ...observed.diagnosis.new_address import lost_address
 from ...observed.member.matching import member_of
-from ...observed.member.ports import rebinding
+from ...observed.member.ports import outdated_binds
 from ...observed.state import ClusterState, Data
 from ...plan.step import Fact, Plan
 from ..deploy.deploy import deploy
@@ -51,7 +51,11 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     session = session.among(_members(cluster, state))
     if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):
         return readdress_rebuild(session, consent, folder)
-    if not state.has_quorum and rebinding(cluster, state) and not (name or readdressed_nodes(cluster, state)):
+    if (
+        not state.has_quorum
+        and outdated_binds(cluster, state)
+        and not (name or readdressed_nodes(cluster, state))
+    ):
         return deploy(session, consent)  # the member list has names, and stays as it is
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)

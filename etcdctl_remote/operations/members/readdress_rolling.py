@@ -24,7 +24,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused
 from ...observed.member.matching import member_at_url, member_of
-from ...observed.member.ports import as_running, rebinding
+from ...observed.member.ports import as_running, outdated_binds
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
@@ -155,7 +155,7 @@ def refuse_taken(cluster: ClusterSpec, state: ClusterState, moving: Collection[s
 
 def misplaced_members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the members whose listed or running peer URL, or whose bound address, differs from the inventory's."""
-    names = set(rebinding(cluster, state))
+    names = set(outdated_binds(cluster, state))
     for node in cluster.nodes:
         running = as_running(cluster, state.hosts[node.name])
         url = cluster.peer_url(node)

@@ -21,7 +21,7 @@ class LeaderLeases:
 
     def renewed(self, etcd: MemberApi, scope: PatroniScope) -> bool:
         """Whether the lease of the leader key was renewed since the first call. Raises `gateway.ERRORS`."""
-        leaders = etcd.ask("/v3/kv/range", {"key": keys.text(scope.prefix + LEADER)}).get("kvs")
+        leaders = etcd.ask("/v3/kv/range", {"key": keys.to_base64(scope.prefix + LEADER)}).get("kvs")
         if not leaders:
             return False
         lease = leaders[0].get("lease", 0)

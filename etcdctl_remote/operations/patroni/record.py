@@ -76,10 +76,10 @@ def read_records(etcd: MemberApi) -> dict[bytes, PauseRecord]:
 def write_record(etcd: MemberApi, scope: PatroniScope) -> None:
     """Record the present members and leader of a scope."""
     for key, value in PauseRecord.of(scope).as_keys(scope.prefix).items():
-        etcd.ask("/v3/kv/put", {"key": keys.text(key), "value": keys.text(value)})
+        etcd.ask("/v3/kv/put", {"key": keys.to_base64(key), "value": keys.to_base64(value)})
 
 
 def delete_record(etcd: MemberApi, prefix: bytes) -> None:
     """Forget a pause that has ended."""
     for key in (_PRIMARY + prefix, RECORD + prefix):
-        etcd.ask("/v3/kv/deleterange", {"key": keys.text(key)})
+        etcd.ask("/v3/kv/deleterange", {"key": keys.to_base64(key)})

@@ -14,7 +14,7 @@ from ...observed.connectivity.client_check import verifies
 from ...observed.connectivity.evidence import Attempt, ConnectionEvidence
 from ...observed.connectivity.setup import Port
 from ...observed.connectivity.wording import without_cause
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
@@ -100,11 +100,11 @@ def _without_cause(
     enough = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
     stalled = [name for name in state.stalled if not state.hosts[name].may_serve_unasked]
     if stalled and enough:
-        return seen(Layer.WARNING, [without_cause(test.evidence, stalled, verb)], *stalled)
+        return seen_findings(Layer.WARNING, [without_cause(test.evidence, stalled, verb)], *stalled)
     if cut := fault_tolerance.broken_links(state):
         ends = sorted({name for link in cut for name in (link.first, link.second)})
         link = Coded("no-peer-link", fault_tolerance.describe(state))
-        return seen(Layer.WARNING, [link, without_cause(test.evidence, ends, verb)], *ends)
+        return seen_findings(Layer.WARNING, [link, without_cause(test.evidence, ends, verb)], *ends)
     return []
 
 

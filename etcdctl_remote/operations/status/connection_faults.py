@@ -17,7 +17,7 @@ from ...observed.certificates import attached
 from ...observed.certificates.handshake_failures import certificate_causes, uncertified_addresses
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import Survey
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan import fault_tolerance
@@ -55,7 +55,7 @@ def connection_faults(
                 StatusFinding(fault.advice, Layer.CONNECTION, Basis.CERTAIN, (fault.node,))
                 for fault in former
             ),
-            *seen(Layer.CONNECTION, attached.advice(survey, tested.files)),
+            *seen_findings(Layer.CONNECTION, attached.advice(survey, tested.files)),
             *tested.findings,
         ),
         unusable=(*(fault.node for fault in former if fault.failing_url), *tested.unusable),

@@ -9,7 +9,7 @@ from typing import cast
 from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout.restore_state import mixed
 from ...observed.diagnosis.faults import diagnose
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState
@@ -36,7 +36,7 @@ def advise_during_restore(
     in_use = {cluster_ids.get(name) for name in state.serving}
     outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in in_use]
     other_data = (Coded("wrong-data", f"{name} has other data than the running cluster") for name in outside)
-    return seen(Layer.MEMBER, (*other_data, *_host_faults(cluster, state)))
+    return seen_findings(Layer.MEMBER, (*other_data, *_host_faults(cluster, state)))
 
 
 def _postponed(advice: Coded) -> Coded:

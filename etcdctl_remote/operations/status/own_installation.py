@@ -12,7 +12,7 @@ from ...engine.rollout.checks.member_list import misnamed
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...observed.diagnosis.data_loss import never_deployed
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.state import ClusterState
 from ...pki.generation import Generation, State
@@ -38,7 +38,11 @@ def with_own_advice(
     if any(line.code == "destroyed" for line in first):  # that line also says what `deploy` would do
         findings = [finding for finding in findings if finding.advice.code != "not-installed"]
     last = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
-    return [*seen(Layer.INSTALLATION, first), *findings, *seen(Layer.WARNING, (*ca_reminders, *last))]
+    return [
+        *seen_findings(Layer.INSTALLATION, first),
+        *findings,
+        *seen_findings(Layer.WARNING, (*ca_reminders, *last)),
+    ]
 
 
 def _folder_advice(session: Session) -> Iterator[Coded]:

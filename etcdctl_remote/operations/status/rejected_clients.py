@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from ...engine.session.session import Session
 from ...errors import split_answers
 from ...observed.member.log_events import Log
-from ...observed.member.rejected_clients import SHOWN, RejectedClient, Rejection, rejections, repeated
+from ...observed.member.rejected_clients import SHOWN, RejectedClient, Rejection, group_by_client, rejections
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 from .stop_signals import TASK_DELAY, last_task
@@ -35,7 +35,9 @@ def still_rejected(session: Session, state: ClusterState, logs: Mapping[str, Log
 
 
 def _lasting(found: Iterable[Rejection], state: ClusterState) -> list[RejectedClient]:
-    return [client for client in repeated(found) if client.goes_on(state.hosts[client.last.node].clock)]
+    return [
+        client for client in group_by_client(found) if client.goes_on(state.hosts[client.last.node].clock)
+    ]
 
 
 def describe_rejected(client: RejectedClient, state: ClusterState) -> Coded:

@@ -21,7 +21,7 @@ from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
 from ...observed.diagnosis.data_loss import quorum_has_data
 from ...observed.diagnosis.failed_writes import WriteFault
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen, select
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings, select
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.member.log_events import SLOW, Log
@@ -100,7 +100,7 @@ def status(session: Session) -> Status:
         [
             *_about_data(session.cluster, found),
             *_about_writes(found.write_faults, told_to_stop),
-            *seen(Layer.UNFINISHED, _urgent_changes(state, found.unfinished)),
+            *seen_findings(Layer.UNFINISHED, _urgent_changes(state, found.unfinished)),
             *_about_members(session, found, result.findings),
         ]
     )
@@ -193,21 +193,21 @@ def _about_members(
     findings = _with_open_changes(cluster, found, _with_quorum_explained(cluster, found, on_members))
     if has_store(cluster):
         learners = (change for change in found.unfinished if change.code == "learner")
-        findings = seen(Layer.MEMBER, not_ours(session, state)) or findings
-        findings += seen(Layer.MEMBER, learners)
+        findings = seen_findings(Layer.MEMBER, not_ours(session, state)) or findings
+        findings += seen_findings(Layer.MEMBER, learners)
     changing = pending_change.advice(cluster, state)
     causes = found.evidence.causes if found.evidence and not restoring else ()
     causes = tuple(cause for cause in causes if changing.keys().isdisjoint(cause.nodes))
-    findings = [*causes, *found.network.findings, *seen(Layer.CONNECTION, member_changes), *findings]
+    findings = [*causes, *found.network.findings, *seen_findings(Layer.CONNECTION, member_changes), *findings]
     if has_store(cluster):
         findings = with_own_advice(session, found.generation, state, findings)
     if member_changes:
         findings = [finding for finding in findings if finding.advice.code not in IN_PASSING]
     if found.auth.unasked:
-        findings += seen(Layer.WARNING, not_checked(cluster, restoring=restoring))
+        findings += seen_findings(Layer.WARNING, not_checked(cluster, restoring=restoring))
     if found.network.files or any(finding.layer is Layer.CONNECTION for finding in found.network.findings):
         return findings  # a member's own certificate may be the rejected one
-    return [*findings, *seen(Layer.WARNING, rejected_clients(session, state, found.logs))]
+    return [*findings, *seen_findings(Layer.WARNING, rejected_clients(session, state, found.logs))]
 
 
 def _with_quorum_explained(
@@ -235,12 +235,12 @@ def _with_open_changes(
 ) -> list[StatusFinding]:
     state = found.state
     leftovers = (change for change in found.unfinished if change.code in LEFTOVERS)
-    findings = [*findings, *seen(Layer.MEMBER, (*found.auth.faults, *leftovers))]
+    findings = [*findings, *seen_findings(Layer.MEMBER, (*found.auth.faults, *leftovers))]
     if _is_restoring(found.unfinished):
         findings = advise_during_restore(cluster, state, findings)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
         # Otherwise the members that answer show mixed versions themselves.
-        findings += seen(
+        findings += seen_findings(
             Layer.MEMBER, (change for change in found.unfinished if change.code == "mixed-versions")
         )
     return findings
@@ -248,27 +248,27 @@ def _with_open_changes(
 
 def _about_data(cluster: ClusterSpec, found: _Findings) -> Iterator[StatusFinding]:
     doubt = found.doubt
-    yield from seen(Layer.DATA, doubt.choice, *doubt.ahead)
+    yield from seen_findings(Layer.DATA, doubt.choice, *doubt.ahead)
     if found.fall:
-        yield from seen(
+        yield from seen_findings(
             Layer.DATA, [found.fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
         )
     if found.gap:
         skipping = {fault.node for fault in found.write_faults if fault.skips_entries}
         follows_skipping = skipping and skipping.issuperset(found.gap.minority)
-        yield from seen(Layer.MEMBER if follows_skipping else Layer.DATA, [found.gap.advice])
+        yield from seen_findings(Layer.MEMBER if follows_skipping else Layer.DATA, [found.gap.advice])
     for name, advice in doubt.replacements.items():
-        yield from seen(Layer.DATA, [advice], name)
+        yield from seen_findings(Layer.DATA, [advice], name)
 
 
 def _about_writes(
     faults: Iterable[WriteFault], told_to_stop: Mapping[str, ToldToStop]
 ) -> Iterator[StatusFinding]:
     for fault in faults:
-        yield from seen(Layer.WRITES, [fault.advice], fault.node)
+        yield from seen_findings(Layer.WRITES, [fault.advice], fault.node)
     for name, stops in told_to_stop.items():
         advice = Coded("told-to-stop", f"{name} {stops.symptom}").with_fix(stops.fix, ": ")
-        yield from seen(Layer.WRITES, [advice], name)
+        yield from seen_findings(Layer.WRITES, [advice], name)
 
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:

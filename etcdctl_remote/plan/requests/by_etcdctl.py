@@ -60,7 +60,7 @@ class ByEtcdctl:
         )
         text = self.host.run(command).text
         with self._explain_bad_output("endpoint hashkv", text):
-            return etcdctl.hashed(text[text.index("[") :])  # warnings may come first
+            return etcdctl.hashkv(text[text.index("[") :])  # warnings may come first
 
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
         errors = ErrorTail()

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 
 from ...errors import Failed, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
-from ...observed.data.keys import KeyValue, text
+from ...observed.data.keys import KeyValue, to_base64
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.quantities import counted
@@ -107,9 +107,9 @@ def write_unchanged(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:
 def _transact(etcd: MemberApi, keys: Sequence[KeyValue]) -> int | SkipReason:
     """Return the revision at which the keys were written, or why they were not."""
     unchanged = [
-        {"target": MOD_REVISION, "key": text(pair.key), "mod_revision": pair.modified} for pair in keys
+        {"target": MOD_REVISION, "key": to_base64(pair.key), "mod_revision": pair.modified} for pair in keys
     ]
-    puts = [{"request_put": {"key": text(pair.key), "value": text(pair.value)}} for pair in keys]
+    puts = [{"request_put": {"key": to_base64(pair.key), "value": to_base64(pair.value)}} for pair in keys]
     try:
         answer = etcd.ask("/v3/kv/txn", {"compare": unchanged, "success": puts})
     except ConnectionError as error:

@@ -43,7 +43,7 @@ from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
-from etcdctl_remote.observed.diagnosis.finding import Layer, seen
+from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberView, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member.alarms import Alarm
@@ -130,7 +130,7 @@ def _status(sample):
     rows += [
         StatusRow(node, ID, "voter", "3.6.14", SIZE, SIZE, 12, REVISION, 0, (), 364) for node in sample.good
     ]
-    findings = tuple(seen(Layer.MEMBER, [Coded("unhealthy", sample.error)], sample.bad))
+    findings = tuple(seen_findings(Layer.MEMBER, [Coded("unhealthy", sample.error)], sample.bad))
     status = Status(sample.cluster, ID, "3.6.14", sample.good[0], 0, tuple(rows), findings, (sample.bad,))
     yield "status", reports.status_table(status, terminal=True), sample.nodes
     links = {(sample.good[0], sample.bad): "refused", (sample.bad, sample.good[0]): "ok"}

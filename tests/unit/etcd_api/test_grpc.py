@@ -10,7 +10,7 @@ from hyperframe import frame
 
 from etcdctl_remote.etcd_api import grpc, protobuf, stream
 from etcdctl_remote.etcd_api.gateway import Closing
-from etcdctl_remote.observed.data.keys import text
+from etcdctl_remote.observed.data.keys import to_base64
 
 RANGE = "/v3/kv/range"
 PING = frame.PingFrame().serialize()
@@ -68,13 +68,13 @@ def answer(value):
 
 
 def value_from(etcd, key=b"a"):
-    return etcd.ask(RANGE, {"key": text(key)})["kvs"][0]["value"]
+    return etcd.ask(RANGE, {"key": to_base64(key)})["kvs"][0]["value"]
 
 
 @pytest.mark.parametrize("size", [1, 20, 1000])
 def test_an_answer_before_a_goaway_counts_and_the_next_request_learns_of_the_stop(member, size):
     etcd = member(split_bytes(answer(b"x") + STOPPING, size))
-    assert value_from(etcd) == text(b"x")
+    assert value_from(etcd) == to_base64(b"x")
     with pytest.raises(Closing):
         value_from(etcd)
 
@@ -86,11 +86,11 @@ def test_an_invalid_frame_is_not_taken_for_a_stop(member):
 
 def test_a_large_answer_may_take_minutes(member):
     value = bytes(1_500_000)
-    assert value_from(member(split_bytes(answer(value), 10_000), seconds=1)) == text(value)
+    assert value_from(member(split_bytes(answer(value), 10_000), seconds=1)) == to_base64(value)
 
 
 def test_a_member_may_be_silent_only_while_a_large_request_travels(member):
-    assert value_from(member([answer(b"x")], seconds=16), bytes(60_000)) == text(b"x")
+    assert value_from(member([answer(b"x")], seconds=16), bytes(60_000)) == to_base64(b"x")
     with pytest.raises(TimeoutError):
         value_from(member([answer(b"x")], seconds=16))
 

@@ -11,7 +11,7 @@ from etcdctl_remote.observed.member.links import (
     MAX_MEMBERS_FOR_ALL_LINKS,
     RETRY_SECONDS,
     LinkProbe,
-    questionable,
+    links_to_try,
 )
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
@@ -55,7 +55,7 @@ class DiallingHost:
 
 
 def reported_links(state):
-    return [link for link in questionable(state) if link.reported]
+    return [link for link in links_to_try(state) if link.reported]
 
 
 def links_of(state, name):
@@ -75,7 +75,7 @@ def links_of(state, name):
 )
 def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
     host = DiallingHost("n1", {N2: answer})
-    state = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({}))
+    state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({}))
     assert links_of(state, "n1") == ({2, 3} if stands else {3})
     assert sorted(host.dialled) == ([N2, N3] if stands else [N2, N2, N3])
 
@@ -84,7 +84,7 @@ def test_link_stands_if_only_etcd_may_connect():
     host = DiallingHost(
         "n1", {N2: ConnectionRefusedError(), N3: ConnectionRefusedError()}, open_for_etcd=(N2,)
     )
-    assert links_of(LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({})), "n1") == {2}
+    assert links_of(LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({})), "n1") == {2}
 
 
 @dataclass
@@ -105,11 +105,11 @@ def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
     probe = LinkProbe(Fleet({"n1": host}))
     state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
-        assert links_of(probe.corrected(OURS, state), "n1") == set()
+        assert links_of(probe.correct_links(OURS, state), "n1") == set()
         assert host.dialled == [N2, N2]
     host.now += RETRY_SECONDS
     host.answers.clear()
-    assert links_of(probe.corrected(OURS, state), "n1") == {2}
+    assert links_of(probe.correct_links(OURS, state), "n1") == {2}
 
 
 def test_single_timeout_does_not_drop_a_link(monkeypatch):
@@ -126,14 +126,14 @@ def test_single_timeout_does_not_drop_a_link(monkeypatch):
 
     host.dial = once
     state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
-    assert links_of(LinkProbe(Fleet({"n1": host})).corrected(OURS, state), "n1") == {2}
+    assert links_of(LinkProbe(Fleet({"n1": host})).correct_links(OURS, state), "n1") == {2}
 
 
 def test_gate_refuses_a_restart_because_of_a_closed_link():
     hosts = {"n2": DiallingHost("n2", {N3: ConnectionRefusedError()}), "n3": DiallingHost("n3")}
     state = state_with_links({})
     assert not may([Intent(Act.RESTART, "n1")], state).refusals
-    state = LinkProbe(Fleet(hosts)).corrected(OURS, state)
+    state = LinkProbe(Fleet(hosts)).correct_links(OURS, state)
     assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], state).refusals[0]
 
 

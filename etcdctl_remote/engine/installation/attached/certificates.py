@@ -128,7 +128,9 @@ def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
 def _uncertified_addresses(etcd: FoundEtcd, path: str, leaf: Leaf) -> tuple[str, ...]:
     """List the addresses at which the member serves this file, although it is not valid there."""
     settings = [urls for flag, urls in _SERVED_AT.items() if etcd.flags.get(flag) == path]
-    addresses = {address for urls in settings for address in etcd.addresses.uncertified(urls, leaf.names)}
+    addresses = {
+        address for urls in settings for address in etcd.addresses.missing_from_certificate(urls, leaf.names)
+    }
     return tuple(sorted(addresses))
 
 

@@ -63,7 +63,7 @@ def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -
 def kept_claims(kept: Objects, present: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
     """Warn of claims that were created again, and lack the former volume. `kept` are the former objects."""
     claims = _bound(kept.values(), places.CLAIMS)
-    volumes = live.staying(claim.bound_to for claim in claims)
+    volumes = live.get_undeleted(claim.bound_to for claim in claims)
     for claim in claims:
         now = present.get(claim.key)
         volume = volumes.get(claim.bound_to)

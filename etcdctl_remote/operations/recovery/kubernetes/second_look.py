@@ -87,7 +87,7 @@ class SecondLook:
 
     def _could_stay(self, some: Objects, objects: Objects) -> Objects:
         """Find the objects whose namespace stays, and which have no owner, a living one, or one among themselves."""
-        namespaces = self.live.staying(each.place.namespace_key for each in some.values())
+        namespaces = self.live.get_undeleted(each.place.namespace_key for each in some.values())
         housed = _only(some, lambda each: each.place.namespace_key in (b"", *namespaces))
         orphans = obstacles.orphans(housed, objects, self.live)
         return _only(housed, lambda each: each.key not in orphans)

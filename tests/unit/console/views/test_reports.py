@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.views import reports
 from etcdctl_remote.console.views.health import health_document, health_table
-from etcdctl_remote.observed.diagnosis.finding import Layer, seen
+from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade, document
 from etcdctl_remote.observed.member.etcdctl import milliseconds
@@ -29,7 +29,7 @@ STATUS = Status(
         StatusRow("n3", 0xA3, "unreachable", error=Coded("unreachable", "timed out")),
         StatusRow(None, 0xA4, "unstarted", error="a stranger"),
     ),
-    tuple(seen(Layer.MEMBER, [Coded("behind", "do something")])),
+    tuple(seen_findings(Layer.MEMBER, [Coded("behind", "do something")])),
     unhealthy=("n3",),
 )
 

@@ -11,9 +11,9 @@ import pytest
 from etcdctl_remote.observed.connectivity.sockets import (
     End,
     Source,
-    admitted,
     as_address,
     grep,
+    is_admitted,
     parse,
     source_of,
 )
@@ -122,7 +122,7 @@ def test_preserved_port_picks_between_two_nat_sources() -> None:
 )
 def test_a_peer_is_admitted_by_etcds_own_rule(names: list[str], resolved: list[str], expected: bool) -> None:
     """The certificate must have no name at all, the source's IP, or a DNS name that the acceptor resolves to it."""
-    assert admitted(ip_address("10.0.0.1"), names, [ip_address(one) for one in resolved]) is expected
+    assert is_admitted(ip_address("10.0.0.1"), names, [ip_address(one) for one in resolved]) is expected
 
 
 def test_as_address_rejects_host_names_and_strips_zones() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from base64 import b64decode
 
 from etcdctl_remote.observed.data import keys
-from etcdctl_remote.observed.data.keys import Selection, text
+from etcdctl_remote.observed.data.keys import Selection, to_base64
 
 
 class Member:
@@ -16,7 +16,7 @@ class Member:
     def ask(self, path, body):
         self.limits.append(limit := body["limit"])
         left = [key for key in self.values if key >= b64decode(body["key"])]
-        page = [{"key": text(key), "value": text(self.values[key])} for key in left[:limit]]
+        page = [{"key": to_base64(key), "value": to_base64(self.values[key])} for key in left[:limit]]
         return {"kvs": page, "more": len(left) > limit}
 
 

@@ -52,7 +52,7 @@ def test_a_peer_address_is_doubted_unless_nat_explains_it(advertised, stored, ex
     ids=["former address", "shared", "clients use a name", "advertises a name"],
 )
 def test_a_certificate_is_wrong_if_it_has_another_address_instead(advertised, names, lacks):
-    assert member(CLIENT_URLS, advertised).uncertified(CLIENT_URLS, names) == lacks
+    assert member(CLIENT_URLS, advertised).missing_from_certificate(CLIENT_URLS, names) == lacks
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """The order and the JSON of a preflight's findings."""
 
-from etcdctl_remote.observed.host.findings import Finding, Grade, document, ordered
+from etcdctl_remote.observed.host.findings import Finding, Grade, document, worst_last
 
 FINDINGS = (
     Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
@@ -12,7 +12,7 @@ FINDINGS = (
 
 def test_failures_are_sorted_last() -> None:
     """A terminal shows the end of a long table. The other findings keep their order."""
-    assert [(f.node, f.check) for f in ordered(FINDINGS)] == [
+    assert [(f.node, f.check) for f in worst_last(FINDINGS)] == [
         ("n1", "ssh"),
         ("n2", "ssh"),
         ("n2", "clock"),

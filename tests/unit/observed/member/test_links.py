@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.member.links import CONNECT_SECONDS, RETRY_SECONDS, LinkProbe, questionable
+from etcdctl_remote.observed.member.links import CONNECT_SECONDS, RETRY_SECONDS, LinkProbe, links_to_try
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.observed.certificates.tls_servers import OURS, LoopbackHost, http_response, tls_server
@@ -18,7 +18,7 @@ def peer_port(node):
 
 
 def missing_links(state):
-    return {(link.node, link.id) for link in questionable(state) if not link.reported}
+    return {(link.node, link.id) for link in links_to_try(state) if not link.reported}
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
     ):
         for ports_by_address, links in (({N2: two}, {2}), ({N3: another}, set())):
             host = MappingHost("n1", doors=ports_by_address)
-            state = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({"n1": frozenset()}))
+            state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({"n1": frozenset()}))
             assert state.hosts["n1"].wire.links == links
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
 
@@ -67,14 +67,14 @@ def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
     state = state_with_links({"n1": frozenset()}, Voter(), Voter())
     for later, tries in ((0, 1), (RETRY_SECONDS / 2, 1), (RETRY_SECONDS, 2)):
         monkeypatch.setattr("etcdctl_remote.observed.member.links.clock", lambda later=later: 1000 + later)
-        assert probe.corrected(OURS, state) == state
+        assert probe.correct_links(OURS, state) == state
         assert len(host.dialled) == tries
 
 
 def test_no_probe_without_a_peer_certificate():
     host = MappingHost("n1")
     state = state_with_links({"n1": frozenset()})
-    assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), state) == state
+    assert LinkProbe(Fleet({"n1": host})).correct_links(replace(OURS, leaves={}), state) == state
     assert not host.dialled
 
 
@@ -89,4 +89,4 @@ def test_gate_accepts_a_link_proven_by_a_probe():
         tls_server(peer_port("n3"), http_response("{}")) as three,
     ):
         hosts = {name: MappingHost(name, doors={N1: one, N2: two, N3: three}) for name in ("n1", "n3")}
-        assert not may(restart, LinkProbe(Fleet(hosts)).corrected(OURS, state)).refusals
+        assert not may(restart, LinkProbe(Fleet(hosts)).correct_links(OURS, state)).refusals

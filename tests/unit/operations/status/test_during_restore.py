@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.engine.session.session import Session
-from etcdctl_remote.observed.diagnosis.finding import Layer, seen
+from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.status.during_restore import advise_during_restore
@@ -56,5 +56,7 @@ def test_a_rebuilt_member_that_has_not_started_is_no_failed_join(restoring):
         Coded("unhealthy", "n3 keeps crashing"),
         Coded("never-started", "n3 was added but never started"),
     )
-    found = advise_during_restore(restoring.cluster, restoring.world.observe(), seen(Layer.MEMBER, usual))
+    found = advise_during_restore(
+        restoring.cluster, restoring.world.observe(), seen_findings(Layer.MEMBER, usual)
+    )
     assert [finding.advice for finding in found] == ["after that: n3 keeps crashing"]
