@@ -174,9 +174,9 @@ def refusal(message: str) -> OSError:
     return Denied(f"etcd's auth denies the request: {denial[0]}") if denial else ConnectionError(message)
 
 
-def encoded(text: str) -> str:
+def to_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def decoded(text: str) -> str:
+def from_base64(text: str) -> str:
     return base64.b64decode(text).decode("utf-8", "replace")

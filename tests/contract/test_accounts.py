@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdctl_remote.etcd_api.gateway import Denied, Token, encoded
+from etcdctl_remote.etcd_api.gateway import Denied, Token, to_base64
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.certificates.tls import HTTP2
@@ -51,7 +51,7 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
         def may_put(key):
             with closing(admin.connect(session, "n1", admin.Caller(no_user, LOGIN))) as member:
                 try:
-                    member.ask("/v3/kv/put", {"key": encoded(key)})
+                    member.ask("/v3/kv/put", {"key": to_base64(key)})
                 except Denied:
                     return False
             return True

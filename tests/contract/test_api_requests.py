@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from etcdctl_remote.errors import CommandFailed, Refused
-from etcdctl_remote.etcd_api.gateway import encoded
+from etcdctl_remote.etcd_api.gateway import to_base64
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.operations.auth import admin
@@ -42,7 +42,7 @@ def test_requests_through_the_api(programs, tmp_path, version):
                 connection.ask(path, body)
 
         for key in ("/a/1", "/a/2", "/a0", "/a0", "/a0"):
-            ask("/v3/kv/put", {"key": encoded(key), "value": encoded("x" * SMALL)})
+            ask("/v3/kv/put", {"key": to_base64(key), "value": to_base64("x" * SMALL)})
         assert [member.count(prefix, prefix=True) for prefix in ("", "/a/")] == [3, 2]
         assert member.hash(0) == etcdctl.hashkv(etcd.etcdctl("endpoint", "hashkv", "-w", "json"))
         before = snapshot.fetch(host, member.connect, tmp_path / "before", lambda size: None, 0)

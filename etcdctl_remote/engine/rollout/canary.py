@@ -20,7 +20,7 @@ from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
 from ...errors import ConnectionLost, describe_error, in_full
-from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
+from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, from_base64, to_base64
 from ...local.background import start_thread
 from ...observed.member.answers import MemberConnections
 from ...observed.state import clock
@@ -264,7 +264,7 @@ class Canary:
 
     def _entry(self, number: int) -> dict[str, object]:
         name = f"{number:08}"
-        return {"key": encoded(self._prefix + name), "value": encoded(name), "lease": self._lease}
+        return {"key": to_base64(self._prefix + name), "value": to_base64(name), "lease": self._lease}
 
     def _finish(self, written: int) -> None:
         """Read back the acknowledged writes, then revoke their lease."""
@@ -290,17 +290,19 @@ class Canary:
         """Read all keys of this run by linearizable reads; return the numbers of those with the right value."""
         numbers: set[int] = set()
         request: dict[str, object] = {
-            "key": encoded(self._prefix),
-            "range_end": encoded(self._prefix[:-1] + chr(ord("/") + 1)),
+            "key": to_base64(self._prefix),
+            "range_end": to_base64(self._prefix[:-1] + chr(ord("/") + 1)),
         }
         while True:
             reply = self._ask_any_member("write", "/v3/kv/range", {**request, "limit": PAGE})
-            pairs = [(decoded(kv["key"]), decoded(kv.get("value", ""))) for kv in reply.get("kvs", ())]
+            pairs = [
+                (from_base64(kv["key"]), from_base64(kv.get("value", ""))) for kv in reply.get("kvs", ())
+            ]
             intact = {value for key, value in pairs if key == self._prefix + value}
             numbers |= {int(value) for value in intact if 0 < int(value) <= written}
             if not reply.get("more"):
                 return numbers
-            request["key"] = encoded(pairs[-1][0] + "\0")
+            request["key"] = to_base64(pairs[-1][0] + "\0")
 
 
 def connect(session: Session, name: str) -> MemberApi:

@@ -6,7 +6,7 @@ import base64
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from ...etcd_api.gateway import AUTHENTICATE, Denied, Disabled, MemberApi, decoded
+from ...etcd_api.gateway import AUTHENTICATE, Denied, Disabled, MemberApi, from_base64
 from ...values.secret import Login
 from ..member.auth import user_names
 
@@ -38,7 +38,7 @@ class Permission:
     @property
     def prefix(self) -> str:
         """The first key of the range as text, or "all keys" if the range has no lower limit."""
-        return decoded(self.key).strip("\0") or "all keys"
+        return from_base64(self.key).strip("\0") or "all keys"
 
 
 @dataclass(frozen=True)

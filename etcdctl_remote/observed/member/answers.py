@@ -28,7 +28,7 @@ from ...etcd_api.gateway import (
     MemberApi,
     Token,
     close_on_failure,
-    encoded,
+    to_base64,
 )
 from ...etcd_api.pool import Pool
 from ...etcd_api.responses import DIAL_SECONDS
@@ -205,7 +205,7 @@ def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answer
             return Answers(endpoint)
         lists_from_memory = endpoint.version.startswith("3.4.")
         if lists_from_memory and quorum:
-            gateway.ask(READ, {"key": encoded("health")})
+            gateway.ask(READ, {"key": to_base64("health")})
         listed = _with_numbers(
             gateway.ask(MEMBERS, {"linearizable": True} if quorum and not lists_from_memory else {})
         )

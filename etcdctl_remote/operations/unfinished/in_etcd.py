@@ -8,7 +8,7 @@ from typing import TypeVar
 
 from ...desired.layout import PAUSE_RECORD
 from ...engine.session.session import Session
-from ...etcd_api.gateway import ERRORS, MemberApi, encoded
+from ...etcd_api.gateway import ERRORS, MemberApi, to_base64
 from ...observed.member.answers import MEMBERS, TIMEOUT
 
 Answer = TypeVar("Answer")
@@ -29,8 +29,8 @@ def has_trace_in_etcd(session: Session) -> bool:
 
 def _has_pause_record(etcd: MemberApi) -> bool:
     request = {
-        "key": encoded(f"{PAUSE_RECORD}/"),
-        "range_end": encoded(f"{PAUSE_RECORD}0"),
+        "key": to_base64(f"{PAUSE_RECORD}/"),
+        "range_end": to_base64(f"{PAUSE_RECORD}0"),
         "serializable": True,
     }
     return bool(etcd.ask("/v3/kv/range", request).get("kvs"))

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from ... import scripts
 from ...errors import CommandFailed, Problem, describe_error
 from ...etcd_api import protobuf
-from ...etcd_api.gateway import ALARM, ERRORS, STATUS, Denied, encoded
+from ...etcd_api.gateway import ALARM, ERRORS, STATUS, Denied, to_base64
 from ...etcd_api.grpc import Grpc
 from ...observed.host.unit_state import Connect
 from ...observed.member import answers, auth, etcdctl
@@ -43,7 +43,7 @@ _NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}
 """The condition of a transaction that never holds: a key's last revision is less than 0."""
 _BLOB = 3
 """The field of a snapshot's messages that has its bytes."""
-_KEY = {"key": encoded("etcdctl-remote")}
+_KEY = {"key": to_base64("etcdctl-remote")}
 
 
 @dataclass(frozen=True)
@@ -59,15 +59,15 @@ class ByApi:
             return answers.ask_status_and_members(etcd).members or ()
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
-        request = {"key": encoded(key or "\0"), "limit": 1, "keys_only": True, "revision": revision}
+        request = {"key": to_base64(key or "\0"), "limit": 1, "keys_only": True, "revision": revision}
         if prefix:
-            request["range_end"] = encoded(key[:-1] + chr(ord(key[-1]) + 1) if key else "\0")
+            request["range_end"] = to_base64(key[:-1] + chr(ord(key[-1]) + 1) if key else "\0")
         with self._connect_to_read(wait) as etcd:
             return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.SIGNED)
 
     def revision(self) -> int:
         with self._connect_to_read(READ_WAIT) as etcd:
-            return etcdctl.revision_of(etcd.ask(READ, {"key": encoded("health"), "keys_only": True}))
+            return etcdctl.revision_of(etcd.ask(READ, {"key": to_base64("health"), "keys_only": True}))
 
     def hash(self, revision: int) -> tuple[int, int, int]:
         with suppress(CommandFailed), self._connect_to_read() as etcd:  # it fails under the alarm CORRUPT

@@ -17,7 +17,7 @@ from etcdctl_remote.engine.rollout.canary import EXPIRED, Canary, with_canary
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import ConnectionLost, Failed
-from etcdctl_remote.etcd_api.gateway import STATUS, decoded
+from etcdctl_remote.etcd_api.gateway import STATUS, from_base64
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd
@@ -89,9 +89,9 @@ class Fake:
         low = str(body.get("key", ""))
         inside = [
             key
-            for key in sorted(keys, key=decoded)
+            for key in sorted(keys, key=from_base64)
             if key == low
-            or ("range_end" in body and decoded(low) <= decoded(key) < decoded(body["range_end"]))
+            or ("range_end" in body and from_base64(low) <= from_base64(key) < from_base64(body["range_end"]))
         ]
         match verb:
             case "put" if body["lease"] not in self.store.leases:
@@ -260,7 +260,7 @@ def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         with store.lock:
-            del store.keys[min(store.keys, key=decoded)]
+            del store.keys[min(store.keys, key=from_base64)]
         sung(canary)
     assert canary.report
     assert canary.report.lost == 1
