@@ -8,7 +8,7 @@ import sys
 from invoke.exceptions import ParseError
 from invoke.program import Program
 
-from .command_line.rewriting import rewritten
+from .command_line.rewriting import rewrite_words
 from .command_line.typos import explain_parse_error
 from .console.terminal.std_streams import excepthook, flush_at_exit
 from .tasks.help import print_task, print_tasks
@@ -38,7 +38,7 @@ def _explain_error(error: ParseError) -> str:
 
 
 def _parse_tasks(program: Program) -> None:
-    program.core.unparsed = rewritten(program.core.unparsed)
+    program.core.unparsed = rewrite_words(program.core.unparsed)
     _PARSE_TASKS(program)
 
 

@@ -15,7 +15,7 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
-from .command_line.rewriting import rewritten
+from .command_line.rewriting import rewrite_words
 from .console.terminal.std_streams import handle_write_errors, note
 from .tasks.collection import all_tasks, tasks_up_to
 
@@ -103,7 +103,7 @@ class EtcdctlRemote(Program):
 
         All task modules are loaded for help, listing and completion, or if that parse fails.
         """
-        self.core.unparsed = rewritten(self.core.unparsed)
+        self.core.unparsed = rewrite_words(self.core.unparsed)
         if self.core.unparsed:
             with suppress(ParseError):
                 self._parse_with(tasks_up_to(self.core.unparsed[0]))
@@ -138,7 +138,7 @@ def main() -> None:
     if os.environ.get("ETCDCTLREMOTE_COMPLETE") and len(sys.argv) > 1:
         from .tasks.completion import candidates
 
-        print(*candidates([*rewritten(sys.argv[1:-1]), sys.argv[-1]]), sep="\n")
+        print(*candidates([*rewrite_words(sys.argv[1:-1]), sys.argv[-1]]), sep="\n")
         return
     program = EtcdctlRemote(
         version=__version__,

@@ -15,7 +15,7 @@ _EARLY_SWITCHES = ("-d", "--debug")
 """The flags without a value that may stand among them."""
 
 
-def rewritten(words: Sequence[str]) -> list[str]:
+def rewrite_words(words: Sequence[str]) -> list[str]:
     """Turn `-i FILE backup list` into `backup.list -i FILE`, and `help logs` into `help --topic logs`."""
     rest = list(words)
     early = list[str]()

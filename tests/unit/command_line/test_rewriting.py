@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from etcdctl_remote.command_line.rewriting import rewritten
+from etcdctl_remote.command_line.rewriting import rewrite_words
 from etcdctl_remote.tasks.completion import FILES, candidates
 from tests.cluster.screen import screen
 from tests.unit.program import CHECKOUT, LOADED, run
@@ -33,7 +33,7 @@ INVENTORY = 'cluster: prod\nversion: "3.6.18"\nnodes: {alpha: 10.0.0.11, beta: 1
     ],
 )
 def test_typed_forms_are_rewritten_to_the_syntax_of_invoke(typed, meant):
-    assert rewritten(typed.split()) == meant.split()
+    assert rewrite_words(typed.split()) == meant.split()
 
 
 @pytest.mark.slow

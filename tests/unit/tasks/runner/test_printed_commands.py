@@ -13,7 +13,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.parser import Parser
 
-from etcdctl_remote.command_line.rewriting import rewritten
+from etcdctl_remote.command_line.rewriting import rewrite_words
 from etcdctl_remote.console.terminal.commands import Commands
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.operations.backups import fetch
@@ -104,7 +104,7 @@ def filled_in(command):
     for number, word in enumerate(words):
         if number and (VALUE in word or word.isupper()):
             words[number] = samples.get(words[number - 1], "--node=n1=10.0.0.1")
-    return rewritten([task, *words]) if command != f"help {VALUE}" else ["help"]
+    return rewrite_words([task, *words]) if command != f"help {VALUE}" else ["help"]
 
 
 @pytest.fixture
