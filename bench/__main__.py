@@ -94,8 +94,8 @@ def _measure_round(bench: Bench, options: argparse.Namespace, number: int) -> No
         bench.round()
     if options.part in (None, "far"):
         bench.far_round()
-    if options.padded and options.part in (None, "near") and number == options.rounds:
-        bench.big_archive(bench.watch.folder, options.padded << 20)
+    if options.pad_cell and options.part in (None, "near") and number == options.rounds:
+        bench.big_archive(bench.watch.folder, options.pad_cell << 20)
 
 
 @contextmanager

@@ -205,7 +205,7 @@ def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
 def _take_backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
     from ..backups.open import open_backup_stores
-    from ..console.views.backup_results import saved
+    from ..console.views.backup_results import saved_text
     from ..operations.backups.save import BackupRequest, backup, refuse_locked_out
 
     refuse_locked_out(session.cluster)
@@ -213,7 +213,7 @@ def _take_backup(session: Session) -> None:
         result = backup(
             session, open_backup_stores(session.cluster, session.ui.password), folder, BackupRequest()
         )
-    session.ui.tell(saved(result))
+    session.ui.tell(saved_text(result))
     if result.problems:
         raise Failed(
             f"{'; '.join(result.problems)}; no further member was restarted",

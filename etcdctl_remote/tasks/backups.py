@@ -46,7 +46,7 @@ def backup_save(
     """
     from ..backups.open import open_backup_stores
     from ..console.run.progress import progress
-    from ..console.views.backup_results import saved, saved_document
+    from ..console.views.backup_results import saved_document, saved_text
     from ..desired.inventory.reader import load
     from ..operations.backups.save import BackupRequest, refuse_locked_out, seal_pki
     from ..operations.backups.save import backup as operation
@@ -72,7 +72,7 @@ def backup_save(
                 session.journal.exit = 1
     for warning in (*result.problems, *result.warnings):
         out.warn(warning)
-    out.result(saved(result), saved_document(result))
+    out.result(saved_text(result), saved_document(result))
     if result.problems:
         raise Exit(code=1)
 
@@ -94,7 +94,7 @@ def backup_verify(
     """
     from ..backups.open import open_backup_stores
     from ..console.run.progress import progress
-    from ..console.views.backup_results import verified, verified_document
+    from ..console.views.backup_results import verified_document, verified_table
     from ..operations.backups.verify import verify as operation
     from .runner.open_session import open_session
 
@@ -113,7 +113,7 @@ def backup_verify(
                 session.journal.exit = 1
     for warning in verification.silent:
         out.warn(warning)
-    out.result(verified(verification), verified_document(verification))
+    out.result(verified_table(verification), verified_document(verification))
     if not verification.ok:
         raise Exit(code=1)
 
@@ -171,7 +171,7 @@ def backup_prune(
     """
     from ..backups.open import open_backup_stores
     from ..console.terminal.ask import TerminalAsker
-    from ..console.views.backup_list import BackupsView, pruned, question
+    from ..console.views.backup_list import BackupsView, prune_result, question
     from ..operations.backups.list import read_listings
     from ..operations.backups.prune import PruneResult, describe_unknown_files, prune
     from .runner.open_session import open_journal
@@ -196,7 +196,7 @@ def backup_prune(
         journal.exit = 1 if result.problems else 0
     for problem in result.problems:
         out.warn(str(problem))
-    out.result(*pruned(report, result, dry_run=dry_run))
+    out.result(*prune_result(report, result, dry_run=dry_run))
     if result.problems:
         raise Exit(code=1)
 

@@ -146,10 +146,10 @@ def certs_issue(
     issuance = _with_auth_state(cluster, issuance, path, ui)
     document = applications.document(cluster, issuance)
     if csr and not out:
-        terminal.note(applications.issued(cluster, issuance))
+        terminal.note(applications.issued_text(cluster, issuance))
         terminal.result(issuance.certificate.certificate_pem.decode().rstrip(), document)
     else:
-        terminal.result(applications.issued(cluster, issuance), document)
+        terminal.result(applications.issued_text(cluster, issuance), document)
     tell_notes(terminal, issuance.notes)
     exit_if_undone(ui)
 
@@ -181,7 +181,7 @@ def certs_export(
         with_addresses = fill_in_addresses(cluster, path, ui)
         issuance = operation(with_addresses, IssueOptions(name, out=out), datetime.now(UTC), keys)
     issuance = _with_auth_state(with_addresses, issuance, path, ui)
-    terminal.result(*applications.exported(with_addresses, issuance))
+    terminal.result(*applications.export_result(with_addresses, issuance))
     tell_notes(terminal, issuance.notes)
     exit_if_undone(ui)
 

@@ -278,7 +278,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
         out.result(history.run_table(chosen), history.run_document(chosen))
         return
     default_limit = None if output == "json" else history.SHOWN
-    runs, older = history.newest(lines, last or default_limit, out.warn)
+    runs, older = history.newest_runs(lines, last or default_limit, out.warn)
     out.result(history.runs_table(runs, older=older), history.runs_document(runs))
 
 

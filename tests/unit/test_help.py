@@ -7,7 +7,7 @@ import re
 import pytest
 
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views.manual import rendered
+from etcdctl_remote.console.views.manual import render_markdown
 from etcdctl_remote.tasks import namespace
 from etcdctl_remote.tasks.help import GROUPS, look_up, print_task, sections, topics
 from tests.unit.program import CHECKOUT, LOADED, run
@@ -95,7 +95,7 @@ def test_a_section_has_its_subsections_and_a_comment_in_code_is_no_heading():
 @pytest.mark.parametrize("name", topics())
 def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name):
     page = topics()[name].read_text()
-    rendered_page = rendered(page, name, plain, 80)
+    rendered_page = render_markdown(page, name, plain, 80)
     parts = re.split(r"(?m)^ *```.*\n", page)
     code = {line.strip() for block in parts[1::2] for line in block.splitlines()}
     lines = {line.lstrip(): len(line) for line in rendered_page.splitlines()}
@@ -111,8 +111,10 @@ def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name
 
 def test_a_wide_table_becomes_a_list_with_its_headings():
     table = "| key | use |\n|---|---|\n| `a\\|b` | see [auth](clients.md#auth) |"
-    assert rendered(table, "x", plain, 80).splitlines()[2] == "`a|b`  see auth (`help clients auth`)"
-    assert rendered(table, "x", plain, 30) == "key: `a|b`\n  - use: see auth\n    (`help clients auth`)"
+    assert render_markdown(table, "x", plain, 80).splitlines()[2] == "`a|b`  see auth (`help clients auth`)"
+    assert (
+        render_markdown(table, "x", plain, 30) == "key: `a|b`\n  - use: see auth\n    (`help clients auth`)"
+    )
 
 
 @pytest.mark.parametrize(

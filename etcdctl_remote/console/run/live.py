@@ -24,7 +24,7 @@ from rich.text import Text
 from ...plan.events import Event, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from ...values.quantities import seconds, size
 from ..terminal.clean import one_line
-from ..terminal.lines import fitted
+from ..terminal.lines import soft_wrap
 from ..terminal.output import SIGN_OF_LIFE, Output
 from ..terminal.style import ansi
 
@@ -184,7 +184,7 @@ class Live:
             took = self._monotonic() - self._began
         if stage and nodes:
             line = f"{ansi('✓', 'green')} {_title(stage)} ({' '.join(nodes)}, {seconds(took)})"
-            self._print_above(fitted(line, self._console.width))
+            self._print_above(soft_wrap(line, self._console.width))
 
     def _print_above(self, text: str) -> None:
         self._console.print(Text.from_ansi(text), soft_wrap=True)

@@ -115,7 +115,7 @@ class PlanView:
         """Return the counts of changed lines that stand beside a step, and the text that stands below it."""
         if isinstance(step.diff, PlainLines):
             return "", step.diff if self.diffs else _first_lines(step.diff.splitlines())
-        size = counts(step.diff)
+        size = count_changes(step.diff)
         if self.diffs:
             return size, step.diff
         if width:
@@ -191,7 +191,7 @@ def document(plan: Plan) -> dict[str, object]:
     return fields | ({"incomplete": True} if plan.incomplete else {})
 
 
-def counts(diff: str) -> str:
+def count_changes(diff: str) -> str:
     """Count the lines of a unified diff: `+12 −1`."""
     lines = changed_lines(diff)
     added = sum(line.startswith("+") for line in lines)

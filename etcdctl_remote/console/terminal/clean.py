@@ -27,7 +27,7 @@ def clean(text: str) -> str:
     return _CONTROLS.sub("", _ESCAPES.sub("", text.replace("\r\n", "\n"))).expandtabs(8)
 
 
-def escaped(document: str) -> str:
+def escape_controls(document: str) -> str:
     """Escape the control characters in a JSON document, so it is safe to show and its strings keep their values."""
     return _CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", document)
 

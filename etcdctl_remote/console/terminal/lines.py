@@ -11,7 +11,7 @@ _WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
 """Matches one word and the spaces after it. Text in backticks or in shell quotes counts as part of one word."""
 
 
-def visible(text: str) -> int:
+def cell_width(text: str) -> int:
     """Count the cells that a text takes on the screen."""
     uncoloured = _COLOUR.sub("", text)
     return len(uncoloured) if uncoloured.isascii() else sum(map(_cells, uncoloured))
@@ -23,7 +23,7 @@ def _cells(character: str) -> int:
     return 2 if unicodedata.east_asian_width(character) in ("W", "F") else 1
 
 
-def clipped(line: str, width: int) -> str:
+def clip_line(line: str, width: int) -> str:
     """Cut off what does not fit, and keep the colours."""
     parts = []
     for part in _COLOUR.split(line):
@@ -41,7 +41,7 @@ def wrap_line(line: str, width: int, indent: int) -> list[str]:
     lines = [line[: len(line) - len(body)]]
     is_first_word = True
     for word in _WORD.findall(body):
-        if not is_first_word and visible(lines[-1]) + visible(word.rstrip()) > width:
+        if not is_first_word and cell_width(lines[-1]) + cell_width(word.rstrip()) > width:
             lines.append(" " * indent)
         lines[-1] = lines[-1] + word
         is_first_word = False
@@ -51,7 +51,7 @@ def wrap_line(line: str, width: int, indent: int) -> list[str]:
 def wrap_path(path: str, width: int) -> list[str]:
     """Break a path into lines, after a slash unless that leaves a line nearly empty. Later lines are indented."""
     lines = []
-    while visible(path) > width:
+    while cell_width(path) > width:
         fitting = sum(cells <= width for cells in accumulate(map(_cells, path)))
         slash = path.rfind("/", fitting // 4, fitting)
         end = fitting if slash == -1 else slash + 1
@@ -60,7 +60,7 @@ def wrap_path(path: str, width: int) -> list[str]:
     return [*lines, path]
 
 
-def fitted(text: str, width: int | None) -> str:
+def soft_wrap(text: str, width: int | None) -> str:
     """Widen the gaps in long lines so that the terminal wraps them between words.
 
     No line break is added: a line may hold a command, and half of one can do harm when it is pasted.
@@ -73,4 +73,4 @@ def _soft_wrap_line(line: str, width: int) -> str:
     *full, last = wrap_line(line, width, min(indent + 2, width // 2))
     if not full:
         return line
-    return "".join(part + " " * (-visible(part) % width) for part in full) + last
+    return "".join(part + " " * (-cell_width(part) % width) for part in full) + last

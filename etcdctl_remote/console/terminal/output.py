@@ -23,9 +23,9 @@ from typing import Literal, Protocol, TextIO
 from ...errors import Failed
 from ...local.background import start_thread
 from ...values.secret import redacted, redacted_all
-from .clean import clean, escaped
+from .clean import clean, escape_controls
 from .commands import Commands
-from .lines import fitted
+from .lines import soft_wrap
 from .std_streams import READER_GONE, describe_write_error, discard_buffer
 from .style import Paint, columns, is_terminal, painter
 
@@ -183,7 +183,7 @@ class Output:
             return
         self.documented = True
         document = redacted_all(self.commands.completed_all(document))
-        self._put(self.stdout, escaped(json.dumps(document, indent=2, ensure_ascii=False)))
+        self._put(self.stdout, escape_controls(json.dumps(document, indent=2, ensure_ascii=False)))
 
     def _render(self, content: str | Renderable, stream: TextIO) -> str:
         if isinstance(content, str):
@@ -192,7 +192,9 @@ class Output:
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:
-            self._put(stream, fitted(redacted(self.commands.completed(text)), columns(stream, self.environ)))
+            self._put(
+                stream, soft_wrap(redacted(self.commands.completed(text)), columns(stream, self.environ))
+            )
 
     def _put(self, stream: TextIO, text: str) -> None:
         """Write text whose logins are already redacted."""

@@ -12,7 +12,7 @@ from functools import cached_property
 from statistics import median_low
 
 from .clean import one_line
-from .lines import visible, wrap_line, wrap_path
+from .lines import cell_width, wrap_line, wrap_path
 from .output import Renderable
 from .style import Paint
 
@@ -97,7 +97,7 @@ class _Column:
 
     @cached_property
     def width(self) -> int:
-        return max(visible(cell.text) for cell in self.cells)
+        return max(cell_width(cell.text) for cell in self.cells)
 
     @property
     def usual_width(self) -> int:
@@ -105,8 +105,8 @@ class _Column:
         heading, *cells = (_wrapped_width(cell.text) for cell in self.cells)
         return self.width if self.heading.startswith(">") else max(heading, median_low(filter(None, cells)))
 
-    def padded(self, cell: Cell, paint: Paint) -> str:
-        blank = " " * (self.width - visible(cell.text))
+    def pad_cell(self, cell: Cell, paint: Paint) -> str:
+        blank = " " * (self.width - cell_width(cell.text))
         text = paint(cell.text, cell.style)
         return blank + text if self.heading.startswith(">") else text + blank
 
@@ -121,7 +121,7 @@ def _cell(cell: Cell | str) -> Cell:
 
 
 def _wrapped_width(text: str) -> int:
-    return max(map(visible, wrap_line(text, NARROWEST, 0)))
+    return max(map(cell_width, wrap_line(text, NARROWEST, 0)))
 
 
 def _last_column_offset(columns: list[_Column]) -> int:
@@ -145,13 +145,13 @@ def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> I
     *leading, last = columns
     cell = last.cells[row]
     indent = _last_column_offset(columns)
-    start = "".join(column.padded(column.cells[row], paint) + GAP for column in leading)
+    start = "".join(column.pad_cell(column.cells[row], paint) + GAP for column in leading)
     parts = wrap_line(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
-    if width and leading and indent + max(map(visible, parts)) > width:
+    if width and leading and indent + max(map(cell_width, parts)) > width:
         yield from (start.rstrip(), _line_below(last, row, paint))
         return
     for part in parts:
-        yield (start + last.padded(Cell(part, cell.style), paint)).rstrip()
+        yield (start + last.pad_cell(Cell(part, cell.style), paint)).rstrip()
         start = " " * indent
 
 

@@ -31,7 +31,7 @@ def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:
     return {**fields, **sections(cluster, issuance)}
 
 
-def issued(cluster: ClusterSpec, issuance: Issuance) -> str:
+def issued_text(cluster: ClusterSpec, issuance: Issuance) -> str:
     return "\n\n".join([_describe_issued(issuance), *sections(cluster, issuance).values()])
 
 
@@ -57,7 +57,7 @@ def _describe_stored(issuance: Issuance) -> str:
     )
 
 
-def exported(cluster: ClusterSpec, issuance: Issuance) -> tuple[str, dict[str, object]]:
+def export_result(cluster: ClusterSpec, issuance: Issuance) -> tuple[str, dict[str, object]]:
     """Describe the export, with an etcdctl command and configuration for its kind; as text and as a document."""
     certificate = issuance.certificate
     command = etcdctl(cluster, issuance)

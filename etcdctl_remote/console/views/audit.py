@@ -58,7 +58,7 @@ def newest_first(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Run]:
     yield from (_run(run_entries[::-1]) for run_entries in entries_by_run.values())
 
 
-def newest(lines: Iterable[str], last: int | None, tell: Tell = quiet) -> tuple[list[Run], bool]:
+def newest_runs(lines: Iterable[str], last: int | None, tell: Tell = quiet) -> tuple[list[Run], bool]:
     """Return the `last` runs (None: all) without their entries, oldest first; and whether there are older ones."""
     all_runs = newest_first(lines, tell)
     runs = [replace(run, entries=()) for run in islice(all_runs, last)]

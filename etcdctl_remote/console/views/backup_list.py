@@ -191,7 +191,7 @@ def question(report: Listings) -> str:
     return f"Delete {_count_backups(_to_delete(report))}?"
 
 
-def pruned(report: Listings, result: PruneResult, *, dry_run: bool) -> tuple[str, dict[str, object]]:
+def prune_result(report: Listings, result: PruneResult, *, dry_run: bool) -> tuple[str, dict[str, object]]:
     """Return the result of `backup.prune`, as text and as a document."""
     deleted = _to_delete(report) if dry_run else list(result.deleted)
     versioned = {place.url for place in report.places if place.versioned}

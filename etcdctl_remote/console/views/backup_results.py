@@ -14,7 +14,7 @@ from ...values.quantities import seconds, size
 from ..terminal.tables import Cell, Table
 
 
-def saved(backup: SavedBackup) -> str:
+def saved_text(backup: SavedBackup) -> str:
     """Describe the backup in a few lines, with the result of its drill first."""
     manifest = backup.manifest
     drill = manifest.drills[-1] if manifest.drills else None
@@ -65,7 +65,7 @@ def saved_document(backup: SavedBackup) -> dict[str, object]:
     }
 
 
-def verified(verification: Verification) -> Table:
+def verified_table(verification: Verification) -> Table:
     """Show one row for each backup in each backup location."""
     rows = []
     for backup in verification.backups:

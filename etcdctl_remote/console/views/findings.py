@@ -10,7 +10,7 @@ from ...observed.diagnosis.finding import Clue, StatusFinding
 from ...observed.diagnosis.log_reader import QUOTATION
 from ..terminal.clean import one_line
 from ..terminal.commands import Commands
-from ..terminal.lines import visible, wrap_line
+from ..terminal.lines import cell_width, wrap_line
 from ..terminal.style import Paint
 from . import fix_steps
 
@@ -126,7 +126,7 @@ def labelled_lines(rows: Iterable[tuple[str, str]], paint: Paint, width: int | N
     for label, text in rows:
         first, *rest = _wrap_outside_commands(text, width and width - TEXT_COLUMN, 0)
         shown_label = "" if label == previous_label and not text.startswith("`") else label
-        if width and visible(first) > width - TEXT_COLUMN:  # a command, which is never broken
+        if width and cell_width(first) > width - TEXT_COLUMN:  # a command, which is never broken
             yield from ([f"  {paint(shown_label, 'dim')}"] if shown_label else [])
             yield f"    {first}"
         else:

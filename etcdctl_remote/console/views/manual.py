@@ -34,10 +34,10 @@ def show(text: str, topic: str) -> None:
         return
     os.environ.setdefault("LESS", "-FRX")
     width = min(100, columns(sys.stdout, os.environ) or 80)
-    pydoc.pager(rendered(text, topic, painter(sys.stdout, os.environ), width))
+    pydoc.pager(render_markdown(text, topic, painter(sys.stdout, os.environ), width))
 
 
-def rendered(text: str, topic: str, paint: Paint, width: int) -> str:
+def render_markdown(text: str, topic: str, paint: Paint, width: int) -> str:
     """Render the Markdown that the manual uses: code, tables, headings, lists and paragraphs."""
 
     def render_block(match: re.Match[str]) -> str:

@@ -10,7 +10,7 @@ from ...observed.report import Status
 from ...operations.status.overview import Summary
 from ...values.quantities import age
 from ..terminal.clean import one_line
-from ..terminal.lines import visible, wrap_line
+from ..terminal.lines import cell_width, wrap_line
 from ..terminal.style import Paint
 from ..terminal.tables import GAP, NARROWEST, Cell
 from .reports import STATE_COLOURS, days_cell, quota_cell, status_document
@@ -44,7 +44,7 @@ class OverviewRow:
 
     def _with_advice(self, row: str, paint: Paint, width: int | None) -> str:
         advice = one_line(_advice(self.summary)) if self.summary else ""
-        if advice and width and width - visible(row) < max(NARROWEST, len(advice) + len(GAP)):
+        if advice and width and width - cell_width(row) < max(NARROWEST, len(advice) + len(GAP)):
             return "\n".join([row, *(paint(line, "yellow") for line in wrap_line(f"  → {advice}", width, 4))])
         return f"{row}{GAP}{paint(advice, 'yellow')}".rstrip()
 

@@ -16,7 +16,7 @@ from ...operations.watch.timeline import STEP, STEPS, MemberNow
 from ...operations.watch.watch import Watch
 from ...values.quantities import age, size
 from ..terminal.clean import one_line
-from ..terminal.lines import clipped, wrap_line
+from ..terminal.lines import clip_line, wrap_line
 from ..terminal.output import SIGN_OF_LIFE, Output
 from ..terminal.style import Paint, plain
 from ..terminal.tables import Cell, Table
@@ -43,7 +43,7 @@ def show(out: Output, watch: Watch) -> None:
             while True:
                 watch.advance()
                 width, height = shutil.get_terminal_size()
-                lines = [clipped(line, width - 1) for line in frame(watch, out.paint, width)[:height]]
+                lines = [clip_line(line, width - 1) for line in frame(watch, out.paint, width)[:height]]
                 out.stdout.write("\x1b[0m\x1b[H" + "\x1b[K\n".join(lines) + "\x1b[J")
                 out.stdout.flush()
                 if _wait_for_key(FRAME_SECONDS) in (b"q", b"Q"):

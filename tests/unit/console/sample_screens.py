@@ -217,7 +217,7 @@ def _backups(sample):
     timer = Schedule(sample.nodes)
     yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
     verified = Verification((VerifyResult(backup, sample.store),))
-    yield "backup.verify", backup_results.verified(verified), [backup.name, sample.store]
+    yield "backup.verify", backup_results.verified_table(verified), [backup.name, sample.store]
     on_nodes = {
         node: OnNode(node, timer, True, NOW, "success", f"saved {backup.name}", NOW, (backup,))
         for node in sample.nodes

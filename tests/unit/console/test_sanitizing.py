@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.console.terminal.clean import clean, escaped, one_line
+from etcdctl_remote.console.terminal.clean import clean, escape_controls, one_line
 
 
 @pytest.mark.parametrize(
@@ -40,6 +40,6 @@ def test_one_line_joins_lines_with_single_spaces() -> None:
 
 @given(st.text())
 def test_json_escapes_control_characters_without_changing_strings(text: str) -> None:
-    document = escaped(json.dumps([text], ensure_ascii=False))
+    document = escape_controls(json.dumps([text], ensure_ascii=False))
     assert json.loads(document) == [text]
     assert not [c for c in document if c < " " or "\x7f" <= c <= "\x9f"]

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.console.run.diff_words import in_words
 from etcdctl_remote.console.run.plans import PlanView
-from etcdctl_remote.console.terminal.lines import clipped, fitted, visible
+from etcdctl_remote.console.terminal.lines import cell_width, clip_line, soft_wrap
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.terminal.tables import Table
 from etcdctl_remote.console.views.logs import LogLine, ReadableLog
@@ -24,24 +24,24 @@ from tests.unit.console.streams import terminals
 
 
 def test_the_terminal_wraps_between_words_and_never_inside_backticks():
-    line = fitted("  → if it stays down, run `restart --node n2` again", 32)
+    line = soft_wrap("  → if it stays down, run `restart --node n2` again", 32)
     assert (line[:32].rstrip(), line[32:]) == ("  → if it stays down, run", "    `restart --node n2` again")
 
 
 @given(st.text("ab '\"", max_size=60), st.integers(4, 20))
 def test_wrapped_line_keeps_its_words_and_gets_no_newline(text, width):
-    assert "\n" not in fitted(text, width)
-    assert fitted(text, width).split() == text.split()
+    assert "\n" not in soft_wrap(text, width)
+    assert soft_wrap(text, width).split() == text.split()
 
 
 def test_no_gap_is_widened_inside_quotes():
     command = """sudo sh -c 'echo a b c >file' && rule add family="ip v4" accept"""
-    assert [shlex.split(fitted(command, width)) for width in range(8, 60)] == [shlex.split(command)] * 52
+    assert [shlex.split(soft_wrap(command, width)) for width in range(8, 60)] == [shlex.split(command)] * 52
 
 
 def test_clipping_keeps_the_colours():
-    line = clipped(f"ab{ansi('cde', 'red')}f", 3)
-    assert (line, visible(line)) == (f"ab{ansi('c', 'red')}", 3)
+    line = clip_line(f"ab{ansi('cde', 'red')}f", 3)
+    assert (line, cell_width(line)) == (f"ab{ansi('c', 'red')}", 3)
 
 
 def test_a_narrow_terminal_leaves_out_optional_columns():

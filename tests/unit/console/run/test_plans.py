@@ -142,12 +142,14 @@ def test_json_has_changes_notes_and_stages() -> None:
 
 def test_counting_leaves_the_headers_out() -> None:
     """A header's `---` and `+++` do not count, but a changed line that begins with dashes does."""
-    assert plans.counts(CHANGED_FILE_DIFF) == "+1 −1"
+    assert plans.count_changes(CHANGED_FILE_DIFF) == "+1 −1"
     assert (
-        plans.counts(f"{CHANGED_FILE_DIFF}\n{NEW_FILE_DIFF}\n/etc/k: 0640 root:etcd (private key, not shown)")
+        plans.count_changes(
+            f"{CHANGED_FILE_DIFF}\n{NEW_FILE_DIFF}\n/etc/k: 0640 root:etcd (private key, not shown)"
+        )
         == "+3 −1"
     )
-    assert plans.counts("/etc/k: 0640 root:etcd (private key, not shown)") == ""
+    assert plans.count_changes("/etc/k: 0640 root:etcd (private key, not shown)") == ""
 
 
 def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:

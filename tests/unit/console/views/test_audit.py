@@ -171,7 +171,7 @@ def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path
     path.write_text("\n".join(journal_lines(5000)) + "\n")
     lines_read: list[str] = []
     backwards = (lines_read.append(line) or line for line in read_backwards(path))
-    past_runs, older = history.newest(backwards, 20)
+    past_runs, older = history.newest_runs(backwards, 20)
     assert [run.id for run in past_runs] == [f"run-{number:05}" for number in range(4980, 5000)]
     assert {(run.outcome, run.steps, run.task) for run in past_runs} == {("done", 1, "x")}
     assert older
@@ -183,14 +183,14 @@ def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
     messages: list[str] = []
     with journal.open("a") as file:
         file.write("\n[1, 2]\n")
-    history.newest(read_backwards(journal), 1, messages.append)
+    history.newest_runs(read_backwards(journal), 1, messages.append)
     assert messages == ["skipped a damaged line of the journal: '[1, 2]'"]
 
 
 def test_short_journal_is_listed_in_full(journal: Path) -> None:
-    past_runs, older = history.newest(read_backwards(journal), 20)
+    past_runs, older = history.newest_runs(read_backwards(journal), 20)
     assert [replace(run, entries=()) for run in read_runs(journal)] == list(past_runs)
     assert not older
-    assert history.newest(read_backwards(journal), 2) == (past_runs[1:], True)
-    assert history.newest(read_backwards(journal), 3) == (past_runs, False)
-    assert history.newest(read_backwards(journal.with_name("none")), 3) == ([], False)
+    assert history.newest_runs(read_backwards(journal), 2) == (past_runs[1:], True)
+    assert history.newest_runs(read_backwards(journal), 3) == (past_runs, False)
+    assert history.newest_runs(read_backwards(journal.with_name("none")), 3) == ([], False)

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
-from etcdctl_remote.console.views.backup_results import saved
+from etcdctl_remote.console.views.backup_results import saved_text
 from etcdctl_remote.operations.backups.publish import SavedBackup
 from tests.unit.backups.manifests import manifest
 
@@ -22,7 +22,7 @@ from tests.unit.backups.manifests import manifest
 )
 def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof: str) -> None:
     backup = manifest()
-    lines = saved(
+    lines = saved_text(
         SavedBackup(replace(backup, drills=(replace(backup.drills[0], ok=ok, said=why),)), ("/backups",))
     ).splitlines()
     assert lines[0].endswith(f"from n1; {proof}")
@@ -41,14 +41,14 @@ def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof
 )
 def test_summary_states_which_members_agreed(verdict, line):
     backup = replace(manifest(), agreement=Agreement(Confirmation(verdict), ("n1", "n2"), why="a reason"))
-    assert line in saved(SavedBackup(backup, ())).splitlines()
+    assert line in saved_text(SavedBackup(backup, ())).splitlines()
 
 
 def test_summary_states_that_no_test_restore_ran() -> None:
-    assert "no test restore has shown that it can be restored" in saved(
+    assert "no test restore has shown that it can be restored" in saved_text(
         SavedBackup(manifest(drilled=None), ())
     )
 
 
 def test_summary_ends_with_not_stored_when_every_store_failed() -> None:
-    assert saved(SavedBackup(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")
+    assert saved_text(SavedBackup(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")

@@ -20,7 +20,7 @@ from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.backups.provenance import read_provenance
 from etcdctl_remote.backups.store import BackupStore
-from etcdctl_remote.console.views.backup_results import saved, saved_document
+from etcdctl_remote.console.views.backup_results import saved_document, saved_text
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.engine.session.progress import StageReporter
 from etcdctl_remote.engine.session.session import Session
@@ -214,7 +214,9 @@ def test_newly_created_backup_folder_is_reported(
     monkeypatch.chdir(old.path)
     found = save(old, new, own)
     assert own.newly_created, "beside the inventory nothing is mounted"
-    assert saved(found).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
+    assert (
+        saved_text(found).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
+    )
     assert saved_document(found)["new_folders"] == [new.url]
 
 

@@ -113,7 +113,7 @@ def test_each_kind_gets_its_files_and_a_configuration_snippet(
     else:
         assert (found["etcd3"]["hosts"][0], found["etcd3"]["protocol"]) == ("10.0.0.1:2379", "https")
         assert found["etcd3"]["key"] == str(folder / "patroni.key")
-    assert snippet in applications.issued(spec, handed)
+    assert snippet in applications.issued_text(spec, handed)
     assert b"PRIVATE" not in repr(document).encode()
 
 
@@ -147,7 +147,7 @@ def test_json_gateway_clients_get_a_certificate_without_a_common_name(
     certificate = handed.certificate.leaf.certificate
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
-    assert "db: no common name, serial" in applications.issued(spec, handed)
+    assert "db: no common name, serial" in applications.issued_text(spec, handed)
     assert read_register(root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
     again = export(spec, IssueOptions(out=str(tmp_path / "again"), name="db"), NOW)
     assert again.certificate.leaf == handed.certificate.leaf
@@ -282,7 +282,7 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
     handed = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=csr(tmp_path)), NOW)
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
     assert read_register(root(spec))[0].credential is None
-    text, document = applications.exported(
+    text, document = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), NOW)
     )
     assert modes(tmp_path / "again") == {"app.crt": "644", "ca.crt": "644"}
@@ -290,7 +290,7 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
     assert f"--key={application_config.OWN_KEY}" in str(document["etcdctl"])
     assert "kubeadm" not in document
     issue(spec, IssueOptions(kind="apiserver", csr=csr(tmp_path)), NOW)
-    _, theirs = applications.exported(
+    _, theirs = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "api"), name="apiserver"), NOW)
     )
     assert f"{application_config.OWN_KEY} → /etc/kubernetes" in str(theirs["kubeadm"])
@@ -333,7 +333,7 @@ def test_export_of_an_application_prints_no_kubeadm_section(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
     issue(spec, IssueOptions("app", kind), NOW)
-    text, document = applications.exported(
+    text, document = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "app"), name="app"), NOW)
     )
     assert "kubeadm" not in document
@@ -356,7 +356,7 @@ def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
 
 def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> None:
     out = tmp_path / "a b"
-    text, document = applications.exported(spec, export(spec, IssueOptions(out=str(out)), NOW))
+    text, document = applications.export_result(spec, export(spec, IssueOptions(out=str(out)), NOW))
     again = export(spec, IssueOptions(out=str(tmp_path / "c")), NOW)
     assert len(read_register(root(spec))) == 1
     assert again.certificate.leaf.serial == document["serial"]

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.console.terminal.lines import visible
+from etcdctl_remote.console.terminal.lines import cell_width
 from etcdctl_remote.console.terminal.style import ansi
 from etcdctl_remote.console.views.watch import frame, graph
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
@@ -86,7 +86,7 @@ def test_the_screen_fits_and_shows_a_members_text_without_its_escapes(width):
     watch = Watch("demo", {})
     advance(watch.timeline, 0, up(1, db_size=1 << 33), up(2, leader=0), MemberReading(0, error="\x1b[2Jgone"))
     lines = frame(watch, ansi, width)
-    assert max(map(visible, lines)) < width
+    assert max(map(cell_width, lines)) < width
     assert (any("n3: gone" in line for line in lines), any("\x1b[2J" in line for line in lines)) == (
         True,
         False,
@@ -101,6 +101,6 @@ def test_a_long_error_is_shown_whole_and_the_graphs_are_explained():
     watch = Watch("demo", {})
     advance(watch.timeline, 0, up(1), up(2), MemberReading(0, error="word " * 30 + "end"))
     lines = frame(watch, ansi, 80)
-    assert max(map(visible, lines)) < 80
+    assert max(map(cell_width, lines)) < 80
     assert "word end" in "".join(lines)
     assert "TREND draws the column to its left" in "".join(lines)
