@@ -54,7 +54,7 @@ def appeared() -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
     for tag in go("list", "-m", "-versions", "-json", MODULE)["Versions"]:
         version = Version.leading(tag.removeprefix("v"))
-        if not versions.listed(version):
+        if not versions.is_listed(version):
             found.setdefault(version.line, []).append(tag.removeprefix("v"))
     return found
 

@@ -26,7 +26,7 @@ def customised(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
     return tuple(
         node.name
         for node in cluster.nodes
-        if node.name in nodes and build_host_spec.customised(cluster, node)
+        if node.name in nodes and build_host_spec.is_customised(cluster, node)
     )
 
 

@@ -50,7 +50,9 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
         return _verify_local(release, version, arch)
     url = names.archive_url(release, version, arch)
     path = _prepare_cache_path(release, version, arch, cache)
-    expected = names.pinned(release, version, arch) or _get_published_sum(release, version, path, say)
+    expected = names.pinned_checksum(release, version, arch) or _get_published_sum(
+        release, version, path, say
+    )
     if path.exists():
         archive = _hash_archive(path)
         if archive.sha256 == expected:
@@ -72,7 +74,9 @@ def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: 
         expected = archive.sha256
     else:
         path = _prepare_cache_path(release, version, arch, cache)
-        expected = names.pinned(release, version, arch) or _get_published_sum(release, version, path, say)
+        expected = names.pinned_checksum(release, version, arch) or _get_published_sum(
+            release, version, path, say
+        )
     pinned = replace(release, sha256={path.name: expected})
     lock = threading.Lock()
 
@@ -109,7 +113,7 @@ def find_cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) 
         except Problem:
             return None
     path = _prepare_cache_path(release, version, arch, cache)
-    expected = names.pinned(release, version, arch) or _cached_sum(path)
+    expected = names.pinned_checksum(release, version, arch) or _cached_sum(path)
     if not expected or not path.exists():
         return None
     archive = _hash_archive(path)
@@ -124,7 +128,9 @@ def check_availability(release: ReleaseSpec, version: Version, arch: str, cache:
     if release.archive:
         return f"{_verify_local(release, version, arch).path} exists and has the right checksum"
     path = _prepare_cache_path(release, version, arch, cache)
-    expected = names.pinned(release, version, arch) or _get_published_sum(release, version, path, say)
+    expected = names.pinned_checksum(release, version, arch) or _get_published_sum(
+        release, version, path, say
+    )
     if path.exists() and _hash_archive(path).sha256 == expected:
         return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
@@ -153,7 +159,7 @@ def _verify_local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     if not path.is_file():
         hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
         raise UsageError(f"{path}: there is no such archive (etcd {version}, {arch})", hint)
-    expected = names.pinned(release, version, arch)
+    expected = names.pinned_checksum(release, version, arch)
     sum_source = "release.sha256"
     if expected is None:
         expected = _cached_sum(path)

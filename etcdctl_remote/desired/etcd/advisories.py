@@ -19,18 +19,18 @@ def why_avoid(version: Version) -> str:
     return f"etcd {version} should be avoided: {'; '.join(reasons)}" if reasons else ""
 
 
-def has(name: str, version: Version) -> bool:
+def has_problem(name: str, version: Version) -> bool:
     return any(advisory.name == name and advisory.hits(version) for advisory in ADVISORIES)
 
 
 def hides_status(version: Version) -> bool:
     """Whether a version denies `endpoint status` to users without the root role when auth is enabled."""
-    return has(HIDDEN, version)
+    return has_problem(HIDDEN, version)
 
 
 def diverges_when_killed(version: Version) -> bool:
     """Whether a member of this version may diverge if it is killed during a defragmentation."""
-    return has(KILLED, version)
+    return has_problem(KILLED, version)
 
 
 def known_issues(version: Version) -> tuple[str, ...]:
@@ -56,7 +56,7 @@ class Hit:
     """The nearest release without the problem; empty if there is none."""
 
 
-def affecting(running: Mapping[str, Version]) -> tuple[Hit, ...]:
+def find_hits(running: Mapping[str, Version]) -> tuple[Hit, ...]:
     """List the advisories that affect the running versions, with their nodes, security first."""
     hits = []
     for advisory in sorted(ADVISORIES, key=lambda advisory: not advisory.security):

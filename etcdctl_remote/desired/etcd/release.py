@@ -52,7 +52,7 @@ def parse_sums(text: str) -> dict[str, str]:
     return sums
 
 
-def pinned(release: ReleaseSpec, version: Version, arch: str) -> str | None:
+def pinned_checksum(release: ReleaseSpec, version: Version, arch: str) -> str | None:
     """Return the checksum that the inventory pins for this archive, if any."""
     names = [archive_name(version, arch, release.system)]
     if release.archive:

@@ -112,7 +112,7 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
     merged = defaults(version)
     gate_states = split_gates(merged.pop(GATES, ""))
     for layer in layers:
-        for name, value in translated(layer, version).items():
+        for name, value in translate(layer, version).items():
             if name == GATES:
                 gate_states = {} if value is None else gate_states | split_gates(value)
                 continue
@@ -139,7 +139,7 @@ def at_release(cluster: ClusterSpec, version: Version) -> ClusterSpec:
     return replace(cluster, version=version, nodes=tuple(nodes))
 
 
-def translated(written: Mapping[str, Value], version: Version) -> dict[str, Value]:
+def translate(written: Mapping[str, Value], version: Version) -> dict[str, Value]:
     """Translate settings to the names that a version uses. Settings that it lacks stay unchanged."""
     settings: dict[str, Value] = {}
     as_gates: dict[str, str] = {}
@@ -315,7 +315,7 @@ def _why_absent(flag: Flag, version: Version) -> str:
         return f"`{flag.name}` needs etcd {version.line}.{flag.lines[version.line]} or newer, not {version}"
     if earlier := [line for line in lines if (3, int(line.split(".")[1])) < (version.major, version.minor)]:
         instead = f"use `{flag.becomes}` instead" if flag.becomes else "remove it"
-        return f"`{flag.name}` was removed in etcd {versions.after(earlier[-1])}; {instead}"
+        return f"`{flag.name}` was removed in etcd {versions.next_minor(earlier[-1])}; {instead}"
     return f"`{flag.name}` was added in etcd {lines[0]}, and {version} does not have it; remove it"
 
 

@@ -43,7 +43,7 @@ def date() -> str:
     return str(table()["date"])
 
 
-def listed(version: Version) -> bool:
+def is_listed(version: Version) -> bool:
     """Whether the table covers a version. Nothing is known about a newer one."""
     return version.line in minor_versions() and version <= newest(version.line)
 
@@ -67,7 +67,7 @@ def parse_known(text: str) -> Version:
     return version
 
 
-def after(line: str) -> str | None:
+def next_minor(line: str) -> str | None:
     """Return the next minor version, if one is known."""
     following = [other for other in minor_versions() if _numbers(other) > _numbers(line)]
     return following[0] if following else None

@@ -71,7 +71,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         f"--{name}={value}" for name, value in all_flags.items() if name not in BOOTSTRAP_ONLY
     )
     dirs = (*_dirs(cluster, pki_generation), *log_dirs(cluster, all_flags))
-    stock = not platform.dropins and not customised(cluster, node)
+    stock = not platform.dropins and not is_customised(cluster, node)
     return HostSpec(
         node.name,
         dirs=dirs,
@@ -83,7 +83,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     )
 
 
-def customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
+def is_customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
     """Whether the inventory changes the default unit through `service`, `paths`, `user` or `settings`."""
     return (
         dict(cluster.service) != service.resolve({})

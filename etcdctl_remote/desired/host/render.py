@@ -42,7 +42,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     paths = cluster.paths
     service_options = cluster.service
     merged_with_ours = ("ReadWritePaths", "UnsetEnvironment", "Environment")
-    arguments = {name: systemd(f"--{name}={value}") for name, value in sorted(flags.items())}
+    arguments = {name: escape_argument(f"--{name}={value}") for name, value in sorted(flags.items())}
     founding = flags["initial-cluster-state"] == "new"
     if founding:
         arguments["initial-cluster-state"] = FOUNDING
@@ -139,7 +139,7 @@ _QUOTED = frozenset(" \t\"'\\;")
 """The characters for which an argument must be quoted, so that systemd reads it as one argument."""
 
 
-def systemd(argument: str) -> str:
+def escape_argument(argument: str) -> str:
     """Write one argument of ExecStart so that systemd passes exactly this text.
 
     `%` starts a specifier and `$` a variable; a backslash or a quote would be taken for

@@ -56,7 +56,7 @@ def folder(cluster: ClusterSpec) -> str:
     return f"{Layout.BACKUPS}/etcd-{cluster.name}"
 
 
-def installed(cluster: ClusterSpec) -> tuple[str, ...]:
+def file_paths(cluster: ClusterSpec) -> tuple[str, ...]:
     """Name the files of a schedule, without the backups."""
     return (cluster.paths.backup_script, *UNITS)
 
@@ -97,7 +97,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         sandbox=_sandbox(cluster),
     )
     timer = render.backup("timer", cluster=cluster.name, calendar=calendar(schedule.every))
-    script_path, unit_path, timer_path = installed(cluster)
+    script_path, unit_path, timer_path = file_paths(cluster)
     return (
         FileSpec(script_path, script.encode()),
         FileSpec(unit_path, unit.encode()),

@@ -30,7 +30,7 @@ from .model import (
     SshSpec,
     TlsSpec,
 )
-from .setting_checks import fitting_key
+from .setting_checks import default_key_type
 from .value_checks import OWN_ADDRESS
 
 
@@ -82,7 +82,7 @@ def _pki(model: schema.Pki, cluster: str, base_dir: Path, nodes: tuple[NodeSpec,
     ca_key = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), identity)
     simple_fields = model.model_dump(exclude={"names", "ca_key", "external", "shared"})
     if "key" not in model.model_fields_set:
-        simple_fields["key"] = fitting_key(node.settings for node in nodes)
+        simple_fields["key"] = default_key_type(node.settings for node in nodes)
     external = _external(model.external, cluster, base_dir) if model.external else None
     shared = _shared_store(model.shared, base_dir) if model.shared else None
     return PkiSpec(**simple_fields, names=tuple(model.names), ca_key=ca_key, external=external, shared=shared)

@@ -15,7 +15,7 @@ from ..host import service
 from ..layout import Layout
 from . import attached, backup_locations, client_checks, pki_checks, value_checks
 from .model import Version
-from .setting_checks import check_key_type, relations
+from .setting_checks import check_combinations, check_key_type
 from .yamltree import InventoryFault, Mistake, Path, Tree, mapping
 
 
@@ -203,7 +203,7 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
             yield ("nodes", name, "settings", complaint.flag), complaint
         merged = resolve(version, common, node_settings)
         for complaint in (
-            *relations(merged),
+            *check_combinations(merged),
             *check_key_type(merged, key_type),
             *logs.complaints(merged, _directories(data), mapping(data, "service")),
         ):

@@ -37,7 +37,7 @@ def advise_replacing(cluster: ClusterSpec) -> str:
     return f"If no key was ever written to it, you can instead start again: run {commands}"
 
 
-def look_command(cluster: ClusterSpec, others: Iterable[str] = ()) -> str:
+def adopt_command(cluster: ClusterSpec, others: Iterable[str] = ()) -> str:
     """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `others`."""
     return f"`adopt --cluster {cluster.name} {_host_flags(cluster, others)} -i {new_inventory_path(cluster, 'adopted')}`"
 

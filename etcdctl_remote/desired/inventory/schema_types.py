@@ -104,7 +104,7 @@ Name = Annotated[str, AfterValidator(value_checks.check_name), _pattern(value_ch
 Release_ = Annotated[str, AfterValidator(_check_version), _pattern(r"v?\d+\.\d+\.\d+")]
 SshHost = Annotated[str, AfterValidator(value_checks.check_ssh_host)]
 Advertised = Annotated[str, AfterValidator(value_checks.check_advertised)]
-Alternative = Annotated[str, AfterValidator(value_checks.check_alternative)]
+Alternative = Annotated[str, AfterValidator(value_checks.check_alt_name)]
 Interface = Annotated[
     str, AfterValidator(value_checks.check_interface), _pattern(value_checks.INTERFACE.pattern)
 ]

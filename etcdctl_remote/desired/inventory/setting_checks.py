@@ -8,7 +8,7 @@ from ..etcd.settings import Complaint
 from .model import PkiSpec
 
 
-def relations(settings: Mapping[str, str]) -> list[Complaint]:
+def check_combinations(settings: Mapping[str, str]) -> list[Complaint]:
     """List what etcd refuses at start because two settings do not fit each other."""
     complaints = []
     heartbeat = _number(settings.get("heartbeat-interval", ""), 100)
@@ -44,7 +44,7 @@ def relations(settings: Mapping[str, str]) -> list[Complaint]:
     return complaints + _risky_settings(settings)
 
 
-def fitting_key(nodes: Iterable[Mapping[str, str]]) -> str:
+def default_key_type(nodes: Iterable[Mapping[str, str]]) -> str:
     """Return the default of `pki.key`, given each node's settings."""
     return "rsa-2048" if any(check_key_type(settings, PkiSpec().key) for settings in nodes) else PkiSpec().key
 

@@ -147,7 +147,7 @@ def check_advertised(text: str) -> str:
     return check_host_name(text)
 
 
-def check_alternative(text: str) -> str:
+def check_alt_name(text: str) -> str:
     """Check a subject alternative name: an address or a DNS name, `*.` allowed in front."""
     if _looks_numeric(text):
         return check_address(text) if not is_loopback(text) else str(ipaddress.ip_address(text))

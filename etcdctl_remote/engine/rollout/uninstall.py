@@ -34,7 +34,7 @@ def installed_paths(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
         Layout.UNIT,
         paths.marker,
         paths.identity,
-        *schedule.installed(cluster),
+        *schedule.file_paths(cluster),
         *_directories(cluster),
     )
     return {node.name: our_paths for node in cluster.nodes}
@@ -54,7 +54,7 @@ def uninstall_steps(
                 _delete(cluster, host, path) if delete_data else move_aside(cluster, host, path, stamp)
             )
     releases = tuple(map(Layout.release, sorted(host.releases)))
-    handled_separately = (Layout.UNIT, *schedule.installed(cluster), *_directories(cluster))
+    handled_separately = (Layout.UNIT, *schedule.file_paths(cluster), *_directories(cluster))
     files = tuple(
         path
         for path in installed_paths(cluster)[host.node]
@@ -104,7 +104,7 @@ def _directories(cluster: ClusterSpec) -> Iterator[str]:
 
 def unschedule_steps(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:
     """Return the step that takes the schedule off a host; none if it has none."""
-    files = schedule.installed(cluster)
+    files = schedule.file_paths(cluster)
     if any(path in host.paths for path in files):
         yield ForgetTimer(host.node, files, schedule.folder(cluster))
 

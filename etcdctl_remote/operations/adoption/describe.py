@@ -16,7 +16,7 @@ from ...desired.etcd.owned import OWNED
 from ...desired.host import service
 from ...desired.inventory import value_checks
 from ...desired.inventory.model import KeyType, PkiSpec
-from ...desired.inventory.setting_checks import fitting_key
+from ...desired.inventory.setting_checks import default_key_type
 from ...desired.inventory.ssh_target import SshTarget
 from ...desired.layout import Layout
 from ...observed.member.member_state import Member
@@ -143,7 +143,7 @@ def _pki(etcd: RunningEtcd) -> Data:
     trusted = etcd.certificates.trusted
     server = etcd.certificates.leaves.get(Kind.SERVER)
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
-    fitting = fitting_key([etcd.flags])
+    fitting = default_key_type([etcd.flags])
     key = server.leaf.key_type if server and server.leaf.key_type in get_args(KeyType) else fitting
     return shared | ({} if key == fitting == PkiSpec().key else {"key": key})
 
@@ -254,5 +254,5 @@ def _extra_names(
             continue
         for name in {name.lower() for name in server.leaf.names} - usual_names:
             with suppress(ValueError):
-                names[host].add(value_checks.check_alternative(name))
+                names[host].add(value_checks.check_alt_name(name))
     return names

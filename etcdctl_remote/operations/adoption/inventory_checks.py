@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from ...desired.host.build_host_spec import BOOTSTRAP_ONLY, Membership, flags
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...desired.inventory.other_installation import look_command
+from ...desired.inventory.other_installation import adopt_command
 from ...desired.layout import Layout
 from ...engine.rollout.checks import host_setup
 from ...engine.rollout.desired_state import DesiredState
@@ -29,7 +29,7 @@ def refuse(cluster: ClusterSpec, state: ClusterState, running: RunningMembers) -
     unprepared = [name for name, host in state.hosts.items() if not host.token]
     unlisted = [member for member in state.members if member.name not in state.hosts]
     unlisted_hosts = [urlsplit(url).hostname or "" for member in unlisted for url in member.peer_urls[:1]]
-    with refuse_unadoptable(f"to have a new inventory written, run {look_command(cluster, unlisted_hosts)}"):
+    with refuse_unadoptable(f"to have a new inventory written, run {adopt_command(cluster, unlisted_hosts)}"):
         if unprepared and (adopted := [name for name, host in state.hosts.items() if taken_over(host)]):
             raise ValueError(
                 f"etcdctl-remote manages {', '.join(adopted)} already, but has never seen {', '.join(unprepared)}"
@@ -43,7 +43,7 @@ def refuse(cluster: ClusterSpec, state: ClusterState, running: RunningMembers) -
         raise Refused(
             Coded("not-adoptable", "the inventory differs from what runs; nothing was changed"),
             "an adoption changes only the manager: make the inventory match, and change it afterwards. To have a new one "
-            f"written, run {look_command(cluster)}",
+            f"written, run {adopt_command(cluster)}",
             {name: message for name, message in changes.items() if message},
         )
 

@@ -120,7 +120,7 @@ def remove(session: Session, consent: Consent) -> Plan:
 def paths(cluster: ClusterSpec) -> tuple[str, ...]:
     """Name the schedule's files on a host, and those that its script uses."""
     used = f"{cluster.paths.etcdctl}.sh", cluster.paths.etcdctl_env
-    return schedule.folder(cluster), *schedule.installed(cluster), *used
+    return schedule.folder(cluster), *schedule.file_paths(cluster), *used
 
 
 def observe(session: Session) -> ScheduleState:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.other_installation import advise_attaching, advise_both_ways, look_command
+from ...desired.inventory.other_installation import adopt_command, advise_attaching, advise_both_ways
 from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
 from ...engine.rollout.checks.identity import (
@@ -113,7 +113,7 @@ def _advise(
     may_replace: bool,
 ) -> str:
     """Say what to do about the `foreign` hosts: those with `other_installations`, and those of another cluster."""
-    adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
+    adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else adopt_command(cluster)
     ways = advise_both_ways(cluster) if may_replace else f"to look at that etcd, {advise_attaching(cluster)}"
     ways += f". To take a working cluster over, run {adopt}"
     hints = [f"{ways}. {LEAVE_HINT}"] if other_installations else []

@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from ...desired.host.render import systemd
+from ...desired.host.render import escape_argument
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
@@ -60,5 +60,5 @@ def updating(
 
 def in_unit(unit: str, wanted: str) -> str:
     """Return the unit with another `initial-cluster`, and nothing else changed."""
-    line = systemd(f"--initial-cluster={wanted}")
+    line = escape_argument(f"--initial-cluster={wanted}")
     return _FLAG.sub(lambda match: f"  {line}{match[2] or ''}", unit)

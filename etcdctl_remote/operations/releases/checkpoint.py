@@ -24,9 +24,9 @@ from .release_change import RERUN, ReleaseChange, require_newest_etcdctl
 
 def check_if_needed(release: Version, running: Collection[Version]) -> bool:
     """Whether `release` needs a checkpoint first. Raises Refused if it does while the members run two minor versions."""
-    if not advisories.has(advisory_table.OLD_LOG, release):
+    if not advisories.has_problem(advisory_table.OLD_LOG, release):
         return False
-    if any(advisories.has(advisory_table.OLD_LOG, version) for version in running):
+    if any(advisories.has_problem(advisory_table.OLD_LOG, version) for version in running):
         return False  # the checkpoint was made before that member started
     if min(running).line != max(running).line:
         raise unchanged(

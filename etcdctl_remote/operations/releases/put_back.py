@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
-from ...desired.host.render import systemd
+from ...desired.host.render import escape_argument
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
@@ -300,4 +300,4 @@ def _has_flags_of(text: str, process: UnitState) -> bool:
         return True
     written = (line.strip().removesuffix(" \\") for line in text.splitlines())
     unit_flags = without_bootstrap_flags(line for line in written if line.startswith(("--", '"--')))
-    return unit_flags == set(map(systemd, without_bootstrap_flags(process.flags)))
+    return unit_flags == set(map(escape_argument, without_bootstrap_flags(process.flags)))

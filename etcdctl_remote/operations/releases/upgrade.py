@@ -210,7 +210,7 @@ def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
     target = change.releases[-1]
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
-    if not versions.listed(target):
+    if not versions.is_listed(target):
         newest_known = versions.newest(target.line)
         yield f"etcd {target} is newer than etcdctl-remote knows ({newest_known}), so its known issues cannot be listed"
     yield from filter(None, (advisories.why_avoid(target), *advisories.known_issues(target)))

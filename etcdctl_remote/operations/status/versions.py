@@ -71,7 +71,7 @@ def look_up_versions(session: Session) -> Versions:
     odd = {node.name: node.odd for node in nodes if node.odd}
     concerned = running or dict.fromkeys(state.hosts.keys() - odd.keys(), cluster.version)
     newest = tuple(versions.newest(line) for line in versions.minor_versions())
-    hits = advisories.affecting(concerned)
+    hits = advisories.find_hits(concerned)
     if odd:
         advice = tuple(
             Coded("unknown-version", f"{name} {unreleased_advice(link, odd[name])}") for name in odd
@@ -81,7 +81,7 @@ def look_up_versions(session: Session) -> Versions:
     else:
         advice = _advice(running, state, cluster)
     unlisted = sorted(
-        version for version in {*running.values(), cluster.version} if not versions.listed(version)
+        version for version in {*running.values(), cluster.version} if not versions.is_listed(version)
     )
     return Versions(
         cluster=cluster.name,
@@ -186,11 +186,11 @@ def _upgrade_advice(running: dict[str, Version], wanted: Version) -> Iterator[Co
 
 def _next_clean(low: Version, high: Version) -> Version | None:
     """Return the next version without advisories; None if it already runs, or if there is none."""
-    if low == high and not advisories.affecting({"": low}):
+    if low == high and not advisories.find_hits({"": low}):
         return None
     newest = (versions.newest(line) for line in versions.minor_versions())
     return min(
-        (version for version in newest if version >= high and not advisories.affecting({"": version})),
+        (version for version in newest if version >= high and not advisories.find_hits({"": version})),
         default=None,
     )
 

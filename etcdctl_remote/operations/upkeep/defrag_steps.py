@@ -132,7 +132,7 @@ def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
     used = host.endpoint.db_in_use
     stall = defrag_time.estimate(host.node, used, limits.measurements).seconds
     version = host.endpoint.version
-    sync = not version or advisories.has(advisory_table.UNSYNCED, Version.leading(version))
+    sync = not version or advisories.has_problem(advisory_table.UNSYNCED, Version.leading(version))
     return Defragment(
         host=host.node,
         client=host.installed.client,

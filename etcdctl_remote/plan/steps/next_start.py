@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 
 from ... import scripts
-from ...desired.host.render import systemd
+from ...desired.host.render import escape_argument
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.layout import Layout
 from ...errors import Refused
@@ -87,7 +87,7 @@ class TryNextStart:
         )
 
     def _files(self) -> tuple[FileSpec, ...]:
-        hidden_paths = " ".join(systemd(f"-{path}") for path in (f"{self.data}/member", self.wal))
+        hidden_paths = " ".join(escape_argument(f"-{path}") for path in (f"{self.data}/member", self.wal))
         last_dropin = f"{_ISOLATION}{TRIAL_SERVICE}{NO_OTHER_COMMANDS}InaccessiblePaths={hidden_paths}\n"
         if PurePosixPath(self.cwd).is_relative_to(self.data):  # it may be lost, until a restore creates it
             last_dropin += f"WorkingDirectory=-{self.cwd.replace('%', '%%')}\n"

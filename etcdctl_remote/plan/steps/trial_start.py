@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from ... import scripts
-from ...desired.host.render import systemd
+from ...desired.host.render import escape_argument
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Refused
@@ -135,7 +135,7 @@ class TrialStart:
             "last": f"{TRIAL_SERVICE}{'' if self.first else NO_OTHER_COMMANDS}"
             f"UnsetEnvironment={' '.join(self._variables_to_unset())}\n"
             f"WorkingDirectory={Layout.TRIAL}/work\n"
-            f"ExecStart=/bin/sh {Layout.TRIAL}/play {' '.join(map(systemd, self.arguments))}\n",
+            f"ExecStart=/bin/sh {Layout.TRIAL}/play {' '.join(map(escape_argument, self.arguments))}\n",
         }
         return (
             *(FileSpec(f"{Layout.TRIAL}/{name}", text.encode()) for name, text in texts.items()),

@@ -23,14 +23,14 @@ def test_advisory_ranges_and_fixed_versions_are_consistent(advisory: Advisory) -
 
 def test_newest_supported_releases_have_no_security_advisory() -> None:
     for line in versions.SAFE:
-        hits = advisories.affecting({"n1": versions.newest(line)})
+        hits = advisories.find_hits({"n1": versions.newest(line)})
         assert not [hit for hit in hits if hit.advisory.security], line
 
 
 @pytest.mark.parametrize("release", ["3.4.45", "3.5.16", "3.5.30", "3.6.0"])
 def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
     """We never set `listen-client-http-urls` or `force-new-cluster`, so advisories that need them do not apply."""
-    names = {hit.advisory.name for hit in advisories.affecting({"n1": Version.parse(release)})}
+    names = {hit.advisory.name for hit in advisories.find_hits({"n1": Version.parse(release)})}
     assert names
     assert not names & {"GHSA-3wh4-j44w-pg92", "#20071", "#20896"}
 
@@ -54,17 +54,21 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
     ],
 )
 def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str, unaffected: str) -> None:
-    hit = [each for each in f"{affected} {unaffected}".split() if advisories.has(name, Version.parse(each))]
+    hit = [
+        each
+        for each in f"{affected} {unaffected}".split()
+        if advisories.has_problem(name, Version.parse(each))
+    ]
     assert hit == affected.split()
 
 
 def test_advisory_names_affected_nodes_and_the_nearest_fix() -> None:
-    hits = advisories.affecting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 37)})
+    hits = advisories.find_hits({"n1": Version(3, 5, 16), "n2": Version(3, 5, 37)})
     by_name = {hit.advisory.name: hit for hit in hits}
     assert by_name["#20650"].nodes == ("n1",)
     assert by_name["#20650"].fixed == "3.5.23"
     assert by_name["#18667"].nodes == ("n1", "n2")
     assert by_name["#18667"].fixed == "3.7.0"
     assert hits[0].advisory.security, "holes come first"
-    (eol,) = [h for h in advisories.affecting({"n": Version(3, 4, 45)}) if h.advisory.name == "end of life"]
+    (eol,) = [h for h in advisories.find_hits({"n": Version(3, 4, 45)}) if h.advisory.name == "end of life"]
     assert eol.fixed == "3.5.37"

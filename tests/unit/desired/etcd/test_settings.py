@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
-from etcdctl_remote.desired.inventory.setting_checks import relations
+from etcdctl_remote.desired.inventory.setting_checks import check_combinations
 
 NEWEST_RELEASES = [str(versions.newest(line)) for line in versions.minor_versions()]
 
@@ -114,7 +114,7 @@ def test_managed_flags_are_refused_with_the_alternative(flag: str) -> None:
 def test_our_defaults_are_known_to_each_release(version: str) -> None:
     desired: dict[str, object] = dict(settings.defaults(versions.parse_known(version)))
     assert settings.check(desired, versions.parse_known(version)) == []
-    assert relations(settings.resolve(versions.parse_known(version))) == []
+    assert check_combinations(settings.resolve(versions.parse_known(version))) == []
 
 
 def test_corruption_checks_are_spelled_for_each_release() -> None:
@@ -172,7 +172,7 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
     ],
 )
 def test_conflicting_settings_are_reported(merged: dict[str, str], flag: str | None) -> None:
-    assert [mistake.flag for mistake in relations(merged)] == ([flag] if flag else [])
+    assert [mistake.flag for mistake in check_combinations(merged)] == ([flag] if flag else [])
 
 
 def test_values_become_what_the_command_line_takes() -> None:

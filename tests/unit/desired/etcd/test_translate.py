@@ -33,7 +33,7 @@ def test_every_flag_is_translated_or_refused_between_release_lines(start: Versio
         if settings.check(written, end):
             assert not flag.known_to(end)
             continue
-        translated = settings.translated(written, end)
+        translated = settings.translate(written, end)
         assert all(settings.flags()[name].known_to(end) for name in translated)
         assert (translated == written) is flag.known_to(end)
         if settings.GATES in translated:
@@ -60,9 +60,9 @@ def test_null_under_an_old_name_cancels_our_default() -> None:
 
 def test_renamed_flags_translate_up_and_back_down() -> None:
     old = {"experimental-corrupt-check-time": "5m", "experimental-enable-lease-checkpoint": "true"}
-    new = settings.translated(old, Version(3, 7, 5))
+    new = settings.translate(old, Version(3, 7, 5))
     assert new == {"corrupt-check-time": "5m", "feature-gates": {"LeaseCheckpoint": "true"}}
-    assert settings.translated(new, Version(3, 5, 37)) == old
+    assert settings.translate(new, Version(3, 5, 37)) == old
 
 
 INVENTORY = """\

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import Version
 def test_lines_are_ordered_as_numbers() -> None:
     assert versions.minor_versions() == ("3.4", "3.5", "3.6", "3.7")
     assert versions.newest() == versions.newest("3.7")
-    assert (versions.after("3.4"), versions.after("3.7")) == ("3.5", None)
+    assert (versions.next_minor("3.4"), versions.next_minor("3.7")) == ("3.5", None)
 
 
 @pytest.mark.parametrize("text", ["3.6.18", "v3.6.18", "3.6.99"])

@@ -210,7 +210,7 @@ def test_the_client_port_binds_the_loopback_of_its_family(address: str, bound: t
     ],
 )
 def test_argument_is_escaped_for_systemd(value: str, written: str) -> None:
-    assert render.systemd(value) == written
+    assert render.escape_argument(value) == written
 
 
 def _as_systemd_reads(text: str) -> str:
@@ -229,7 +229,7 @@ def _as_systemd_reads(text: str) -> str:
 
 @given(st.text(st.characters(min_codepoint=32, max_codepoint=126), max_size=40))
 def test_any_printable_argument_survives_systemd_parsing(value: str) -> None:
-    assert _as_systemd_reads(render.systemd(value)) == value
+    assert _as_systemd_reads(render.escape_argument(value)) == value
 
 
 @pytest.fixture

@@ -140,7 +140,7 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
 def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
-    for path in schedule.installed(want.cluster):
+    for path in schedule.file_paths(want.cluster):
         del world.machines["n3"].paths[path]
     assert {step.host for stage in planned(want, world).stages for step in stage.steps} == {"n3"}
     run(planned(want, world), world)
@@ -246,7 +246,7 @@ def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:
     assert isinstance(first, ForgetTimer)
     run(todo, world)
     left = {path for machine in world.machines.values() for path in machine.paths}
-    assert not left & set(schedule.installed(want.cluster))
+    assert not left & set(schedule.file_paths(want.cluster))
 
 
 # -- what is typed and printed ---------------------------------------------------------------
