@@ -134,7 +134,7 @@ class Interrupted(Problem):
     code = "interrupted"
 
 
-def unwrapped(error: BaseException) -> BaseException:
+def unwrap_interrupt(error: BaseException) -> BaseException:
     """Return the error, or the interrupt behind it: Python 3.11 wraps an interrupt during a class definition."""
     cause = error.__cause__
     return cause if isinstance(error, RuntimeError) and isinstance(cause, KeyboardInterrupt) else error
@@ -206,7 +206,7 @@ def refuse_mistakes(errors: Iterable[UsageError]) -> None:
 
 
 @contextmanager
-def collecting(mistakes: list[UsageError]) -> Iterator[None]:
+def collect_into(mistakes: list[UsageError]) -> Iterator[None]:
     """Add a mistake to `mistakes` and continue, so that `refuse_mistakes` reports all at once."""
     try:
         yield
@@ -252,7 +252,7 @@ def set_host(host: str, problem: Problem) -> Problem:
     return problem
 
 
-def unchanged(problem: _P) -> _P:
+def mark_unchanged(problem: _P) -> _P:
     """Add "nothing was changed" to the problem's message, and return the problem."""
     problem.message = f"{problem.what}; nothing was changed"
     return problem
@@ -279,7 +279,7 @@ def message_without_host(host: str, problem: Problem) -> Coded:
     return Coded(problem.code, problem.message.removeprefix(f"{host}: "))
 
 
-def in_full(host: str, error: BaseException) -> str:
+def error_text(host: str, error: BaseException) -> str:
     """Render any error with its details, but without the host's name."""
     if isinstance(error, Problem):
         return "\n".join((message_without_host(host, error), *error.details))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ..desired.inventory import backup_locations
 from ..desired.inventory.model import ClusterSpec
-from ..errors import UsageError, collecting, refuse_mistakes
+from ..errors import UsageError, collect_into, refuse_mistakes
 from ..values.secret import Secret
 from .folder import folder_of
 from .store import BackupStore
@@ -23,7 +23,7 @@ def open_backup_stores(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[Ba
     stores: list[BackupStore] = []
     mistakes: list[UsageError] = []
     for text in cluster.backup.to:
-        with collecting(mistakes):
+        with collect_into(mistakes):
             stores.append(open_backup_store(text, cluster.source, ask))
     refuse_mistakes(mistakes)
     return tuple(stores)

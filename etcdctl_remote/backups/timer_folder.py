@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from .. import scripts
-from ..errors import Failed, Refused, unchanged
+from ..errors import Failed, Refused, mark_unchanged
 from ..remote.exchange import ErrorTail
 from ..remote.host import Command, Host
 from ..values.untrusted import line
@@ -56,7 +56,7 @@ class TimerFolder:
         errors = ErrorTail()
         if self.host.stream(command, None, take, errors.take):
             message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"
-            raise unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
+            raise mark_unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
 
     def _read_only_error(self) -> Refused:
         return Refused(f"{self.url}: only the timer changes {self.path}")

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cache
 
-from ..errors import unchanged
+from ..errors import mark_unchanged
 from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
@@ -56,7 +56,7 @@ def confirm_and_execute(
 def refuse_unfinishable(session: Session, plan: Plan, state: ClusterState) -> None:
     """Refuse a plan that is unsafe or would stop half-way, also one that the operator is to carry out by hand."""
     if refusal := unsafe_start(plan.steps, state):
-        raise unchanged(refusal)
+        raise mark_unchanged(refusal)
     refuse_unlinked_log(plan, state)
     refuse_closed_gates(plan)
     _refuse_without_room(session, plan)

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from ..errors import Damaged, unchanged
+from ..errors import Damaged, mark_unchanged
 from ..etcd_api import protobuf
 from ..values import untrusted
 from .bbolt import Database, Entry, Malformed
@@ -51,7 +51,9 @@ class Revision(NamedTuple):
         fields = dict(protobuf.fields(self.encoded))
         value = fields.get(_VALUE, b"")
         if not isinstance(value, bytes) or protobuf.message(fields) != self.encoded:
-            raise unchanged(Damaged(f"the backup's entry for {untrusted.key(self.key)} is damaged", _ANOTHER))
+            raise mark_unchanged(
+                Damaged(f"the backup's entry for {untrusted.key(self.key)} is damaged", _ANOTHER)
+            )
         return value, bool(fields.get(_LEASE))
 
 
@@ -98,7 +100,7 @@ class Revisions:
                 yield from self._read(Database(file))
         except Malformed as error:
             message = f"{self._path.name} is not a sound database of etcd: {error}"
-            raise unchanged(Damaged(message, _ANOTHER)) from error
+            raise mark_unchanged(Damaged(message, _ANOTHER)) from error
 
     def count_keys(self) -> int:
         """Read all revisions, and count the keys that exist at the last."""

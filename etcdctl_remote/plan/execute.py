@@ -22,7 +22,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import partial
 
-from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, in_full
+from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, error_text
 from ..observed.host.disk import full
 from ..observed.state import FRESH, AllLinks, ClusterState, HostState, clock
 from ..remote.fence import FencedHost, StartBy
@@ -225,7 +225,7 @@ class Executor:
                 gated = step is steps[0] or bool(self.disturbs(step))
                 remark, state = self._run_step(step, host, stage, state, gated=gated)
             except BaseException as error:
-                why = in_full(step.host, error)
+                why = error_text(step.host, error)
                 self.tell(
                     StepFailed(step.host, str(step), "interrupted" if self.fleet.stopping.is_set() else why)
                 )

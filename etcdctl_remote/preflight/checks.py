@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import CommandFailed, Problem, Refused, SudoFailed, message_without_host, unchanged
+from ..errors import CommandFailed, Problem, Refused, SudoFailed, mark_unchanged, message_without_host
 from ..observed.connectivity import firewall
 from ..observed.connectivity.connections import Trial, among
 from ..observed.host.findings import Finding, Grade
@@ -136,7 +136,7 @@ def refuse_failing(
         by_node: dict[str, list[str]] = {}
         for finding in failures:
             by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"{cluster.name} cannot be deployed because host checks failed",
                 "fix the problems listed above; `check` shows the results of all checks",

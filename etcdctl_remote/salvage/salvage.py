@@ -20,7 +20,7 @@ from pathlib import Path
 from ..backups.agreement import NEVER_TRUE
 from ..backups.drill import ROOM, DrillResult, drill_locally
 from ..backups.spool import refuse_full
-from ..errors import Refused, unchanged
+from ..errors import Refused, mark_unchanged
 from ..etcd_files.loose_pages import collect_pages
 from ..local.background import start_in_background
 from ..observed.data.v2_store import HOLDS_NO_V2
@@ -157,7 +157,7 @@ class NothingTrue(Refused):
 
 
 def nothing_true(hint: str) -> NothingTrue:
-    return unchanged(
+    return mark_unchanged(
         NothingTrue("no state that the cluster really had can be recovered from these files", hint)
     )
 
@@ -183,7 +183,7 @@ def salvage(
     with stage("restore a copy of the result, and test a write", 0):
         proof = etcd.prove(folder / replay.RESULT)
     if method.outcome is Outcome.PARTIAL and not proof.content.keys:
-        raise unchanged(NothingTrue("not one key can be read", "restore a backup"))
+        raise mark_unchanged(NothingTrue("not one key can be read", "restore a backup"))
     later_keys = findings.later_keys() if method.outcome is Outcome.EARLIER_STATE else []
     committed = max(findings.log.committed, method.base.applied.index)
     return Salvaged(

@@ -14,7 +14,7 @@ from invoke.exceptions import Exit
 from ..desired.inventory.durations import parse_duration
 from ..engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refuse_attached
 from ..engine.session.user_interface import UserInterface
-from ..errors import UsageError, collecting, refuse_mistakes
+from ..errors import UsageError, collect_into, refuse_mistakes
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import (
@@ -85,12 +85,12 @@ def _parse_list_flags(
     mistakes: list[UsageError] = []
     window = None
     limit = None
-    with collecting(mistakes):
+    with collect_into(mistakes):
         window = parse_duration(within, "--within") if within is not None else None
-    with collecting(mistakes):
+    with collect_into(mistakes):
         limit = parse_duration(fail_within, "--fail-within") if fail_within is not None else None
     if metrics_file:
-        with collecting(mistakes):
+        with collect_into(mistakes):
             require_writable(metrics_file)
     refuse_mistakes(mistakes)
     return window, limit, metrics_file

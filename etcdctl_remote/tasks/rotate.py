@@ -11,7 +11,7 @@ from invoke.context import Context
 
 from ..desired.inventory.durations import parse_duration
 from ..engine.session.task_policy import ClientUpdate, TaskPolicy
-from ..errors import UsageError, collecting, refuse_mistakes
+from ..errors import UsageError, collect_into, refuse_mistakes
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, changing, run_and_report
@@ -166,7 +166,7 @@ def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageErro
 
     mistakes: list[UsageError] = []
     if within is not None:
-        with collecting(mistakes):
+        with collect_into(mistakes):
             parse_duration(within, "--within")
     kinds = [kind.value for kind in Kind]
     if unknown := [word for word in _split_kinds(only) if word not in kinds]:
@@ -183,9 +183,9 @@ def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[Usag
     from ..desired.inventory.reader import load, refuse_unknown
 
     mistakes: list[UsageError] = []
-    with collecting(mistakes):
+    with collect_into(mistakes):
         cluster = load(choose_inventory(inventory))
-        with collecting(mistakes):
+        with collect_into(mistakes):
             refuse_unknown(nodes, cluster)
         if ca_only in CA_NAMES:
             from ..pki.rotation import BOTH, refuse_ca_only_if_shared

@@ -25,9 +25,9 @@ from etcdctl_remote.errors import (
     UsageError,
     attribute_to_host,
     gather,
+    mark_unchanged,
     none_reached,
     set_host,
-    unchanged,
 )
 from etcdctl_remote.values.secret import Secret
 
@@ -167,7 +167,7 @@ def test_secret_is_redacted_and_compared_by_content() -> None:
 
 
 def test_the_claim_that_nothing_was_changed_can_be_left_out() -> None:
-    problem = unchanged(Refused("n1 does not serve"))
+    problem = mark_unchanged(Refused("n1 does not serve"))
     assert (problem.message, problem.what) == ("n1 does not serve; nothing was changed", "n1 does not serve")
 
 
@@ -190,4 +190,4 @@ def test_running_again_is_advised_once() -> None:
     ],
 )
 def test_a_failed_request_is_worded_by_its_class(error, wording):
-    assert errors.in_full("n1", error) == wording
+    assert errors.error_text("n1", error) == wording

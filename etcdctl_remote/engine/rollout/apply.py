@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from ...desired.inventory.model import Version
-from ...errors import Problem, UsageError, collecting, refuse_mistakes
+from ...errors import Problem, UsageError, collect_into, refuse_mistakes
 from ...observed.state import AllLinks, ClusterState
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
@@ -185,7 +185,7 @@ def acquire_archives(
     by_arch: dict[str, Archive] = {}
     errors: list[UsageError] = []
     for arch in sorted(lacking):
-        with collecting(errors):
+        with collect_into(errors):
             by_arch[arch] = acquire_for_hosts(
                 session.cluster.release, version, arch, cache_dir(), session.ui.tell
             )

@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
-from ...errors import ConnectionLost, describe_error, in_full
+from ...errors import ConnectionLost, describe_error, error_text
 from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, from_base64, to_base64
 from ...local.background import start_thread
 from ...observed.member.answers import MemberConnections
@@ -93,7 +93,7 @@ class MemberClient:
         """Record an error. If the member is stopping, close all connections, because it waits for them."""
         if isinstance(error, Closing | ConnectionRefusedError):
             self.close()
-        self.error = f"{self.name}: {in_full(self.name, error)}"
+        self.error = f"{self.name}: {error_text(self.name, error)}"
 
     def close(self) -> None:
         """Close all connections to the member."""

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.connectivity import wire
 from ...observed.diagnosis.remedies import by_hand, runner_on
 from ...observed.diagnosis.start_obstacles import obstacles
@@ -43,7 +43,7 @@ def require_runner(host: HostState) -> Stoppable:
     runner = Unit(host.old_unit) if host.old_unit else runner_on(host)
     if by_hand(host) or not isinstance(runner, Stoppable):
         message = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
-        raise unchanged(Refused(message, f"to start it, {runner.advise_start(host.node)}"))
+        raise mark_unchanged(Refused(message, f"to start it, {runner.advise_start(host.node)}"))
     return runner
 
 
@@ -124,7 +124,7 @@ def refuse_obstacles(
         hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
         verb = "must" if any(state.hosts[name].overrides for name in reasons) else "would"
         message = Coded("needs-repair", f"{', '.join(reasons)} {verb} not start again after a stop")
-        raise unchanged(Refused(message, hint, reasons))
+        raise mark_unchanged(Refused(message, hint, reasons))
 
 
 def stop_all_stages(

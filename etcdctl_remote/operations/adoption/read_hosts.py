@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ...engine.installation.discovery.root_password import LOST_PASSWORD, root_login
 from ...engine.rollout.stability import look_again
-from ...errors import Refused, UsageError, gather, message_without_host, unchanged
+from ...errors import Refused, UsageError, gather, mark_unchanged, message_without_host
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...remote.host import Host
@@ -62,7 +62,7 @@ def _survey(
         if isinstance(error, Refused)
     }
     if failures.keys() - unfit.keys():
-        raise unchanged(gather(failures, "adopt"))
+        raise mark_unchanged(gather(failures, "adopt"))
     running = {name: answer for name in names if isinstance(answer := answers[name], RunningEtcd)}
     return HostSurvey(running, unfit)
 
@@ -73,4 +73,4 @@ def refuse_unadoptable(hint: str = "") -> Iterator[None]:
     try:
         yield
     except ValueError as error:
-        raise unchanged(Refused(Coded("not-adoptable", str(error)), hint)) from None
+        raise mark_unchanged(Refused(Coded("not-adoptable", str(error)), hint)) from None

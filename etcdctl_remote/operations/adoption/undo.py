@@ -19,7 +19,7 @@ from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.restart_member import order
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan, Stage, Step
@@ -51,7 +51,7 @@ def undo(session: Session, consent: Consent) -> Plan:
     _refuse_changed(session, state)
     refuse_forced_start(session.fleet, state, {})
     if refusal := _empty_start_refusal(state):
-        raise unchanged(refusal)
+        raise mark_unchanged(refusal)
     turns = _turns(state)
     removal = tuple(
         step for _, host in sorted(state.hosts.items()) if old_unit(host) for step in _removal(cluster, host)

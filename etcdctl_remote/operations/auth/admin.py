@@ -11,7 +11,7 @@ from typing import cast
 
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, in_full
+from ...errors import Failed, Refused, error_text
 from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, close_on_failure
 from ...etcd_api.grpc import Grpc
 from ...etcd_api.responses import LIMIT
@@ -127,7 +127,7 @@ def find_root_access(
         except NoRootAccess:
             raise
         except ERRORS as error:
-            errors[node] = in_full(node, error) or type(error).__name__
+            errors[node] = error_text(node, error) or type(error).__name__
     if errors and state.has_quorum:
         raise Failed("etcd's users cannot be read", "see `health`, then run the task again", errors)
     return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.data.copies import CopyRanking, DataCopy, is_provably_newer
 from ...observed.diagnosis.best_copy import advise_rebuild, command_for, describe
 from ...observed.diagnosis.remedies import RESTORE
@@ -22,7 +22,7 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
     remains = [copy for copy in ranking.copies if copy.is_member and request.node in ("", copy.name)]
     if not remains:
         message = f"{request.node} has no readable data" if request.node else "no host has any usable data"
-        raise unchanged(Refused(message, advise_rebuild(ranking) or f"restore a backup with {RESTORE}"))
+        raise mark_unchanged(Refused(message, advise_rebuild(ranking) or f"restore a backup with {RESTORE}"))
     if not request.node:
         unexamined = {
             copy.name: survey.state.hosts[copy.name] for copy in remains if copy.name not in survey.examined
@@ -43,7 +43,7 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
 
 def _only_the_operator_knows(bests: list[DataCopy], request: SalvageRequest) -> Refused:
     choices = " or ".join(f"`{request.command} --node {copy.name}`" for copy in bests)
-    return unchanged(
+    return mark_unchanged(
         Refused(
             "the hosts have data of different clusters or histories, and it is not clear which was in use last",
             f"choose a node of the one that was in use last: {choices}",
@@ -79,16 +79,16 @@ def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None
     """Refuse to rebuild from a member that nobody has named, if a backup has newer data, or may have."""
     if ranking.best is None:
         message = f"{describe(member)} may be older than a backup of another history"
-        raise unchanged(Refused(message, advise_rebuild(ranking)))
+        raise mark_unchanged(Refused(message, advise_rebuild(ranking)))
     if backup:
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 Coded("newer-data", f"{describe(backup)} is newer than the data of every member"),
                 f"run {command_for(backup)}. To use the older data anyway, run {command_for(member)}",
             )
         )
     if member.revision is None and (later := _later_backup(ranking, member)):
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"the revision of {member.name} is unknown, and {describe(later)} was taken after its last write",
                 f"run {command_for(later)}, or {command_for(member)} if you know that its data is not older",

@@ -21,7 +21,7 @@ from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
 from ...backups.versioned_buckets import hidden_backup, hidden_backups
 from ...desired.inventory.backup_locations import copy_command, is_address
-from ...errors import Failed, Problem, Refused, UsageError, message_without_host, unchanged
+from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged, message_without_host
 from ...local.installed import page
 
 NOTHING_WAS_CHANGED = "nothing was changed"
@@ -368,7 +368,7 @@ def _read_manifest(
     except NoManifest as problem:
         url = store.url
         fix = copy_command(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"{problem.message}",
                 f"the backup itself may be intact: to try it without a manifest, run `{fix}`, then "
@@ -376,9 +376,9 @@ def _read_manifest(
             )
         ) from problem
     except Failed as problem:
-        raise unchanged(Refused(f"{problem.message}", problem.hint)) from problem
+        raise mark_unchanged(Refused(f"{problem.message}", problem.hint)) from problem
     if manifest and manifest.name != name:
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"{names[-1]} is the manifest of {manifest.name}",
                 f"if both files were renamed, rename them back to {manifest.name} and {manifest.name}.json",

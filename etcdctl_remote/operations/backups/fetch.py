@@ -29,7 +29,7 @@ from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.session.task_policy import BackupRecord
-from ...errors import Damaged, Problem, Refused, UsageError, message_without_host, unchanged
+from ...errors import Damaged, Problem, Refused, UsageError, mark_unchanged, message_without_host
 from ...etcd_files.stored_cluster import stored_cluster
 from ...pki.archive import MAX_BYTES
 from ...pki.keyring import decrypt
@@ -291,7 +291,7 @@ def _reason_without_store(url: str, problem: Problem) -> str:
 def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:
     """Refuse an encrypted file that has changed since it was stored. A failed decryption would not show that cause."""
     if sha256 != stored_sha256:
-        raise unchanged(
+        raise mark_unchanged(
             Damaged(f"{name} has changed since it was stored", "choose another backup from `backup.list`")
         )
 
@@ -299,7 +299,7 @@ def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:
 def _refuse_mismatch(path: Path, sums: snapshot.Sums, manifest: Manifest) -> None:
     """Refuse a snapshot that does not match its manifest."""
     if (sums.size, sums.sha256) != (manifest.size, manifest.sha256):
-        raise unchanged(
+        raise mark_unchanged(
             Damaged(
                 f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "
                 f"not {manifest.sha256} ({manifest.size} bytes)",

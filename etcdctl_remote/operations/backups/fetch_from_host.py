@@ -26,7 +26,7 @@ from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
-from ...errors import Unreachable, UsageError, unchanged
+from ...errors import Unreachable, UsageError, mark_unchanged
 from ...observed.state import ClusterState
 from ...salvage.findings import Examination
 from ...salvage.method import Outcome
@@ -92,7 +92,7 @@ def at_hand(session: Session, chosen: ChosenBackup, *, dry_run: bool = False) ->
 def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
     """Make a checked snapshot of a host's copy. An unknown name is answered with the names that the host has."""
     if copy.node not in session.fleet.hosts:
-        raise unchanged(session.unreachable[copy.node])
+        raise mark_unchanged(session.unreachable[copy.node])
     host = session.fleet.hosts[copy.node]
     timer = read_timer_folder(host, schedule.folder(session.cluster))
     backups = sorted(
@@ -102,7 +102,7 @@ def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
         return _fetch_timers_backup(session, timer, copy)
     state = session.observe()
     if copy.node not in state.hosts:
-        raise unchanged(Unreachable(f"{copy.node}: {state.unreachable[copy.node]}", "see `status`"))
+        raise mark_unchanged(Unreachable(f"{copy.node}: {state.unreachable[copy.node]}", "see `status`"))
     moved_folders = read_folders_of(host, member_paths(session, state, copy.node))
     for moved in moved_folders:
         if moved.name == copy.own_name:

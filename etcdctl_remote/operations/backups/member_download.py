@@ -8,7 +8,7 @@ from pathlib import Path
 from ... import scripts
 from ...backups import packed
 from ...backups.spool import refuse_full
-from ...errors import Failed, unchanged
+from ...errors import Failed, mark_unchanged
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...salvage.files import MemberFiles, unpack_member_files
@@ -45,7 +45,7 @@ def download_member_files(
                 f"if permission is denied, run `sudo chown -R --reference={data} {data}/member` on {host.name}. "
                 "If a file has changed, stop etcd there. Then run the task again"
             )
-            raise unchanged(
+            raise mark_unchanged(
                 Failed(f"{host.name}: its files cannot be copied: {line(errors)}", hint, rerun=True)
             )
     is_empty = not archive.stat().st_size

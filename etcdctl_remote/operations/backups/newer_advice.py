@@ -12,7 +12,7 @@ from pathlib import Path
 from ...backups.differences import History, differences
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...errors import Problem, Refused, unchanged
+from ...errors import Problem, Refused, mark_unchanged
 from ...etcd_files.bbolt import Malformed
 from ...observed.data.copies import ANEW, CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
@@ -75,7 +75,7 @@ class DataChoice:
             return CopySurvey(self.session, self.state, logs, folder, self.records).ranking
 
     def refusal(self) -> Refused:
-        return unchanged(Refused(describe_newer(self.state, self.ahead), self._ways()))
+        return mark_unchanged(Refused(describe_newer(self.state, self.ahead), self._ways()))
 
     def advice(self) -> Coded:
         return Coded(CODE, f"{describe_newer(self.state, self.ahead)}. {self._ways()}")

@@ -13,7 +13,7 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...engine.rollout.checks.release import version_of
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, in_full
+from ...errors import Failed, Refused, error_text
 from ...etcd_files.wal import FILE_NAME, RESTORED, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.steps.recover import SnapshotFromData
@@ -74,7 +74,7 @@ def read_logs(session: Session, state: ClusterState, *, tell: bool = True) -> Ma
     )
     for name, answer in answers.items():
         if tell and isinstance(answer, Exception):
-            session.ui.tell(f"{name}: its log could not be read: {in_full(name, answer)}")
+            session.ui.tell(f"{name}: its log could not be read: {error_text(name, answer)}")
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
 
 

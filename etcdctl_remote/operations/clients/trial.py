@@ -7,7 +7,7 @@ from contextlib import closing
 
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
-from ...errors import in_full
+from ...errors import error_text
 from ...etcd_api.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
 from ...observed.clients.accounts import Permission
 from ...values.secret import Login
@@ -35,7 +35,7 @@ def try_access(session: Session, desired: DesiredClients, observed: ClientState,
         except ERRORS as error:
             if isinstance(error, Denied) and not account:
                 return ""
-            why = f"{node} does not accept it: {in_full(node, error) or type(error).__name__}; see `certs` and `logs`"
+            why = f"{node} does not accept it: {error_text(node, error) or type(error).__name__}; see `certs` and `logs`"
     return why
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...engine.session.session import Session
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.state import ClusterState
 from .compare import compare_hashes, compare_serving
 from .comparison import Comparison, advise
@@ -27,7 +27,9 @@ def refuse_different(
         session.ui.tell(f"a dry run cannot compare the data of {', '.join(not_compared)}; the real run does")
     elif not_compared:
         fix = "fix that, then run the task again. If this computer lacks space, set XDG_CACHE_HOME to another folder"
-        raise unchanged(Refused("the members' data could not be compared", fix, not_compared, rerun=True))
+        raise mark_unchanged(
+            Refused("the members' data could not be compared", fix, not_compared, rerun=True)
+        )
     return comparison
 
 
@@ -39,4 +41,4 @@ def refusal(comparison: Comparison) -> Refused:
         if comparison.majority
         else f"{shown}, and how to decide which data is right"
     )
-    return unchanged(Refused(comparison.summary, hint, comparison.evidence))
+    return mark_unchanged(Refused(comparison.summary, hint, comparison.evidence))

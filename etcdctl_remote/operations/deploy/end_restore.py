@@ -7,7 +7,7 @@ from dataclasses import replace
 from ...engine.installation.interface import Installation
 from ...engine.rollout.restart_member import require_runner
 from ...engine.rollout.restore_state import advise_rerun, mixed
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis.data_loss import readdressed_nodes
 from ...observed.state import ClusterState
 from ...plan.step import Plan
@@ -31,16 +31,16 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
             "those hosts by hand, then run `start` again"
         )
         by_host = {name: f"has a member of cluster {id:x}" for name, id in cluster_ids.items()}
-        raise unchanged(Refused(message, hint, by_host))
+        raise mark_unchanged(Refused(message, hint, by_host))
     at_old_address = readdressed_nodes(installation.cluster, state)
     if note.task == "readdress" and at_old_address and not (cluster_ids or state.unreachable):
-        raise unchanged(
+        raise mark_unchanged(
             Refused(message, rerun, dict.fromkeys(at_old_address, "its unit has the old address"))
         )
     empty = {name for name, old in installation.moved_aside(note, state).items() if old.started_empty}
     if empty and state.serving.keys() <= empty:
         hint = "run `restore --undo` to put the old data back"
-        raise unchanged(
+        raise mark_unchanged(
             Refused(message, hint, dict.fromkeys(sorted(empty), "etcd has started there without data"))
         )
 

@@ -25,7 +25,7 @@ from ...engine.rollout.restart_member import RESTART_DEADLINE, order, refuse_obs
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Failed, Refused, unchanged
+from ...errors import Failed, Refused, mark_unchanged
 from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
 from ...observed.diagnosis.split import describe_split
@@ -99,7 +99,7 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
     verdict = may(intents, state)
     if verdict.refusals:
         hint = "to restart all members together, and accept an outage, run `restart`"
-        raise unchanged(Refused(verdict.refusals[0], hint))
+        raise mark_unchanged(Refused(verdict.refusals[0], hint))
     ready = conditions.all_gates(_none_serves, *map(conditions.would_start, due))
     yield Stage(
         f"Restart {', '.join(due)} together, because no member serves",
@@ -112,11 +112,11 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
 
 def _refuse_unasked(state: ClusterState) -> None:
     if split := describe_split(state):
-        raise unchanged(Refused(Coded("several-clusters", split), "`status` shows each side"))
+        raise mark_unchanged(Refused(Coded("several-clusters", split), "`status` shows each side"))
     if unasked := _unasked(state):
         message = Coded("quorum-unknown", "some members run, and could not be asked whether they serve")
         hint = "fix the problem shown for each host, or restart one member after the other by hand"
-        raise unchanged(Refused(message, hint, unasked))
+        raise mark_unchanged(Refused(message, hint, unasked))
 
 
 def _unasked(state: ClusterState) -> dict[str, str]:

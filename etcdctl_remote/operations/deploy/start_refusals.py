@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from ...engine.session.session import Session
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis.best_copy import is_down
 from ...observed.diagnosis.data_loss import quorum_has_data
 from ...observed.state import ClusterState
@@ -26,7 +26,9 @@ def refuse_diverging_start(session: Session, state: ClusterState, plan: Plan) ->
 
 def refuse_empty(session: Session, state: ClusterState, empty: list[str]) -> None:
     if empty:
-        raise unchanged(Refused(describe_empty(empty[0]), advise_empty(session.cluster, state, empty[0])))
+        raise mark_unchanged(
+            Refused(describe_empty(empty[0]), advise_empty(session.cluster, state, empty[0]))
+        )
 
 
 def refuse_outvoting(session: Session, state: ClusterState) -> None:
@@ -40,4 +42,4 @@ def refuse_outvoting(session: Session, state: ClusterState) -> None:
 
     if advice := rank_if_in_doubt(session, state)[0].rebuild_advice:
         message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
-        raise unchanged(Refused(Coded("newer-data", message), advice))
+        raise mark_unchanged(Refused(Coded("newer-data", message), advice))

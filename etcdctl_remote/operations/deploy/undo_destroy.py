@@ -25,7 +25,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import NotOurs, Refused, unchanged
+from ...errors import NotOurs, Refused, mark_unchanged
 from ...observed.state import ClusterState, Data, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
@@ -85,14 +85,14 @@ def _choose_destroy(
         hint = "see `status`"
         if other_date:
             hint += f"; for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other_date}`"
-        raise unchanged(Refused(f"{cluster.name} is installed", hint))
+        raise mark_unchanged(Refused(f"{cluster.name} is installed", hint))
     for destroyed in candidates:
         if date in ("", destroyed.date) and marked_ids <= {destroyed.cluster_id}:
             return destroyed
     in_place = tuple(host.node for host in marked if host.data is Data.MEMBER)
     if len(marked_ids) == 1 and len(in_place) >= quorum(len(cluster.nodes)):
         return PastDestroy(date, marked_ids.pop(), {}, in_place)
-    raise unchanged(_nothing_found(cluster, [destroyed.date for destroyed in candidates], date))
+    raise mark_unchanged(_nothing_found(cluster, [destroyed.date for destroyed in candidates], date))
 
 
 def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused:
@@ -106,7 +106,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> P
     """Plan to move the data back. The deploy that follows can be planned only once the data is in place."""
     hosts = (state.hosts[name] for name in destroyed.aside)
     if occupied := [host.node for host in hosts if not (host.unit.idle and host.data.blank)]:
-        raise unchanged(
+        raise mark_unchanged(
             NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(occupied)}", "see `status`")
         )
     marks = (_mark_step(cluster, name, identity) for name, (_, identity) in destroyed.aside.items())

@@ -14,7 +14,7 @@ from ... import scripts
 from ...desired.etcd.logs import only_files
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.session import Session
-from ...errors import in_full, message_without_host
+from ...errors import error_text, message_without_host
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...local.background import start_in_background
 from ...observed.certificates.tls import HTTP1
@@ -80,7 +80,7 @@ def diagnose(session: Session, since: int) -> Findings:
         try:
             return future.result(max(0.0, deadline - time.monotonic()))
         except ERRORS as error:
-            gaps.append(f"{subject}: {in_full(subject.partition(':')[0], error)}")
+            gaps.append(f"{subject}: {error_text(subject.partition(':')[0], error)}")
             return otherwise
 
     observing: Future[ClusterState | None] = start_in_background(

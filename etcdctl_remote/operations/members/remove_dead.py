@@ -17,7 +17,7 @@ from ...engine.rollout import membership
 from ...engine.rollout.observe_members import observe_members
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis.remedies import OWNER, can_rejoin
 from ...observed.state import ClusterState, Data
 from ...plan.permit import planned_permit
@@ -37,7 +37,7 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     target = find(cluster, state, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
     if sign_of_life := _dead(target.name)(state):
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"{sign_of_life}, and only a dead member of an attached cluster is removed",
                 f"remove it with {OWNER}",

@@ -11,7 +11,7 @@ from ... import scripts
 from ...desired.inventory.model import Version
 from ...engine.rollout.stability import SHORT_SETTLE, look_again
 from ...engine.session.session import Session
-from ...errors import Failed, Problem, in_full
+from ...errors import Failed, Problem, error_text
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed.clients import patroni as scopes
 from ...observed.clients.patroni_search import find_scopes
@@ -57,7 +57,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
                 with closing(admin.connect_as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
                     return [question(etcd)]
             except (*ERRORS, Problem) as error:
-                errors[node] = in_full(node, error)
+                errors[node] = error_text(node, error)
         return []
 
     def doubt(answers: list[Answer]) -> str:

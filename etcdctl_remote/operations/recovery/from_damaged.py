@@ -15,7 +15,7 @@ from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import SALVAGED
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.data.copies import DataCopy
 from ...observed.diagnosis.data_loss import with_data
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -66,7 +66,7 @@ def _refuse_running(installation: Installation, state: ClusterState, node: str) 
     if node in with_data(state) and state.hosts[node].unit.running:
         stop = wording_of(installation.cluster, state).say(Remedy.STOP_ALL)
         message = f"etcd still runs on {node}, so its files may change"
-        raise unchanged(Refused(message, f"{stop}, then run the task again", rerun=True))
+        raise mark_unchanged(Refused(message, f"{stop}, then run the task again", rerun=True))
 
 
 def recover_salvaged(

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, UsageError, in_full, unchanged
+from ...errors import Failed, Refused, UsageError, error_text, mark_unchanged
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...etcd_files.revisions import Revisions
 from ...observed.data import keys
@@ -90,8 +90,8 @@ class KeyReader:
         except ERRORS as error:
             for words, meaning in _REVISION_ERRORS.items():
                 if words in str(error):
-                    raise unchanged(UsageError(f"revision {revision} {meaning}")) from error
-            message = f"{self.node}: the keys cannot be read: {in_full(self.node, error)}"
+                    raise mark_unchanged(UsageError(f"revision {revision} {meaning}")) from error
+            message = f"{self.node}: the keys cannot be read: {error_text(self.node, error)}"
             raise Failed(message, "see `health`") from error
 
 

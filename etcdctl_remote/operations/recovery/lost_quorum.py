@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState, Data, quorum
@@ -19,7 +19,7 @@ def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> 
     if node:
         return
     if split := describe_split(state):
-        raise unchanged(Refused("only you know whose data is right", split))
+        raise mark_unchanged(Refused("only you know whose data is right", split))
     if silent := may_serve_unseen(state):
         raise Refused(
             f"etcd runs on {', '.join(silent)}, but does not report whether {cluster.name} has a quorum; nothing was "

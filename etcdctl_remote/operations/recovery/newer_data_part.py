@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from ...engine.change import Part
 from ...engine.session.session import Session
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis.data_loss import advise_replacement, with_remains
 from ...observed.state import ClusterState
 from ...plan.step import Plan
@@ -56,7 +56,7 @@ class NewerDataPart(Part):
             raise DataChoice(self.session, state, records).refusal()
         if started := sorted(records.keys() - discarded):
             fix = advise_replacement(self.session.cluster, state, started[0])
-            raise unchanged(Refused(describe_given_up(started[0]), fix))
+            raise mark_unchanged(Refused(describe_given_up(started[0]), fix))
         other = min(state.serving.keys() - records.keys(), default="")
         losses = (describe_own_writes(self.session, state, name, other) for name in records)
         return Plan("").with_dangers(Coded("loses-writes", f"this plan gives up {loss}") for loss in losses)

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.rollout.checks.release import member_versions
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 
@@ -32,7 +32,7 @@ def refuse_newer_data(cluster: ClusterSpec, state: ClusterState, node: str, stor
     if version and (stored_minor or version.minor) > cluster.version.minor:
         message = f"{node} has data of etcd {version.line}, but the inventory asks for {cluster.version}"
         fix = f'set `version: "{version}"` in the inventory, then run the task again'
-        raise unchanged(Refused(Coded("other-version", message), fix, rerun=True))
+        raise mark_unchanged(Refused(Coded("other-version", message), fix, rerun=True))
 
 
 def _other_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:

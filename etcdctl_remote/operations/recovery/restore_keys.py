@@ -22,7 +22,7 @@ from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.observe_members import observe_members
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Failed, Refused, unchanged
+from ...errors import Failed, Refused, mark_unchanged
 from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import Keys, Selection
@@ -112,7 +112,9 @@ def _refuse_disputed(
     for node in sorted(other_nodes):
         if digests(KeyReader(session, node).read(former.selection, revision)) != expected:
             message = f"the members disagree about these keys at revision {revision}"
-            raise unchanged(Refused(Coded("data-differs", message), "run `compare`, which names the repair"))
+            raise mark_unchanged(
+                Refused(Coded("data-differs", message), "run `compare`, which names the repair")
+            )
 
 
 def _patroni_keys(session: Session, request: KeyRequest, former: FormerKeys) -> set[bytes]:
@@ -139,11 +141,13 @@ def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, new_bytes: i
     """Refuse during an alarm, and if the keys may raise one. A value may take twice its size in etcd's pages."""
     for name, endpoint in state.endpoints.items():
         if endpoint.alarms:
-            raise unchanged(Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`"))
+            raise mark_unchanged(
+                Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`")
+            )
         quota = running_quota(cluster.node(name), state.hosts[name])
         if quota and max(endpoint.db_size, endpoint.db_in_use + 2 * new_bytes) >= quota:
             message = f"{size(new_bytes)} more may fill the database of {name}, whose quota is {size(quota)}"
-            raise unchanged(Refused(message, f"see `usage`, or {advise_raising(state.hosts[name])}"))
+            raise mark_unchanged(Refused(message, f"see `usage`, or {advise_raising(state.hosts[name])}"))
 
 
 def _unwritten(written: Keys, former: FormerKeys, member: KeyReader) -> list[bytes]:

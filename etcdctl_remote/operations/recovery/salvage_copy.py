@@ -16,7 +16,7 @@ from ...backups.programs import unpack_local_programs
 from ...desired.etcd import versions
 from ...desired.inventory.model import ReleaseSpec
 from ...engine.session.cache import cache_dir, work_folder
-from ...errors import Problem, Refused, UsageError, unchanged
+from ...errors import Problem, Refused, UsageError, mark_unchanged
 from ...local import durable
 from ...salvage.files import MemberFiles, find_member_files, unpack_member_files
 from ...salvage.findings import add_backup, examine
@@ -107,11 +107,11 @@ def _download_release(minor: int, tell: Tell) -> Path:
     line = f"3.{minor}"
     advice = "add `--etcd DIR`, a folder with the programs of the member's release"
     if line not in versions.minor_versions():
-        raise unchanged(Refused("the files name no version of etcd that this program knows", advice))
+        raise mark_unchanged(Refused("the files name no version of etcd that this program knows", advice))
     try:
         programs = unpack_local_programs(ReleaseSpec(), versions.newest(line), cache_dir(), tell)
     except Problem as problem:
-        raise unchanged(
+        raise mark_unchanged(
             Refused(f"etcd {line} is needed, but cannot be had: {problem.what}", advice)
         ) from problem
     if programs is None:
@@ -144,7 +144,7 @@ def _check_programs(folder: Path, minor: int) -> Path:
 
 def _cannot_run_etcd(reason: str) -> Refused:
     advice = "`--etcd DIR` must name an unpacked release of etcd for this computer's system and processor"
-    return unchanged(Refused(f"this computer cannot run etcd to replay the log: {reason}", advice))
+    return mark_unchanged(Refused(f"this computer cannot run etcd to replay the log: {reason}", advice))
 
 
 def _write_snapshot(snapshot: Path, out: Path) -> None:
@@ -158,6 +158,6 @@ def _write_snapshot(snapshot: Path, out: Path) -> None:
     free = shutil.disk_usage(out.parent).free
     if free < need:
         message = f"{out.parent}: {size(free)} are free, but {size(need)} are needed"
-        raise unchanged(Refused(message, "free some space there, or choose another `--out`"))
+        raise mark_unchanged(Refused(message, "free some space there, or choose another `--out`"))
     with snapshot.open("rb") as source, durable.atomic(out) as target:
         shutil.copyfileobj(source, target, 1 << 20)

@@ -25,7 +25,7 @@ from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
 from ...engine.session.ownership import has_our_name
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Problem, Refused, unchanged
+from ...errors import Problem, Refused, mark_unchanged
 from ...plan.step import Plan
 from ...preflight import checks
 from ...preflight.packages import package_warnings
@@ -88,7 +88,7 @@ def _danger(others: Sequence[OtherEtcd]) -> Coded:
 
 def _refuse(session: Session, found: Iterable[tuple[str, str]]) -> None:
     if refusal := _refusal(session, found):
-        raise unchanged(refusal)
+        raise mark_unchanged(refusal)
 
 
 def _refusal(session: Session, found: Iterable[tuple[str, str]]) -> Refused | None:

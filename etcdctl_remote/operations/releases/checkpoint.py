@@ -14,7 +14,7 @@ from dataclasses import replace
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
 from ...engine.session.session import ConfirmedSession
-from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, unchanged
+from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, mark_unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
@@ -29,7 +29,7 @@ def check_if_needed(release: Version, running: Collection[Version]) -> bool:
     if any(advisories.has_problem(advisory_table.OLD_LOG, version) for version in running):
         return False  # the checkpoint was made before that member started
     if min(running).line != max(running).line:
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"etcd {release} may not be able to read the members' logs, which cannot be prepared during an upgrade",
                 f"finish with `upgrade --to {max(running)}`, then run `downgrade --to {release}`",

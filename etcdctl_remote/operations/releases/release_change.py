@@ -18,7 +18,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.install import release_steps
 from ...engine.rollout.trials.new_settings import trial_starts
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, unchanged
+from ...errors import Failed, Refused, mark_unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
@@ -99,7 +99,7 @@ def require_running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[
                 "repeat the command that installed that version. This rolls the member back to the inventory's "
                 "`version`, which must be the last version that all members ran"
             )
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"not every member of {cluster.name} is healthy",
                 "check `health` and `logs`, and run `start` to start stopped members. If a member does not start with its "
@@ -110,7 +110,7 @@ def require_running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[
         )
     if learners := [name for name, host in state.hosts.items() if host.health.learning]:
         fixes = " and ".join(f"`add-node --name {name}`" for name in learners)
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"{', '.join(learners)} {'is still a learner' if len(learners) == 1 else 'are still learners'}",
                 f"finish with {fixes}, or cancel with `remove-node --name NODE`; then run the task again",
@@ -120,7 +120,7 @@ def require_running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[
     if unknown := {
         name: "its etcd version cannot be determined" for name in state.hosts if name not in versions
     }:
-        raise unchanged(
+        raise mark_unchanged(
             Refused(f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown)
         )
     return versions

@@ -12,7 +12,7 @@ from ... import scripts
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
 from ...engine.session.session import Session
-from ...errors import Problem, Unreachable, in_full, message_without_host, none_reached, split_answers
+from ...errors import Problem, Unreachable, error_text, message_without_host, none_reached, split_answers
 from ...etcd_api.gateway import ERRORS
 from ...observed.health import EndpointHealth, HealthAnswer, HealthReport
 from ...observed.member import answers, etcdctl
@@ -158,7 +158,7 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     except Unreachable:
         raise
     except ERRORS as error:
-        return replace(asked, error=Coded("unhealthy", in_full(host.name, error))), None
+        return replace(asked, error=Coded("unhealthy", error_text(host.name, error))), None
     took = round(1000 * (time.monotonic() - began), 3)
     why = Coded("unhealthy", "a learner serves no reads") if reply.endpoint.learner else ""
     return replace(asked, healthy=not why, took_ms=took, error=why), reply.endpoint

@@ -17,7 +17,7 @@ from ...desired.inventory.model import ClientTls, Version
 from ...desired.inventory.summary import HASHED, RECIPIENT, summary
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
-from ...errors import Refused, unchanged
+from ...errors import Refused, mark_unchanged
 from ...observed.host.change_record import Author, Entry
 from ...plan.step import Plan
 from ...values.codes import Coded, code_of, coded
@@ -138,7 +138,7 @@ def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Rever
     if severe and policy.outdated is False:
         message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
         fix = f"{FETCH}. To go on with this one, add `--outdated`"
-        raise unchanged(Refused(Coded("inventory-outdated", message), fix))
+        raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix))
     texts = {revert: f"this plan REVERTS another folder's change: {revert}" for revert in reverts}
     plan = Plan("").with_notes(text for revert, text in texts.items() if revert not in severe)
     plan = plan.with_dangers(coded("inventory-outdated", (texts[revert] for revert in severe)))
@@ -154,7 +154,7 @@ def correct_advice(session: Session, reverts: Sequence[Revert]) -> Iterator[None
         upgrade = next(filter(_is_upgrade, reverts), None)
         if upgrade and "other-version" in map(code_of, refusal.hosts.values()):
             fix = f'{FETCH}, or set `version: "{upgrade.applied}"` in this one'
-            raise unchanged(Refused(Coded("inventory-outdated", str(upgrade)), fix)) from refusal
+            raise mark_unchanged(Refused(Coded("inventory-outdated", str(upgrade)), fix)) from refusal
         if refusal.hosts:
             for revert in reverts:
                 session.ui.warn(f"{revert}. Before you follow other advice, {FETCH}")

@@ -21,7 +21,7 @@ from ...desired.layout import Layout
 from ...engine.session import exposed_cas
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
-from ...errors import Failed, Problem, UsageError, split_answers, unchanged
+from ...errors import Failed, Problem, UsageError, mark_unchanged, split_answers
 from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState
 from ...pki import history
 from ...pki.generation import Generation
@@ -76,7 +76,7 @@ class Recorder:
         if self._shares and not self._policy.unshared:
             self._update(again=True)
             if self._share_failure:
-                raise unchanged(ca_keys.unshared_refusal(self._policy, self._share_failure))
+                raise mark_unchanged(ca_keys.unshared_refusal(self._policy, self._share_failure))
 
     def before_steps(self) -> None:
         """Share the store and write the record. This runs before each part of a confirmed plan."""

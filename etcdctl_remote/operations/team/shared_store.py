@@ -33,7 +33,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.records import Records
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
-from ...errors import Failed, Problem, Refused, UsageError, unchanged
+from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged
 from ...local import disk
 from ...observed.host.change_record import Record, SharedCopy
 from ...pki import archive, history
@@ -139,7 +139,7 @@ def restore_from_shared(session: Session, policy: TaskPolicy) -> str:
     if copy is None:
         raise _unvouched_refusal(session, records)
     if _only_here(session, records):
-        raise unchanged(
+        raise mark_unchanged(
             Refused("this folder's certificate store is newer than the shared one", "run `deploy`")
         )
     return _take(session, records, copy, replacing=True) or "nothing to do"
@@ -208,13 +208,15 @@ def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bo
 def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
     spec, location = _open_location(session)
     if copy.name not in location.sizes():
-        raise unchanged(Failed(f"{location.url} has no {copy.name}", "if that folder is in git, pull it"))
+        raise mark_unchanged(
+            Failed(f"{location.url} has no {copy.name}", "if that folder is in git, pull it")
+        )
     with work_folder() as folder:
         location.get(copy.name, folder / copy.name, at_most(archive.MAX_BYTES, copy.name, lambda size: None))
         sealed = (folder / copy.name).read_bytes()
     if hashlib.sha256(sealed).hexdigest() != copy.sha256:
         message = f"{copy.name} in {location.url} is not the file that the hosts have recorded"
-        raise unchanged(Refused(message, "delete it, then deploy from a folder that is up to date"))
+        raise mark_unchanged(Refused(message, "delete it, then deploy from a folder that is up to date"))
     try:
         return archive.unpack(decrypt(sealed, copy.name, spec.identity, session.ui.password), copy.name)
     except UsageError as problem:

@@ -16,7 +16,7 @@ from dataclasses import replace
 from ...engine.session.records import Records
 from ...engine.session.session import Session
 from ...engine.session.task_policy import StoreUse, TaskPolicy
-from ...errors import Refused, UsageError, gather, split_answers, unchanged
+from ...errors import Refused, UsageError, gather, mark_unchanged, split_answers
 from ...observed.host import change_record
 from ...observed.host.change_record import Author, HostRecord, Record, StoreState
 from ...observed.state import quorum
@@ -68,7 +68,7 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
         session.ui.warn(damage.message)
         return replace(session, access=replace(session.access, behind=dict.fromkeys((history.NODES,))))
     if _forbids(policy, session.access.behind) and not policy.outdated:
-        raise unchanged(Refused(describe(session), advise(session, policy)))
+        raise mark_unchanged(Refused(describe(session), advise(session, policy)))
     if session.access.behind and policy.store is StoreUse.OPTIONAL:
         still_connects = _connects(session.access.behind)
         access = replace(session.access, ignored=True, still_connects=still_connects)

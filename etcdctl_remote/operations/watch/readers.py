@@ -12,7 +12,7 @@ from dataclasses import replace
 from ...desired.inventory.abilities import allows
 from ...engine.session.observer import MetricsListener
 from ...engine.session.session import Session
-from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, in_full, message_without_host
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, error_text, message_without_host
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...etcd_api.responses import DIAL_SECONDS
 from ...local.background import start_thread
@@ -93,7 +93,7 @@ class NodeReader:
                 except ConnectionRefusedError:
                     self._record_failure(NOT_LISTENING, down=True)
                 except ERRORS as error:
-                    self._record_failure(in_full(self._name, error))
+                    self._record_failure(error_text(self._name, error))
                 with suppress(OSError, EOFError):
                     tunnel.close()
             self._stop.wait(PERIOD / 2)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 
-from ...errors import Failed, in_full
+from ...errors import Failed, error_text
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...remote.host import Host
 from ..step import Progress
@@ -37,7 +37,7 @@ class ChangeAuth:
                 for path, body in self.requests:
                     _send(etcd, f"/v3/auth/{path}", body)
         except ERRORS as error:
-            raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", "see `health`") from error
+            raise Failed(f"{self.host}: {self}: {error_text(self.host, error)}", "see `health`") from error
 
 
 def _send(etcd: MemberApi, path: str, body: Mapping[str, object]) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 
-from ...errors import Failed, in_full
+from ...errors import Failed, error_text
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed.data.keys import KeyValue, to_base64
 from ...remote.host import Host
@@ -78,7 +78,7 @@ class WriteKeys:
                     self._write(etcd, batch, sent)
         except ERRORS as error:
             hint = "see `health`, then run the task again: it writes what is left"
-            raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", hint, rerun=True) from error
+            raise Failed(f"{self.host}: {self}: {error_text(self.host, error)}", hint, rerun=True) from error
 
     def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
         """Write keys in one transaction. If they are too many, or one has changed, write each half in the same way."""

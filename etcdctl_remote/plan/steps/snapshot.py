@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from ... import scripts
-from ...errors import Damaged, Failed, Refused, unchanged
+from ...errors import Damaged, Failed, Refused, mark_unchanged
 from ...observed.host.unit_state import Client
 from ...observed.member.log_secrets import without_secrets
 from ...remote import compression
@@ -220,7 +220,7 @@ def read(path: Path) -> Sums:
 def require_complete(path: Path, check: TrailerCheck) -> Sums:
     """Return the size and checksum of a snapshot whose bytes `check` has taken; Damaged unless it is complete."""
     if not check.sound:
-        raise unchanged(
+        raise mark_unchanged(
             Damaged(
                 f"{path.name} is not a complete snapshot: the checksum at its end does not match its {check.size} bytes",
                 "the file is damaged or truncated; choose another backup from `backup.list`",

@@ -20,7 +20,7 @@ from invoke.parser.argument import Argument
 from invoke.tasks import Task
 
 from ...console.terminal.std_streams import ensure_streams
-from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrapped
+from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrap_interrupt
 from ...values.secret import redacted
 from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
@@ -96,7 +96,7 @@ def report_problems(output: str, *, changes: bool = False) -> Iterator[None]:
         from ...console.terminal.failures import show
         from ...console.terminal.output import Output
 
-        problem = _problem(unwrapped(error), changes)
+        problem = _problem(unwrap_interrupt(error), changes)
         # In a message about the inventory, `backup` names a section and not the task.
         keys = ("backup",) if isinstance(problem, BadInventory) else ()
         show(Output("json" if output == "json" else "text", commands=commands(but=keys)), problem)

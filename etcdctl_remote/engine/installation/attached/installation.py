@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Self, cast
 
-from ....errors import Refused, unchanged
+from ....errors import Refused, mark_unchanged
 from ....observed.state import AllLinks, ClusterState, Data, HostState
 from ....plan.step import Stage, Step
 from ....plan.steps.api_server import StartApiServer, StopApiServer
@@ -219,7 +219,7 @@ class AttachedInstallation(Installation):
             if (reason := "; ".join(check(self.members[name], state.hosts[name], self._surroundings[name])))
         }
         if reasons:
-            raise unchanged(Refused(message, "follow the advice for each host above", reasons))
+            raise mark_unchanged(Refused(message, "follow the advice for each host above", reasons))
 
     def _record_path(self, node: str, kind: record.Kind) -> str:
         has_own_port = isinstance(self.members[node].etcd.runner, Unit | StaticPod)

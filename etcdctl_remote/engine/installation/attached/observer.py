@@ -13,7 +13,7 @@ from ssl import SSLContext, SSLError
 from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
-from ....errors import NotOurs, Problem, TimedOut, in_full, message_without_host, split_answers
+from ....errors import NotOurs, Problem, TimedOut, error_text, message_without_host, split_answers
 from ....etcd_api.gateway import ERRORS, Closing, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
@@ -242,7 +242,7 @@ class AttachedObserver(Observer):
             return replace(silence, unasked=observed.health.uncertain and _is_blocked(host, member)), None
         except ERRORS as error:
             unasked = isinstance(error, _NOT_ASKED)
-            return replace(observed, endpoint_error=in_full(host.name, error), unasked=unasked), None
+            return replace(observed, endpoint_error=error_text(host.name, error), unasked=unasked), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
         if (
             member.etcd.config_file
@@ -303,7 +303,7 @@ class AttachedObserver(Observer):
         try:
             return asking.result().of(observed)
         except ERRORS as error:
-            return replace(observed, members_error=in_full(observed.node, error))
+            return replace(observed, members_error=error_text(observed.node, error))
 
 
 def _is_blocked(host: Host, member: AttachedMember) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ....errors import Refused, unchanged
+from ....errors import Refused, mark_unchanged
 from ....remote.runners import Stoppable
 from ....values.codes import Coded
 from ..discovery.found import FoundEtcd
@@ -42,13 +42,13 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
 
 def refuse_owners_restore(node: str, member: Located) -> None:
     if limit := owners_only(node, member.etcd):
-        raise unchanged(Refused(f"{node} cannot be restored in place: {limit.reason}", limit.restore))
+        raise mark_unchanged(Refused(f"{node} cannot be restored in place: {limit.reason}", limit.restore))
 
 
 def refuse_owners_restart(node: str, member: Located) -> None:
     if limit := owners_only(node, member.etcd):
         message = f"only its owner restarts {node}: {limit.reason}"
-        raise unchanged(Refused(message, f"`may --act restart --node {node}` says when that is safe"))
+        raise mark_unchanged(Refused(message, f"`may --act restart --node {node}` says when that is safe"))
 
 
 def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
@@ -56,7 +56,7 @@ def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
     for node, member in members.items():
         if member.etcd.fellow_members:
             message = f"{node}: {_shares_host(member.etcd)}, so tasks only look at it and back it up"
-            raise unchanged(Refused(Coded("not-managed", message)))
+            raise mark_unchanged(Refused(Coded("not-managed", message)))
 
 
 def volume_warning(node: str, etcd: FoundEtcd) -> str:

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
 from .... import scripts
-from ....errors import NotOurs, Problem, Refused, Unreachable, gather, unchanged
+from ....errors import NotOurs, Problem, Refused, Unreachable, gather, mark_unchanged
 from ....observed.connectivity.setup import Port, makes_own_certificate
 from ....observed.diagnosis.start_obstacles import describe_masked
 from ....observed.host.answer import read_encoded_values
@@ -49,7 +49,7 @@ def refuse_bad_certificates(observer: AttachedObserver) -> None:
         for obstacle in bad_certificates(files.owners):
             reasons[name] = obstacle.symptom
     if reasons:
-        raise unchanged(
+        raise mark_unchanged(
             Refused("the members would not connect again after a stop", "`certs` says what to do", reasons)
         )
 
@@ -61,7 +61,7 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
     if len(set(filter(None, urls))) < len(urls) or len(names) < len(members):
         listed = " ".join(f"{member.name}={','.join(member.peer_urls)}" for member in members)
         message = f"each member needs its own name and peer URL, but they have {listed}"
-        raise unchanged(
+        raise mark_unchanged(
             Refused(message, "correct name and initial-advertise-peer-urls in the members' settings")
         )
 

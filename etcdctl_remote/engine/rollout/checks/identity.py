@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping
 
 from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.other_installation import advise_attaching, new_inventory_path
-from ....errors import Refused, unchanged
+from ....errors import Refused, mark_unchanged
 from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
 from ....observed.diagnosis.remedies import command_for_lost_data
@@ -49,7 +49,7 @@ def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
 def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
     """Refuse any other change while an adoption is unfinished: it would act on the wrong unit."""
     if message := describe_adoption(hosts):
-        raise unchanged(Refused(message, CONTINUE))
+        raise mark_unchanged(Refused(message, CONTINUE))
 
 
 def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) -> None:
@@ -62,7 +62,7 @@ def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) ->
         advice = (
             f"{advise_attached_repair(cluster)}. Once the cluster works, `adopt --undo` removes our files"
         )
-        raise unchanged(Refused(adoption, advice))
+        raise mark_unchanged(Refused(adoption, advice))
 
 
 @reports("not-installed")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
-from ....errors import Refused, Unreachable, unchanged
+from ....errors import Refused, Unreachable, mark_unchanged
 from ....observed.diagnosis.data_loss import HOLDS, data_paths
 from ....observed.diagnosis.other_clusters import describe_clone
 from ....observed.state import ClusterState
@@ -129,7 +129,7 @@ def _refuse_failing(
             host: Coded("cloned-host", describe_clone(state, host)) or quoting(lines[0], "; ".join(lines))
             for host, lines in sorted(reasons.items())
         }
-        raise unchanged(Refused(message, "follow the advice for each host", hosts))
+        raise mark_unchanged(Refused(message, "follow the advice for each host", hosts))
 
 
 def refuse_unreachable(state: ClusterState) -> None:
@@ -137,7 +137,7 @@ def refuse_unreachable(state: ClusterState) -> None:
     if state.unreachable:
         lost = dict(sorted(state.unreachable.items()))
         fixes = "; ".join(dict.fromkeys(state.hints.values())) or "run the task again"
-        raise unchanged(Unreachable("not every host could be checked", fixes, lost))
+        raise mark_unchanged(Unreachable("not every host could be checked", fixes, lost))
 
 
 def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:

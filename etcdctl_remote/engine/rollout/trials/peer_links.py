@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 
-from ....errors import Refused, unchanged
+from ....errors import Refused, mark_unchanged
 from ....observed.connectivity.setup import Port
 from ....observed.diagnosis.start_obstacles import doubts
 from ....observed.state import ClusterState
@@ -63,7 +63,7 @@ def refuse_unreachable_peers(
     )
     healthy = replace(state, hosts=serving)
     if reasons := broken_connections(session, healthy, restarting, tls=keeps_certificates, tell=dry_run):
-        raise unchanged(
+        raise mark_unchanged(
             Refused(
                 f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
                 "their existing connections still work",
@@ -116,7 +116,7 @@ def closed_port_refusal(
     if not names:
         return None
     singular = len(names) == 1
-    return unchanged(
+    return mark_unchanged(
         Refused(
             f"{', '.join(names)} {'is' if singular else 'are'} running but disconnected from "
             f"{'its' if singular else 'their'} peers, and a restart would not fix that",

@@ -32,7 +32,7 @@ from ....engine.rollout.observe_members import observe_members
 from ....engine.rollout.restart_member import require_runner
 from ....engine.rollout.trials.peer_links import broken_connections
 from ....engine.session.session import Session
-from ....errors import Refused, gather, unchanged
+from ....errors import Refused, gather, mark_unchanged
 from ....observed.diagnosis.log_patterns import Topic
 from ....observed.diagnosis.remedies import can_rejoin
 from ....observed.diagnosis.split import lists_only_itself, serves_alone
@@ -73,11 +73,11 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
     if old != new:
         raise _unsupported("a member of an attached cluster is replaced only on its own host")
     if new in session.unreachable:
-        raise unchanged(gather({new: session.unreachable[new]}, "look for etcd"))
+        raise mark_unchanged(gather({new: session.unreachable[new]}, "look for etcd"))
     member = installation.members[new]
     state = observe_members(session)
     if new not in state.hosts:
-        raise unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
+        raise mark_unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
     if not can_rejoin(state.hosts[new]):
         raise _unsupported(f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it")
     surroundings = stop_checks.read_surroundings(session.fleet.hosts[new], member)
@@ -89,7 +89,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
 
 
 def _unsupported(why: str) -> Refused:
-    return unchanged(Refused(Coded("not-managed", why), "use the tool that installed the cluster"))
+    return mark_unchanged(Refused(Coded("not-managed", why), "use the tool that installed the cluster"))
 
 
 def _client_url(state: ClusterState, node: str) -> str:
@@ -135,7 +135,7 @@ class AttachedHost(MemberHosts):
         )
         join_obstacles = () if self._successor(state, change) else self._obstacles_to_join(state, change)
         if reasons := "; ".join((*data_obstacles, *join_obstacles)):
-            raise unchanged(
+            raise mark_unchanged(
                 Refused(
                     f"{self.node} cannot join again",
                     "mend that, then run the task again",
@@ -222,7 +222,9 @@ class AttachedHost(MemberHosts):
         lines.append("on this computer: `compare`")
         message = f"{node} has a wal-dir, so its data must be replaced by hand"
         warnings = "; ".join((*dangers, *stop_checks.bound_units(node, self.surroundings)))
-        return unchanged(Refused(message, "\n".join(lines), {node: warnings} if warnings else {}, rerun=True))
+        return mark_unchanged(
+            Refused(message, "\n".join(lines), {node: warnings} if warnings else {}, rerun=True)
+        )
 
     def _by_hand(self, state: ClusterState, change: Replacement) -> RejoinByHand:
         connections = self.installation.observer.connections
@@ -258,7 +260,7 @@ class AttachedHost(MemberHosts):
         """Refuse if the new member and its peers could not connect. It would stay in the member list as a dead learner."""
         if reasons := broken_connections(self.installation.session, state, [self.node], tls=True):
             message = f"{self.node} and the other members could not connect to each other"
-            raise unchanged(
+            raise mark_unchanged(
                 Refused(message, "fix the problem shown for each host, then run the task again", reasons)
             )
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from ....errors import Refused, unchanged
+from ....errors import Refused, mark_unchanged
 from ....observed.kubernetes import places
 from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import Objects
@@ -117,7 +117,7 @@ class NamespaceReview:
                     f"restore that owner with `--key`, or run `kubectl create namespace {self._shown}`. Then run "
                     "the task again"
                 )
-                raise unchanged(Refused(Coded("namespace-orphaned", message), hint, rerun=True))
+                raise mark_unchanged(Refused(Coded("namespace-orphaned", message), hint, rerun=True))
 
     def _refuse_terminating(self) -> None:
         keys = (key for key, each in self.former.items() if each.place.resource == places.NAMESPACES)
@@ -126,7 +126,7 @@ class NamespaceReview:
                 f"Kubernetes would delete the objects again, so wait until `kubectl get namespace {self._shown}` no "
                 "longer finds it, then run the task again. Remove a finalizer by hand only if its controller is gone"
             )
-            raise unchanged(Refused(Coded("namespace-terminating", sentence), hint, rerun=True))
+            raise mark_unchanged(Refused(Coded("namespace-terminating", sentence), hint, rerun=True))
 
     @property
     def _shown(self) -> str:

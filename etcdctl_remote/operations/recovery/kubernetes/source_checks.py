@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator
 from ....engine.session.cache import work_folder
 from ....engine.session.progress import single_stage
 from ....engine.session.session import Session
-from ....errors import Problem, Refused, UsageError, unchanged
+from ....errors import Problem, Refused, UsageError, mark_unchanged
 from ....observed.data.copies import DataCopy
 from ....observed.data.keys import Selection
 from ....observed.kubernetes.live import LiveObjects
@@ -48,7 +48,7 @@ def check_same_cluster(request: KeyRequest, former: FormerKeys, live: LiveObject
             "choose another backup from `backup.list`, or use the inventory of that cluster. Add `--foreign` if you "
             "mean to restore it into this one"
         )
-        raise unchanged(Refused(message, hint))
+        raise mark_unchanged(Refused(message, hint))
     return Plan("").with_dangers([Coded("foreign-backup", message)])
 
 
@@ -72,10 +72,10 @@ def require_namespace(
     if isinstance(request.source, int) and is_terminating:
         revision = _last_active_revision(member, former.selection, request.source)
         hint = f"run `restore --revision {revision} --namespace {name}{_flags(request)}`"
-        raise unchanged(UsageError(message, hint))
+        raise mark_unchanged(UsageError(message, hint))
     member.session.ui.tell(message if is_terminating else f"{message}{_similar(name, known)}")
     hint = _search(member.session, state, request, name, None if is_terminating else known)
-    raise unchanged(UsageError(message, hint))
+    raise mark_unchanged(UsageError(message, hint))
 
 
 def _flags(request: KeyRequest) -> str:
