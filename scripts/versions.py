@@ -16,7 +16,7 @@ from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.lab.machine import sh
-from etcdctl_remote.lab.releases import need_go
+from etcdctl_remote.lab.releases import find_go
 
 MODULE = "go.etcd.io/etcd/server/v3"
 FLAG = re.compile(r'\bfs\.\w*Var\((?:(?!\bfs\.|\n}).)*?,\s*"([a-z][a-z0-9.-]*)",', re.DOTALL)
@@ -30,7 +30,7 @@ NEXT = """Read the differences, then update in etcdctl_remote/:
 def go(*words: str) -> Any:
     """Run `go` outside any module, and read its JSON."""
     with tempfile.TemporaryDirectory() as empty:
-        return json.loads(sh([need_go(), *words], cwd=Path(empty)))
+        return json.loads(sh([find_go(), *words], cwd=Path(empty)))
 
 
 def source(version: str) -> Path:

@@ -15,7 +15,7 @@ from docker.errors import DockerException
 from requests.exceptions import RequestException
 
 from ..errors import Failed
-from .machine import Say, need, quiet, sh
+from .machine import Say, ensure_program, quiet, sh
 
 LOG = Path("/var/log/etcdctl-remote-engine.log")
 START_SECONDS = 60.0
@@ -55,8 +55,8 @@ def start(say: Say = quiet) -> None:
             "no container engine responds to this user",
             "start docker and join its group, or run this as root",
         )
-    daemon = need("dockerd", "docker.io", "iptables", say=say)
-    need("iptables", "iptables", say=say)
+    daemon = ensure_program("dockerd", "docker.io", "iptables", say=say)
+    ensure_program("iptables", "iptables", say=say)
     _check_iptables()
     say(f"starting the container engine (log: {LOG})")
     if Path("/run/systemd/system").is_dir():

@@ -15,7 +15,7 @@ from docker.errors import APIError, BuildError, ImageNotFound
 
 from ..errors import Failed, UsageError
 from .engine import connect
-from .machine import Say, debian_mirror, need, quiet, sh
+from .machine import Say, debian_mirror, ensure_program, quiet, sh
 from .scripts import script
 
 SUITES = {"debian12": "bookworm", "debian13": "trixie"}
@@ -98,7 +98,7 @@ def make_root(
 
     The packages come from the machine's mirror, or from mmdebstrap's own default.
     """
-    mmdebstrap = need("mmdebstrap", "mmdebstrap", "debian-archive-keyring", say=say)
+    mmdebstrap = ensure_program("mmdebstrap", "mmdebstrap", "debian-archive-keyring", say=say)
     mirror = debian_mirror()
     options = ["--variant=minbase", f"--include={','.join(packages)}"]
     # A mirror that is a snapshot has expired lists. They are accepted only if this machine's own apt accepts them.

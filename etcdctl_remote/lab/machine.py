@@ -56,7 +56,7 @@ def sh(
     return process.stdout
 
 
-def need(program: str, *packages: str, say: Say = quiet) -> str:
+def ensure_program(program: str, *packages: str, say: Say = quiet) -> str:
     """Return the path of a program, after installing these Debian packages if it is missing."""
     search_path = os.pathsep.join([os.environ.get("PATH", ""), "/usr/sbin", "/sbin", "/usr/local/go/bin"])
     path = shutil.which(program, path=search_path)

@@ -24,7 +24,7 @@ from pathlib import Path
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed, Problem
 from ..releases.acquire import acquire
-from .machine import Say, arch, debian_mirror, need, quiet, sh
+from .machine import Say, arch, debian_mirror, ensure_program, quiet, sh
 
 BUILT_WITH_GO = ("3.5.37", "3.6.18", "3.7.5")
 DEBIAN_SUITES = {"3.4.23": "bookworm", "3.5.16": "trixie", "3.5.30": "forky"}
@@ -158,7 +158,7 @@ def _build_with_go(version: str, name: str, work: Path, say: Say) -> None:
     """
     if Version.parse(version) < Version(3, 5, 0):
         raise Failed("etcd before 3.5 cannot be built from Go modules")
-    go = need_go()
+    go = find_go()
     machine = _machine_of(name)
     say(f"building etcd {version} for {machine} from Go modules (takes minutes, only the first time)")
     source = work / "source"
@@ -177,7 +177,7 @@ def _build_with_go(version: str, name: str, work: Path, say: Say) -> None:
     _pack(name, tree, work, "Built from the Go modules of the release.")
 
 
-def need_go() -> str:
+def find_go() -> str:
     """Find a Go toolchain; never installs one, the distributions' are too old for etcd."""
     for place in (shutil.which("go"), "/usr/local/go/bin/go", "/usr/lib/go/bin/go"):
         if place and Path(place).exists():
@@ -205,7 +205,7 @@ def _repack_debian(version: str, name: str, work: Path, say: Say) -> None:
     debs.mkdir()
     sh([*apt, "download", "-q", "etcd-server", "etcd-client"], cwd=debs)
     for deb in debs.glob("*.deb"):
-        sh([need("dpkg-deb", "dpkg"), "-x", str(deb), str(work / "root")])
+        sh([ensure_program("dpkg-deb", "dpkg"), "-x", str(deb), str(work / "root")])
     tree = work / "tree"
     tree.mkdir()
     for program in PROGRAMS:

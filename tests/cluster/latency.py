@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.machine import need, sh
+from etcdctl_remote.lab.machine import ensure_program, sh
 from etcdctl_remote.lab.model import LabNode
 from tests.waiting import until
 
@@ -22,8 +22,8 @@ INTERFACES = Path("/sys/class/net")
 @contextmanager
 def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
     """Make every round trip to a node take this long during the block."""
-    switch = need("vde_switch", "vde-switch")
-    wire = need("wirefilter", "vde-wirefilter")
+    switch = ensure_program("vde_switch", "vde-switch")
+    wire = ensure_program("wirefilter", "vde-wirefilter")
     link = _outer_end(node)
     network = (INTERFACES / link / "master").resolve().name
     near, beyond, bridge = (f"{letter}{link[-10:]}" for letter in "nbf")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.machine import Say, arch, need, quiet, sh
+from etcdctl_remote.lab.machine import Say, arch, ensure_program, quiet, sh
 
 
 def emulate(machine: str, say: Say = quiet) -> None:
@@ -18,7 +18,7 @@ def emulate(machine: str, say: Say = quiet) -> None:
     folder = Path("/proc/sys/fs/binfmt_misc")
     if machine == arch() or any(folder.glob(f"*{kind}")):
         return
-    need(f"qemu-{kind}-static", "qemu-user-static", say=say)
+    ensure_program(f"qemu-{kind}-static", "qemu-user-static", say=say)
     try:
         if not (folder / "register").exists():
             sh(["mount", "-t", "binfmt_misc", "binfmt_misc", str(folder)])

@@ -12,7 +12,7 @@ from functools import partial
 
 from etcdctl_remote.errors import Failed, Problem
 from etcdctl_remote.lab import engine, image, releases
-from etcdctl_remote.lab.machine import Say, arch, need
+from etcdctl_remote.lab.machine import Say, arch, ensure_program
 from tests.lab.emulation import emulate
 from tests.lab.fixture_types import MATRIX_ONLY, MIXED, UPGRADE
 
@@ -43,7 +43,7 @@ def matrix(say: Say) -> None:
     check(say)
     for version in MATRIX_ONLY:
         _try(partial(releases.ensure, version, say=say), say)
-    _try(partial(need, "pg_ctlcluster", "postgresql", "python3-venv", say=say), say)
+    _try(partial(ensure_program, "pg_ctlcluster", "postgresql", "python3-venv", say=say), say)
     for os_name in image.SUITES | image.UUTILS:
         image.ensure(os_name, say)
     _try(partial(_other_architecture, say), say)

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab import access, image, releases
-from etcdctl_remote.lab.machine import need, sh
+from etcdctl_remote.lab.machine import ensure_program, sh
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.lab.scripts import script
 from tests.ports import free_port
@@ -61,7 +61,7 @@ def _build_image(work: Path) -> Path:
     folder = work / "image"
     folder.mkdir()
     shutil.copy(root / "vmlinuz", folder / "kernel")
-    make_disk = [need("mke2fs", "e2fsprogs"), "-q", "-t", "ext4", "-E", "lazy_itable_init=0"]
+    make_disk = [ensure_program("mke2fs", "e2fsprogs"), "-q", "-t", "ext4", "-E", "lazy_itable_init=0"]
     sh([*make_disk, "-d", str(root), str(folder / "root.img"), "8G"])
     sh([*make_disk, str(folder / "data.img"), "32G"])
     return folder
@@ -139,7 +139,7 @@ class VirtualMachine:
 
     def _command(self) -> list[str]:
         public_key = self.lab.key.with_suffix(".pub").read_text("ascii").split()[1]
-        command = [need("qemu-system-x86_64", "qemu-system-x86"), "-nodefaults", "-no-reboot"]
+        command = [ensure_program("qemu-system-x86_64", "qemu-system-x86"), "-nodefaults", "-no-reboot"]
         command += ["-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "1536"]
         command += ["-display", "none", "-serial", "stdio"]
         command += ["-kernel", str(self._image / "kernel")]

@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.releases import need_go
+from etcdctl_remote.lab.releases import find_go
 
 MODULE = "go.etcd.io/etcd/server/v3"
 SCRIPT = Path(__file__).parents[3] / "scripts/versions.py"
@@ -43,7 +43,7 @@ def run_versions_script(folder: Path, sources: dict[str, str]) -> str:
 
 def test_new_releases_are_listed_with_the_flags_that_changed(tmp_path: Path) -> None:
     try:
-        need_go()
+        find_go()
     except Failed as error:
         pytest.skip(error.message)
     newest = versions.newest()
