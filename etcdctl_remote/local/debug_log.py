@@ -34,7 +34,7 @@ class LoggedWork:
     result: str = ""
     """Our own words and numbers, such as `HTTP 503`."""
 
-    def exited(self, code: int) -> None:
+    def record_exit(self, code: int) -> None:
         self.result = f"exit {code}"
 
 

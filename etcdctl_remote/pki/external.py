@@ -88,7 +88,7 @@ def _run(spec: ExternalSpec, request: Request, keyed_csr: KeyedCsr, home: Path) 
                 env={**os.environ, **variables},
                 timeout=TIMEOUT,
             )
-            outcome.exited(result.returncode)
+            outcome.record_exit(result.returncode)
     except OSError as error:
         raise ValueError(f"{argv[0]} cannot be run: {error.strerror}") from error
     if result.returncode:

@@ -56,7 +56,7 @@ class SshHost:
     ) -> Result:
         with logged(self.name, command.log_name) as outcome:
             result = self._run(command, stdin, check, sent)
-            outcome.exited(result.exit)
+            outcome.record_exit(result.exit)
             return result
 
     def _run(
@@ -78,7 +78,7 @@ class SshHost:
     def lines(self, command: Command) -> Iterator[str]:
         with logged(self.name, command.log_name) as outcome:
             yield from self._lines(command)
-            outcome.exited(0)
+            outcome.record_exit(0)
 
     def _lines(self, command: Command) -> Iterator[str]:
         running = self._begin(command, stream_script(command), None)
@@ -107,7 +107,7 @@ class SshHost:
         """
         with logged(self.name, command.log_name) as outcome:
             code = self._stream(command, stdin, out, err)
-            outcome.exited(code)
+            outcome.record_exit(code)
             return code
 
     def _stream(

@@ -28,7 +28,7 @@ class ThisComputer:
             process = subprocess.run(  # noqa: S603
                 _argv(command), cwd=self.folder, capture_output=True, timeout=command.timeout, check=False
             )
-            outcome.exited(process.returncode)
+            outcome.record_exit(process.returncode)
         if process.returncode:
             raise CommandFailed(
                 self.name, command.about, process.returncode, process.stderr.decode("utf-8", "replace")
@@ -51,7 +51,7 @@ def run_guarded(command: Command, folder: Path) -> Result:
                 out, err = process.communicate(timeout=command.timeout)
             finally:
                 _end_group(our_end)
-        outcome.exited(process.returncode)
+        outcome.record_exit(process.returncode)
     return Result(process.returncode, out, err)
 
 
