@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 from ..errors import CommandFailed
 from ..values import untrusted
-from ..values.secret import redacted
+from ..values.secret import redact
 
 LOG = logging.getLogger("etcdctl_remote")
 HERE = "laptop"
@@ -46,7 +46,7 @@ def is_on() -> bool:
 def log(host: object, text: str) -> None:
     """Log one fact about a host."""
     if is_on():
-        LOG.debug("%s", untrusted.line(redacted(f"{host} | {text}")))
+        LOG.debug("%s", untrusted.line(redact(f"{host} | {text}")))
 
 
 @contextmanager

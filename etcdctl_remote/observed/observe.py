@@ -53,7 +53,7 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     """Ask one host for everything we need to know; raises Failed if the output is incomplete."""
     before = time.time()
     result = host.run(command(cluster, question, packed=True))  # the texts of files are most of an answer
-    text = untrusted.unpacked(result.stdout)
+    text = untrusted.unpack_text(result.stdout)
     if not text.endswith(END):
         raise Failed(
             f"{question.node.name}: observe: the output ended early, after {len(result.stdout)} bytes",

@@ -28,7 +28,7 @@ from ..observed.state import FRESH, AllLinks, ClusterState, HostState, clock
 from ..remote.fence import FencedHost, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
-from ..values.codes import Coded, quoting
+from ..values.codes import Coded, with_code_of
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .key_uploads import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops
@@ -152,7 +152,7 @@ class Executor:
                 deadline = max(deadline, min(self.clock() + reason.seconds, latest_deadline))
             if next(attempts) >= ATTEMPTS and self.clock() > deadline:
                 raise Refused(
-                    quoting(reason, f"{stage.title}: {reason}"),
+                    with_code_of(reason, f"{stage.title}: {reason}"),
                     "fix that first, then run the task again: it continues from here",
                     rerun=True,
                 )

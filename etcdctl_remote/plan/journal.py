@@ -26,7 +26,7 @@ from typing import Any
 from ..errors import Failed, UsageError
 from ..local import durable
 from ..observed.state import clock
-from ..values.secret import redacted_all
+from ..values.secret import redact_all
 from . import events
 from .events import Event
 from .journal_entries import Baseline, NewerMember
@@ -148,7 +148,7 @@ class Journal:
 
     def _append(self, event: str, **fields: Any) -> None:
         at = self._clock().isoformat(timespec="milliseconds")
-        redacted = {name: redacted_all(value) for name, value in fields.items()}
+        redacted = {name: redact_all(value) for name, value in fields.items()}
         line = json.dumps({"run": self.run, "at": at, "event": event, **redacted}) + "\n"
         with self._lock:
             descriptor = os.open(self._path, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o600)

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from ..errors import Refused
 from ..observed.health import MemberView
 from ..observed.state import ClusterState
-from ..values.codes import Coded, quoting
+from ..values.codes import Coded, with_code_of
 from .quorum_gate import ABSENT, Act, Intent, Risk, judge, may
 from .quorum_view import QuorumView, quorum_view
 from .step import Gate, Plan, Step, Transient
@@ -69,9 +69,9 @@ class Permit:
         verdict = may(self.intents, state)
         new_risks = [risk.value for risk in verdict.risks if risk not in self.accepted]
         if verdict.refusals:
-            reason = quoting(verdict.refusals[0], "; ".join(verdict.refusals))
+            reason = with_code_of(verdict.refusals[0], "; ".join(verdict.refusals))
         elif new_risks:
-            reason = quoting(
+            reason = with_code_of(
                 new_risks[0], f"{'; '.join(new_risks)} (this risk was not in the confirmed plan)"
             )
         else:
@@ -129,7 +129,7 @@ def refuse_closed_gates(plan: Plan) -> None:
     for stage in plan.stages:
         if isinstance(stage.gate, Permit) and (refusals := stage.gate.lasting_refusals):
             raise Refused(
-                quoting(refusals[0], f"{stage.title}: {'; '.join(refusals)}; nothing was changed"),
+                with_code_of(refusals[0], f"{stage.title}: {'; '.join(refusals)}; nothing was changed"),
                 "fix that first, then run the task again",
             )
 

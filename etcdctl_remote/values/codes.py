@@ -24,13 +24,13 @@ class Coded(str):
         instance.code = code
         return instance
 
-    def reworded(self, sentence: str) -> Coded:
+    def with_text(self, sentence: str) -> Coded:
         """Return another sentence with the same code."""
         return type(self)(self.code, sentence)
 
     def with_fix(self, fix: str, joint: str = "; ") -> Coded:
         """Return this sentence followed by what to do."""
-        advice = self.reworded(f"{self}{joint}{fix}")
+        advice = self.with_text(f"{self}{joint}{fix}")
         advice.fix = fix
         return advice
 
@@ -55,7 +55,7 @@ def reports(code: str) -> Callable[[Callable[_P, Mapping[str, str]]], Callable[_
     return decorate
 
 
-def quoting(cause: str, sentence: str) -> str:
+def with_code_of(cause: str, sentence: str) -> str:
     """Give a sentence the code of the cause that it quotes, if that has one."""
     return Coded(code, sentence) if (code := code_of(cause)) else sentence
 

@@ -88,7 +88,7 @@ def counted(count: int, noun: str) -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
-def enumerated(things: Iterable[object]) -> str:
+def join_words(things: Iterable[object]) -> str:
     """Join things as a sentence does: `n1, n2 and n3`. Each is named once."""
     *others, last = dict.fromkeys(map(str, things)) or [""]
     return f"{', '.join(others)} and {last}" if others else last

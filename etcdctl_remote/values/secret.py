@@ -46,7 +46,7 @@ _PUBLIC_USER_SCHEMES = ("sftp", "ssh", "scp")
 """Schemes whose user name is not a secret. In other URLs the user may be a token."""
 
 
-def redacted(text: str) -> str:
+def redact(text: str) -> str:
     """Return a text without the logins and signatures of the addresses in it."""
     if ":/" not in text:
         return text
@@ -61,16 +61,16 @@ def redacted(text: str) -> str:
 
 def redact_quotes(text: str) -> str:
     """Redact a message, including its quoted parts that are not whole URLs: `'user:password@host'`."""
-    return _QUOTED.sub(rf"\1:{HIDDEN}@", redacted(text))
+    return _QUOTED.sub(rf"\1:{HIDDEN}@", redact(text))
 
 
-def redacted_all(value: object) -> object:
+def redact_all(value: object) -> object:
     """Return a document of texts, lists and maps without the logins in it."""
     if isinstance(value, str):
-        return redacted(value)
+        return redact(value)
     if isinstance(value, dict):
-        return {key: redacted_all(item) for key, item in value.items()}
-    return [redacted_all(item) for item in value] if isinstance(value, list | tuple) else value
+        return {key: redact_all(item) for key, item in value.items()}
+    return [redact_all(item) for item in value] if isinstance(value, list | tuple) else value
 
 
 def split_login(address: str) -> tuple[str, Login | None]:

@@ -87,7 +87,7 @@ def seconds(text: str) -> float | None:
     return float(text) if MOMENT.fullmatch(text) else None
 
 
-def decoded(text: str | None) -> bytes | None:
+def from_base64(text: str | None) -> bytes | None:
     """Decode base64; None if it is absent or broken."""
     try:
         return None if text is None else base64.b64decode(text, validate=True)
@@ -95,7 +95,7 @@ def decoded(text: str | None) -> bytes | None:
         return None
 
 
-def unpacked(data: bytes) -> str:
+def unpack_text(data: bytes) -> str:
     """Read data as text. With gzip's header, it is first decompressed to at most 16 MiB; empty if that fails."""
     try:
         if data[:2] == b"\x1f\x8b":

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from ...values.secret import redacted
+from ...values.secret import redact
 
 _ESCAPES = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]"  # CSI: colours, cursor
@@ -34,4 +34,4 @@ def escape_controls(document: str) -> str:
 
 def one_line(text: str) -> str:
     """Clean the text, fold it into a single line, and redact any login in it."""
-    return redacted(" ".join(clean(text).split()))
+    return redact(" ".join(clean(text).split()))

@@ -22,7 +22,7 @@ from typing import Literal, Protocol, TextIO
 
 from ...errors import Failed
 from ...local.background import start_thread
-from ...values.secret import redacted, redacted_all
+from ...values.secret import redact, redact_all
 from .clean import clean, escape_controls
 from .commands import Commands
 from .lines import soft_wrap
@@ -156,7 +156,7 @@ class Output:
     def emit(self, line: str) -> None:
         """Write a line of a host's log, which the caller has already cleaned and coloured."""
         if line:
-            self._put(self._results, redacted(line))
+            self._put(self._results, redact(line))
 
     def note(self, line: str, style: str = "") -> None:
         """Write a line to standard error."""
@@ -182,7 +182,7 @@ class Output:
             self.show(content)
             return
         self.documented = True
-        document = redacted_all(self.commands.completed_all(document))
+        document = redact_all(self.commands.completed_all(document))
         self._put(self.stdout, escape_controls(json.dumps(document, indent=2, ensure_ascii=False)))
 
     def _render(self, content: str | Renderable, stream: TextIO) -> str:
@@ -192,9 +192,7 @@ class Output:
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:
-            self._put(
-                stream, soft_wrap(redacted(self.commands.completed(text)), columns(stream, self.environ))
-            )
+            self._put(stream, soft_wrap(redact(self.commands.completed(text)), columns(stream, self.environ)))
 
     def _put(self, stream: TextIO, text: str) -> None:
         """Write text whose logins are already redacted."""

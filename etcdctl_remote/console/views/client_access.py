@@ -12,7 +12,7 @@ from ...observed.host.findings import Finding, Grade, document
 from ...operations.applications.check_host import HostReport
 from ...operations.applications.members import MemberDemands
 from ...operations.applications.needs import ClientNeeds
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..terminal.clean import one_line
 from ..terminal.commands import Commands
 from ..terminal.style import Paint
@@ -47,7 +47,7 @@ def _by_member(members: Sequence[MemberDemands], describe: Callable[[MemberDeman
         nodes.setdefault(describe(member), []).append(member.node)
     if len(nodes) == 1:
         return min(nodes)
-    return ". ".join(f"On {enumerated(names)}: {text}" for text, names in nodes.items())
+    return ". ".join(f"On {join_words(names)}: {text}" for text, names in nodes.items())
 
 
 def _tls(member: MemberDemands) -> str:
@@ -133,8 +133,8 @@ def _blocks(report: HostReport) -> Blocks:
 
 def _success_lines(report: HostReport) -> Iterator[str]:
     if report.reached:
-        ports = enumerated(url.port for url in report.reached.values())
-        yield f"{report.host} reaches {enumerated(report.reached)} on port {ports}"
+        ports = join_words(url.port for url in report.reached.values())
+        yield f"{report.host} reaches {join_words(report.reached)} on port {ports}"
     for result in report.applications:
         if result.usable:
-            yield f"the settings of {result.name} ({result.origin}) fit {enumerated(result.usable)}"
+            yield f"the settings of {result.name} ({result.origin}) fit {join_words(result.usable)}"

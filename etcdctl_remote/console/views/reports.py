@@ -11,7 +11,7 @@ from ...observed.data.quota import NEARLY_FULL_SHARE
 from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, worst_last
 from ...observed.report import Status
-from ...values.quantities import counted, enumerated, size
+from ...values.quantities import counted, join_words, size
 from ..terminal.commands import Commands
 from ..terminal.output import Renderable
 from ..terminal.tables import GAP, Cell, Table
@@ -109,7 +109,7 @@ def _state_line(status: Status) -> str:
 
 def _describe_not_starting(status: Status) -> str:
     names = status.not_starting
-    return f"{enumerated(names)} {'does' if len(names) == 1 else 'do'} not start" if names else ""
+    return f"{join_words(names)} {'does' if len(names) == 1 else 'do'} not start" if names else ""
 
 
 def _headline(status: Status) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ...values.secret import redacted, split_login
+from ...values.secret import redact, split_login
 from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
@@ -265,7 +265,7 @@ def _exposed_logins(data: object) -> Iterator[InventoryFault]:
         )
     for section in ("service", "settings"):
         for key, value in mapping(data, section).items():
-            if redacted(str(value)) != str(value):
+            if redact(str(value)) != str(value):
                 text = f"every user on the hosts can read the login in `{key}`; move it to a file that only root can read"
                 yield InventoryFault((section, key), text, key=True)
 

@@ -144,5 +144,5 @@ def _files(by_section: Mapping[str, list[str]]) -> Iterator[tuple[str, File]]:
         fields = line.rsplit("|", 3)
         if len(fields) == 4 and re.fullmatch(r"[0-7]{1,5}", fields[1], re.ASCII):
             name, mode, owner, group = map(untrusted.clean, fields)
-            pem = untrusted.decoded(contents.get(name))
+            pem = untrusted.from_base64(contents.get(name))
             yield name, File(int(mode, 8), owner, group, pem, sums.get(name, ""))

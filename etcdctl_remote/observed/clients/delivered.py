@@ -76,7 +76,7 @@ def read(answer: Mapping[str, list[str]]) -> Delivered:
         name: PathState("file", int(mode, 8), owner, group, sums.get(name))
         for name, mode, owner, group in re.findall(r"^(\S+) ([0-7]{1,4}) (\S+) (\S+)$", text("stat"), re.M)
     }
-    texts = {name: untrusted.decoded(text(name)) or b"" for name in _TEXTS}
+    texts = {name: untrusted.from_base64(text(name)) or b"" for name in _TEXTS}
     addresses = frozenset(re.findall(r" inet6? ([0-9a-f.:]{2,45})", text("addresses")))
     return Delivered(
         untrusted.line(text(CURRENT), 64),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..diagnosis.journal_lines import quote_log
 from ..member.log_secrets import is_shown
 from .setup import MemberSetup
@@ -53,4 +53,4 @@ def value_of(setup: MemberSetup, flag: str) -> str:
 
 
 def places(setup: MemberSetup, flags: Iterable[str]) -> str:
-    return enumerated(map(setup.place, flags))
+    return join_words(map(setup.place, flags))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..basis import Basis
 from .attempt import Reach
 from .cause import ConnectionCause
@@ -55,7 +55,7 @@ def _describe(hops: Sequence[Hop]) -> str:
     for hop in hops:
         sources.setdefault((hop.url.port, hop.target.node), []).append(hop.source.node)
     ways = (
-        f"port {port} of {target} cannot be reached from {enumerated(nodes)}"
+        f"port {port} of {target} cannot be reached from {join_words(nodes)}"
         for (port, target), nodes in sources.items()
     )
     drops = any(hop.attempt.reply.outcome is Reach.TIMEOUT for hop in hops)

@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, replace
 
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..basis import Basis
 from . import differences, start_rules, tls_rules
 from .attempt import Reach
@@ -149,7 +149,7 @@ def _address_fault(hop: Hop) -> ConnectionCause | None:
 
 
 def _addresses(member: MemberFacts) -> str:
-    return enumerated(sorted(map(str, member.host.addresses))[:4])
+    return join_words(sorted(map(str, member.host.addresses))[:4])
 
 
 def _untried_note(hop: Hop) -> str:
@@ -185,7 +185,7 @@ def _listener_fault(hop: Hop) -> ConnectionCause | None:
         problem = f"{hop.known_at}, but does not listen there, although {place} says so now"
         fix = "check that setting"
     else:
-        actual = enumerated(setup.urls(hop.side.listen))
+        actual = join_words(setup.urls(hop.side.listen))
         problem = f"{hop.known_at}, but listens only on {actual}"
         fix = f"correct {place}" if hop.side is Port.PEER else f"correct {place}, or the advertised URL"
     return replace(hop.cause(target.node, hop.side.listen, problem, fix), restart=True, ours=DEPLOY)
@@ -277,7 +277,7 @@ def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
         if limit
         else f"its limit of {host.file_limit} open files (LimitNOFILE)"
     )
-    top_holders = enumerated(f"{address} holds {count}" for address, count in holders.most_common(2))
+    top_holders = join_words(f"{address} holds {count}" for address, count in holders.most_common(2))
     problem = f"{member.node} takes no more connections: {source} leaves room for {max(room, 0)} of clients"
     return ConnectionCause(
         member.node,

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from ...desired.etcd import settings
 from ...remote.runners import Stoppable
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..basis import Basis
 from ..diagnosis.first_identity import FirstIdentity
 from ..diagnosis.log_patterns import Topic
@@ -83,7 +83,7 @@ def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> Conne
         return None
     problem = (
         f"{member.node} ignores {setup.place('initial-cluster')}: its data keeps the identity of a first start with "
-        f"the members {enumerated(sorted(stored))}"
+        f"the members {join_words(sorted(stored))}"
     )
     symptom = Coded("first-identity", problem)
     fix = _advise_new_start(member, ())
@@ -239,7 +239,7 @@ def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
 def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> ConnectionCause:
     setup = member.setup
     others = [other.setup for other in ours]
-    problem = f"{setup.node} has begun another cluster than {enumerated(other.node for other in others)}"
+    problem = f"{setup.node} has begun another cluster than {join_words(other.node for other in others)}"
     fix = _advise_new_start(member, ours)
     if odd := [flag for flag in differences.odd_flags(setup, others) if flag in _FOUNDING]:
         problem += f": {differences.describe(setup, others, odd)}"
@@ -281,7 +281,7 @@ def advise_after_correction(evidence: ConnectionEvidence) -> Iterator[str]:
     if nodes:
         yield "That is not enough, because the data keeps the identity of the first start"
     for group in nodes.values():
-        yield f"Afterwards, {_advise_moving(group[0], enumerated(member.node for member in group))}"
+        yield f"Afterwards, {_advise_moving(group[0], join_words(member.node for member in group))}"
 
 
 def _advise_moving(member: MemberFacts, hosts: str) -> str:

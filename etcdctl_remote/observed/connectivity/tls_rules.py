@@ -15,7 +15,7 @@ from ...pki.inspect import is_ca
 from ...pki.profiles import Usage
 from ...values import untrusted
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..basis import Basis
 from ..certificates.verification import Bundle, anchors, has_namesake, usable_as, usual_bundle, valid_for
 from . import differences
@@ -58,7 +58,7 @@ class _Check:
         return self.side is Port.PEER and self.owner.is_proven_with(self.verifier)
 
     def cause(self, problem: Coded, fix: str, basis: Basis = Basis.CERTAIN) -> ConnectionCause:
-        symptom = problem.reworded(f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
+        symptom = problem.with_text(f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
         path = self.owner.setup.flags[self.flag]
         victims = frozenset({self.owner.node})
         return ConnectionCause(
@@ -170,7 +170,7 @@ def _ca_cause(member: MemberFacts, side: Port, symptom: Coded, fix: str) -> Conn
 
 
 def name_cas(cas: Bundle) -> str:
-    return enumerated(quote_subject(ca.subject) for ca in cas[:3])
+    return join_words(quote_subject(ca.subject) for ca in cas[:3])
 
 
 def quote_subject(name: str) -> str:
@@ -263,9 +263,9 @@ def _usage_fault(check: _Check) -> ConnectionCause | None:
     if not lacking:
         return None
     has_other_url = any(valid_for(leaf, url.host) or not url.has_tls for url in check.urls)
-    names = untrusted.quotable(enumerated(sorted(leaf.names)), 300) or "no address or name"
+    names = untrusted.quotable(join_words(sorted(leaf.names)), 300) or "no address or name"
     there = " there" if has_other_url else ""
-    problem = f"lacks {enumerated(lacking)}, so {check.who} reject it{there}. It is valid for {names}"
+    problem = f"lacks {join_words(lacking)}, so {check.who} reject it{there}. It is valid for {names}"
     basis = Basis.INFERRED if has_other_url else Basis.CERTAIN
     return check.cause(
         Coded("wrong-certificate", problem), "issue it again with its member's own addresses", basis

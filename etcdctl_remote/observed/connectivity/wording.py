@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ...values.codes import Coded
-from ...values.quantities import counted, enumerated
+from ...values.quantities import counted, join_words
 from ..basis import UNCONFIRMED, Basis
 from ..diagnosis.finding import Layer, StatusFinding
 from ..diagnosis.remedies import Remedy, Wording
@@ -34,10 +34,10 @@ def findings(
 def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> Coded:
     """Describe a cause that several nodes may share, in the words for the first node, and add its fix."""
     first, *rest = group
-    also = f" It is the same on {enumerated(cause.node for cause in rest)}." if rest else ""
+    also = f" It is the same on {join_words(cause.node for cause in rest)}." if rest else ""
     fix = _describe_fix(evidence, group, wording)
     doubt = "" if any(cause.basis.is_decisive for cause in group) else f" {UNCONFIRMED}."
-    return first.symptom.reworded(f"{first.symptom}.{also}{doubt}").with_fix(
+    return first.symptom.with_text(f"{first.symptom}.{also}{doubt}").with_fix(
         f"{fix[0].upper()}{fix[1:]}", " "
     )
 
@@ -72,7 +72,7 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
 
 def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Coded:
     """Say that no cause was found, what was tested, and what was not. `status` adds the evidence on each node."""
-    lines = [f"no cause was {verb} for {enumerated(nodes)}. Tested: {_describe_tested(evidence)}"]
+    lines = [f"no cause was {verb} for {join_words(nodes)}. Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
         lines.append(f"Not tested: {'; '.join(gaps)}")
     return Coded("no-cause-found", ". ".join(lines))
@@ -86,7 +86,7 @@ def summary(evidence: ConnectionEvidence) -> str:
 
 
 def _describe_tested(evidence: ConnectionEvidence) -> str:
-    files = f"the settings, ports and certificates of {enumerated(evidence.members) or 'no member'}"
+    files = f"the settings, ports and certificates of {join_words(evidence.members) or 'no member'}"
     return f"{files}; {_count_working(evidence, Port.PEER)} and {_count_working(evidence, Port.CLIENT)} work"
 
 
@@ -102,13 +102,13 @@ def _describe_untested(evidence: ConnectionEvidence) -> Iterator[str]:
     for attempt in evidence.attempts:
         if attempt.reply.outcome is Reach.UNTRIED:
             reasons.setdefault(attempt.reply.detail, []).append(str(attempt.path.url))
-    yield from (f"{enumerated(urls)}, because {why}" for why, urls in reasons.items())
+    yield from (f"{join_words(urls)}, because {why}" for why, urls in reasons.items())
     if keyless := [
         each.path.source for each in evidence.attempts if each.anonymous and each.path.side is Port.PEER
     ]:
-        yield f"TLS from {enumerated(keyless)} to the peers, because its key was not available"
+        yield f"TLS from {join_words(keyless)} to the peers, because its key was not available"
     for name, member in evidence.members.items():
         if unknown := [path for path, leaves in member.bundles.items() if not leaves]:
-            yield f"the rules for {enumerated(unknown)} on {name}, because this program cannot parse it"
+            yield f"the rules for {join_words(unknown)} on {name}, because this program cannot parse it"
     if without_ss := [name for name, member in evidence.members.items() if member.host.listeners is None]:
-        yield f"the listeners on {enumerated(without_ss)}, because ss is not installed"
+        yield f"the listeners on {join_words(without_ss)}, because ss is not installed"

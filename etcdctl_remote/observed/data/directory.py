@@ -40,7 +40,7 @@ def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
 def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:
     """Read the cluster id and member id from a log. None if the host did not send the start of its log."""
     facts = dict(line.split(" ", 1) for line in lines if " " in line)
-    return wal.read_ids(untrusted.decoded(facts.get("begins")) or b"")
+    return wal.read_ids(untrusted.from_base64(facts.get("begins")) or b"")
 
 
 def read_log_id(lines: Sequence[str]) -> str:

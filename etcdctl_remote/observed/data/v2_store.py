@@ -74,7 +74,7 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
     answer = sections(host.run(command).text)
     encoded = "".join(answer.get("snapshot", []))
     try:
-        directories = _top_directories(untrusted.decoded(encoded) or b"") if "snapshot" in answer else {}
+        directories = _top_directories(untrusted.from_base64(encoded) or b"") if "snapshot" in answer else {}
         keys = tuple(_keys_in_snapshot(directories.get("1", {})))
         accounts = any(entry.key.count("/") > 2 for entry in _keys_in_snapshot(directories.get("2", {})))
     except _MALFORMED:

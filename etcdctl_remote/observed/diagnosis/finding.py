@@ -51,7 +51,7 @@ class StatusFinding:
     @property
     def sentence(self) -> Coded:
         new = [f"{clue.label}: {clue.text}" for clue in self.evidence if clue.text not in self.advice]
-        return self.advice.reworded(f"{self.advice}. Seen: {'; '.join(new)}") if new else self.advice
+        return self.advice.with_text(f"{self.advice}. Seen: {'; '.join(new)}") if new else self.advice
 
 
 def seen_findings(layer: Layer, advice: Iterable[Coded], *nodes: str) -> list[StatusFinding]:

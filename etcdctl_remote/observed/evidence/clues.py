@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ...desired.host import sandbox
 from ...desired.layout import Layout
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..connectivity import differences
 from ..diagnosis.finding import Clue
 from ..diagnosis.start_obstacles import fails_to_start
@@ -132,7 +132,7 @@ def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name
     if added := [option for option in own if option.value in unit_options.values_of(own, name) - usual]:
         lacking = usual - unit_options.values_of(own, name)
         there = f"{' '.join(sorted(lacking))} on {others}" if lacking else f"not on {others}"
-        return f"{enumerated(map(str, added))}   ({added[0].place}; {there})"
+        return f"{join_words(map(str, added))}   ({added[0].place}; {there})"
     return f"no {name}={' '.join(sorted(usual - unit_options.values_of(own, name)))}   (set on {others})"
 
 

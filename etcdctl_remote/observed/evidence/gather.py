@@ -10,7 +10,7 @@ from ... import scripts
 from ...remote.host import Command, Host, Result
 from ...remote.runners import StaticPod
 from ...values import untrusted
-from ...values.secret import HIDDEN, redacted
+from ...values.secret import HIDDEN, redact
 from ..connectivity.setup import MemberSetup
 from ..diagnosis.examine import LINES, failure_in
 from ..diagnosis.journal_lines import parse as parse_line
@@ -126,7 +126,7 @@ def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence
 
 
 def _text(text: str) -> str:
-    return quote_log(redacted(text), 300)
+    return quote_log(redact(text), 300)
 
 
 def _options(lines: Sequence[str]) -> Iterator[UnitOption]:

@@ -262,7 +262,7 @@ def _paths(answer: Mapping[str, list[str]]) -> dict[str, PathState]:
             sha256=untrusted.matching(untrusted.SHA256, sums.get(path)) or None,
             text=_text(texts.get(path)),
             target=untrusted.clean(links[path]) if path in links else None,
-            content=untrusted.decoded(lists.get(path)),
+            content=untrusted.from_base64(lists.get(path)),
             foreign_entries=(untrusted.clean(others[path]),) if path in others else (),
         )
     return paths
@@ -273,8 +273,8 @@ def _pairs(lines: Iterable[str]) -> dict[str, str]:
 
 
 def _text(encoded: str | None) -> str | None:
-    content = untrusted.decoded(encoded)
-    return None if content is None else untrusted.unpacked(content)
+    content = untrusted.from_base64(encoded)
+    return None if content is None else untrusted.unpack_text(content)
 
 
 def _kind(described: str) -> str:
@@ -329,4 +329,4 @@ def _json(lines: list[str]) -> str:
 def read_encoded_values(lines: Sequence[str]) -> dict[str, str]:
     """Read the lines that `lib/say.sh` prints."""
     pairs = (line.partition("=") for line in lines)
-    return {key: (untrusted.decoded(value) or b"").decode("utf-8", "replace") for key, _, value in pairs}
+    return {key: (untrusted.from_base64(value) or b"").decode("utf-8", "replace") for key, _, value in pairs}

@@ -52,5 +52,5 @@ def read_files(
     """Read files by their absolute paths. Those that are missing or closed to the reader are left out."""
     values = (*reader.arguments, part, *paths)
     command = Command(scripts.load("attach/read"), values, "read etcd's files", writes=False, secret=secret)
-    contents = map(untrusted.decoded, host.run(command).text.split("\n") if paths else ())
+    contents = map(untrusted.from_base64, host.run(command).text.split("\n") if paths else ())
     return {path: content for path, content in zip(paths, contents, strict=False) if content}

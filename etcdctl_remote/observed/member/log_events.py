@@ -121,7 +121,7 @@ def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
     command = Command(
         scripts.load("diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
     )
-    return parse(untrusted.unpacked(host.run(command).stdout))
+    return parse(untrusted.unpack_text(host.run(command).stdout))
 
 
 def parse(text: str) -> Log:

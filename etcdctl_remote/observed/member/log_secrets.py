@@ -11,7 +11,7 @@ import re
 from contextlib import suppress
 
 from ...desired.etcd import settings
-from ...values.secret import HIDDEN, redacted
+from ...values.secret import HIDDEN, redact
 
 _MAY_HAVE_SECRET = re.compile(
     r'(?i)password|secret|token|discovery|ignoring|etcd_|--user|"args"|@|^/|(?-i:[A-Z0-9_]{2}=)'
@@ -82,7 +82,7 @@ def _in_text(text: str, *, of_discovery: bool) -> str:
     """Hide the secrets in plain text. We cannot tell where a secret ends, so the rest of the text is hidden too."""
     if of_discovery:
         text = _URL_PATH.sub(rf"\1{HIDDEN}", text)
-    text = _UNIT_LINE.sub(rf"\1{HIDDEN}", redacted(text))
+    text = _UNIT_LINE.sub(rf"\1{HIDDEN}", redact(text))
     text = _REJECTED_VALUE.sub(lambda value: HIDDEN if _is_secret(_flag_of(value[1])) else value[0], text)
     starts = [match.end() for match in _VARIABLE.finditer(text) if not is_shown(_flag_of(match[1]))]
     starts += [

@@ -191,7 +191,7 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
     lines = host.run(
         Command(scripts.load("adoption/read"), (str(pid), *paths), about=about, writes=False)
     ).text
-    contents = [untrusted.decoded(line) or b"" for line in lines.split("\n")] + [b""] * len(paths)
+    contents = [untrusted.from_base64(line) or b"" for line in lines.split("\n")] + [b""] * len(paths)
     if unread := [path for path, content in zip(paths, contents, strict=False) if not content]:
         raise ValueError(f"etcd could not start again, because its user cannot read {unread[0]}")
     return contents[: len(paths)]

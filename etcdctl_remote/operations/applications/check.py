@@ -20,7 +20,7 @@ from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..patroni import patroni as patroni_versions
 from ..status.rejected_clients import describe_rejected, still_rejected
 from ..status.stop_signals import read_recent_logs
@@ -131,4 +131,4 @@ def _from_clients(session: Session, members: Sequence[MemberDemands]) -> Iterato
         for finding in report.findings:
             yield Finding(name, "application", Grade.WARN, finding.sentence.removeprefix(f"{name}: "))
         if not report.findings:
-            yield Finding(name, "application", Grade.PASS, f"it reaches {enumerated(report.reached)}")
+            yield Finding(name, "application", Grade.PASS, f"it reaches {join_words(report.reached)}")

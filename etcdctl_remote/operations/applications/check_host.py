@@ -11,7 +11,7 @@ from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
 from ...observed.member.auth import user_names
 from ...remote.host import Host
 from ...remote.sudo_log import DETECT_RECORDING, recording
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..unfinished.in_etcd import ask_first_member
 from .application import ApplicationResult, check_application
 from .endpoints import ApplicationHost, EndpointTrial
@@ -105,9 +105,9 @@ def _findings(
         _, first = group[0]
         steps = dict.fromkeys(fault.fix for _, fault in group)
         fix = ". ".join(filter(None, (*steps, first.afterwards)))
-        advice = first.problem.reworded(f"{host}: {first.problem}").with_fix(fix)
+        advice = first.problem.with_text(f"{host}: {first.problem}").with_fix(fix)
         clues = [Clue("setting", str(first.setting))] if first.setting else []
         if urls := [url for url, _ in group if url]:
-            clues.append(Clue("at", enumerated(urls)))
+            clues.append(Clue("at", join_words(urls)))
         layer = Layer.CONNECTION if fails and first.basis.is_decisive else Layer.WARNING
         yield StatusFinding(advice, layer, first.basis, (host,), tuple(clues))

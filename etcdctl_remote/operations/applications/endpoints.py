@@ -23,7 +23,7 @@ from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from .members import MemberDemands
 from .settings import ClientFault, Setting
 
@@ -233,7 +233,7 @@ class _Way:
             self.route.address
         )
         if member.listening and not (self._listening_there or member.setup.own_network or is_translated):
-            problem = f"{member.node} listens only on {enumerated(member.listening)}"
+            problem = f"{member.node} listens only on {join_words(member.listening)}"
             return _wrong_url(
                 self.endpoint, problem, f"add that URL to {member.setup.place(Port.CLIENT.listen)}"
             )

@@ -16,7 +16,7 @@ from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...pki.inspect import Leaf
 from ...values import untrusted
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from .endpoints import ApplicationHost
 from .files import printable_path
 from .members import MemberDemands
@@ -49,7 +49,7 @@ class ReachedMember:
                 fix = f"{'run `rotate-certs`' if ours else 'renew it'}. If that time is wrong, set the clock instead"
                 yield ClientFault(Coded("certificate-expired", problem), fix)
             if not valid_for(leaf, self.url.host):
-                names = untrusted.quotable(enumerated(sorted(leaf.names)), 300)
+                names = untrusted.quotable(join_words(sorted(leaf.names)), 300)
                 problem = (
                     f"the certificate of {node} lacks {self.url.host}. It is valid for {names or 'no name'}"
                 )

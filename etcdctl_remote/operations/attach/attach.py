@@ -39,7 +39,7 @@ from ...plan.journal_entries import Baseline, beside
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
@@ -387,7 +387,7 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
         )
     unasked = {name: host.endpoint_error for name, host in state.hosts.items() if host.may_serve_unasked}
     for why in dict.fromkeys(unasked.values()) if not describe_split(state) else ():
-        yield f"{enumerated(name for name in unasked if unasked[name] == why)} could not be asked: {why}"
+        yield f"{join_words(name for name in unasked if unasked[name] == why)} could not be asked: {why}"
     accounted_for = {word for node in cluster.nodes for word in (node.name, node.advertised)}
     for host, config in state.installed.items():
         if config.fellow_members:

@@ -141,7 +141,7 @@ def _find_loss(
         message = (
             f"{loss}. So this backup of the serving data does not count: `status` shows how to choose a side"
         )
-        problems.append(loss.reworded(message))
+        problems.append(loss.with_text(message))
     if fall := observed_fall(baselines, state):
         if fall.sighting:  # the backup may fail, or prove no revision
             session.announce(fall.sighting)

@@ -17,7 +17,7 @@ from ...observed.connectivity.setup import DEFAULT_URLS, Port, urls_in
 from ...observed.host.foreign import Foreign
 from ...observed.state import ClusterState
 from ...remote.host import Host
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ def naming_other_units(session: Session, state: ClusterState) -> Iterator[None]:
             if not state.formed and (
                 others := find_others(session, refusal.hosts.keys() & state.hosts.keys())
             ):
-                nodes = enumerated(other.node for other in others)
+                nodes = join_words(other.node for other in others)
                 both_ways = advise_both_ways(session.cluster)
                 refusal.hint = (
                     f"there is another installation on {nodes}: {both_ways}. Otherwise, {refusal.hint}"

@@ -126,7 +126,7 @@ def _sample_hosts(session: Session, host: Host) -> Samples:
     ports = session.cluster.ports
     words = tuple(map(str, (APART, ports.peer, ports.client, session.observer.placement(host.name).pid)))
     command = Command(scripts.load("diagnose/sample"), words, "read counters", writes=False, timeout=DEADLINE)
-    return Samples.parse(untrusted.unpacked(host.run(command).stdout))
+    return Samples.parse(untrusted.unpack_text(host.run(command).stdout))
 
 
 def _sample_metrics(session: Session, host: Host) -> Samples:

@@ -11,7 +11,7 @@ from ...desired.inventory.value_checks import REMOTE_PATH
 from ...observed.connectivity.setup import founders_in, names_in_inventory
 from ...observed.state import ClusterState, quorum
 from ...remote.runners import Unit
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..deploy.other_units import OtherEtcd
 from .contents import ListedMember, MemberContents
 
@@ -45,7 +45,7 @@ def in_installation(cluster: ClusterSpec, state: ClusterState, others: Sequence[
         elif etcd.undeclared:
             yield (
                 other.node,
-                f"{etcd.runner} does not show the {enumerated(etcd.undeclared)} that its etcd runs with",
+                f"{etcd.runner} does not show the {join_words(etcd.undeclared)} that its etcd runs with",
             )
         elif not all(
             REMOTE_PATH.fullmatch(path) for path in (etcd.data, etcd.flags.get("wal-dir", etcd.data))
@@ -72,11 +72,11 @@ def in_data(cluster: ClusterSpec, examined: Sequence[ExaminedEtcd]) -> Obstacles
         if each.contents.use:
             yield node, f"{etcd.runner} with {etcd.data}: {each.contents.use}"
         elif elsewhere := [member for member, host in hosts if not host]:
-            yield node, f"{etcd.runner} has members on other hosts: {enumerated(elsewhere)}"
+            yield node, f"{etcd.runner} has members on other hosts: {join_words(elsewhere)}"
         elif each.contents.had_leader and (unseen := _unseen_majority(hosts, examined)):
             yield (
                 node,
-                f"{etcd.runner} has had a leader, and no etcd of its members on {enumerated(unseen)} was found",
+                f"{etcd.runner} has had a leader, and no etcd of its members on {join_words(unseen)} was found",
             )
 
 

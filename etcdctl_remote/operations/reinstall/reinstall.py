@@ -30,7 +30,7 @@ from ...plan.step import Plan
 from ...preflight import checks
 from ...preflight.packages import package_warnings
 from ...values.codes import Coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..deploy import deploy
 from ..deploy.other_units import OtherEtcd, find_others
 from . import clearing, obstacles
@@ -81,7 +81,7 @@ def reinstall(session: Session, consent: Consent) -> Plan:
 def _danger(others: Sequence[OtherEtcd]) -> Coded:
     return Coded(
         "replaces-installation",
-        f"the other etcd on {enumerated(other.node for other in others)} is stopped for good. No key was ever written to "
+        f"the other etcd on {join_words(other.node for other in others)} is stopped for good. No key was ever written to "
         "it. The files in the plan are moved aside, also for programs that read its certificates there",
     )
 

@@ -48,11 +48,11 @@ def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]
     faults = {
         name: describe_newer(state, ahead) if name in ahead else describe_given_up(name) for name in records
     }
-    return {name: fault.reworded(f"{fault}; see `status`") for name, fault in faults.items()}
+    return {name: fault.with_text(f"{fault}; see `status`") for name, fault in faults.items()}
 
 
 def _with_fix(fault: Coded, fix: str) -> Coded:
-    return fault.reworded(f"{fault}: {fix}")
+    return fault.with_text(f"{fault}: {fix}")
 
 
 def _has_lost_data(host: HostState) -> bool:

@@ -13,7 +13,7 @@ from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState
-from ...values.codes import Coded, quoting
+from ...values.codes import Coded, with_code_of
 
 AUTH_OFF = (
     "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys"
@@ -43,7 +43,7 @@ def _postponed(advice: Coded) -> Coded:
     """Tasks that repair are refused until the run has ended. Auth is a part of that ending."""
     if advice.code == "auth-off":
         return Coded("auth-off", f"{AUTH_OFF}: run `start`, which ends the unfinished task")
-    return cast(Coded, quoting(advice, f"after that: {advice}"))
+    return cast(Coded, with_code_of(advice, f"after that: {advice}"))
 
 
 def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:

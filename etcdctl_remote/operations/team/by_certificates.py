@@ -49,7 +49,7 @@ def read_public_files(cluster: ClusterSpec, host: Host) -> Files:
     values = (cluster.paths.certificates, *(name for names in _NAMES.values() for name in names))
     command = Command(scripts.load("observe/read_files"), values, about="read certificates", writes=False)
     lines = (line.partition("|") for line in host.run(command, check=False).text.splitlines())
-    return {name: untrusted.decoded(content) or b"" for name, _, content in lines}
+    return {name: untrusted.from_base64(content) or b"" for name, _, content in lines}
 
 
 def newer_parts(stored: Generation, node: str, files: Files) -> set[str]:

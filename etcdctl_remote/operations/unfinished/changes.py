@@ -21,7 +21,7 @@ from ...observed.diagnosis.status_advice import advise_one_version, downgrade_no
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, coded
-from ...values.quantities import enumerated
+from ...values.quantities import join_words
 from ..patroni.resume import still_paused
 from ..team.ca_keys import pending_lockout
 from ..team.inventory_check import version_was_changed_elsewhere
@@ -118,7 +118,7 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
             "mixed-versions", f"a change of etcd's version ({by_node}): {_precondition(state)}{advice}"
         )
     elif linked := other_versions_at_next_start(cluster, state):
-        starts = enumerated(f"{node} would start {release}" for node, release in linked.items())
+        starts = join_words(f"{node} would start {release}" for node, release in linked.items())
         yield Coded(
             "version-change-unfinished",
             f"a change of etcd's version has not finished, and {starts} the next time: {_precondition(state)}run "

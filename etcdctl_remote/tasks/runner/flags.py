@@ -21,7 +21,7 @@ from invoke.tasks import Task
 
 from ...console.terminal.std_streams import ensure_streams
 from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrap_interrupt
-from ...values.secret import redacted
+from ...values.secret import redact
 from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
 from .printed_commands import commands, naming
@@ -112,7 +112,7 @@ def _problem(error: BaseException, changes: bool) -> Problem:
     if isinstance(error, KeyboardInterrupt):
         hint = str(error) or "run the task again: it continues from the cluster's current state"
         return Interrupted("interrupted", hint if changes else "")
-    print(redacted("".join(traceback.format_exception(error))), file=sys.stderr, end="")
+    print(redact("".join(traceback.format_exception(error))), file=sys.stderr, end="")
     description = "".join(traceback.format_exception_only(error)).strip()
     return Failed(
         f"this is a bug in etcdctl-remote: {description}",

@@ -16,7 +16,7 @@ from etcdctl_remote.observed.member import log_events
 from etcdctl_remote.observed.member.log_events import EventKind
 from etcdctl_remote.operations.diagnose.evidence import Samples
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.values.untrusted import unpacked
+from etcdctl_remote.values.untrusted import unpack_text
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 
@@ -63,7 +63,7 @@ def test_counters_of_this_process_are_read_twice(host):
     output = LocalHost("n1", host.path).run(
         Command(scripts.load("diagnose/sample"), ("0.05", "2380", "2379"))
     )
-    samples = Samples.parse(unpacked(output.stdout))
+    samples = Samples.parse(unpack_text(output.stdout))
     assert samples.rise("uptime") > 0
     assert min(samples[name] for name in ("ticks", "MemTotal:", "MemAvailable:")) > 0
     assert samples.second["stopped"] == 0

@@ -15,7 +15,7 @@ from etcdctl_remote.desired.inventory.reader import load
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.plan.events import StepFailed
 from etcdctl_remote.plan.journal import Journal
-from etcdctl_remote.values.secret import redacted
+from etcdctl_remote.values.secret import redact
 
 PLAIN = (
     "https://10.0.0.1:2379,https://[fd00::1]:2379",
@@ -28,7 +28,7 @@ PLAIN = (
 
 @pytest.mark.parametrize("text", PLAIN)
 def test_an_address_without_a_login_stays(text: str) -> None:
-    assert redacted(text) == text
+    assert redact(text) == text
 
 
 @pytest.mark.parametrize(
@@ -103,11 +103,11 @@ def test_a_login_that_others_can_read_is_a_warning(line: str, tmp_path: Path) ->
     ["https:/joe:HUSH@mirror.corp/x", "/home/me/https:/joe:HUSH@mirror.corp", "proxy http:/joe:HUSH@p:3128"],
 )
 def test_password_is_redacted_in_a_url_with_a_missing_slash(text):
-    assert "HUSH" not in redacted(text)
+    assert "HUSH" not in redact(text)
 
 
 def test_redacting_a_megabyte_takes_under_five_seconds():
     text = "ssh://git@host said https://a:b\n" * 30_000
     began = time.process_time()
-    assert "git@host" in redacted(text)
+    assert "git@host" in redact(text)
     assert time.process_time() - began < 5

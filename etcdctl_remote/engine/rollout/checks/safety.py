@@ -10,7 +10,7 @@ from ....errors import Refused, Unreachable, mark_unchanged
 from ....observed.diagnosis.data_loss import HOLDS, data_paths
 from ....observed.diagnosis.other_clusters import describe_clone
 from ....observed.state import ClusterState
-from ....values.codes import Coded, quoting
+from ....values.codes import Coded, with_code_of
 from .. import lost_certificates
 from ..desired_state import DesiredState
 from ..restore_state import read_note, refuse_unfinished
@@ -126,7 +126,8 @@ def _refuse_failing(
                 reasons.setdefault(host, []).append(reason)
     if reasons:
         hosts = {
-            host: Coded("cloned-host", describe_clone(state, host)) or quoting(lines[0], "; ".join(lines))
+            host: Coded("cloned-host", describe_clone(state, host))
+            or with_code_of(lines[0], "; ".join(lines))
             for host, lines in sorted(reasons.items())
         }
         raise mark_unchanged(Refused(message, "follow the advice for each host", hosts))

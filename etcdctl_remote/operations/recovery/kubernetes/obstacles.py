@@ -10,7 +10,7 @@ from ....observed.kubernetes import places
 from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....values import untrusted
-from ....values.quantities import enumerated
+from ....values.quantities import join_words
 from .naming import Naming, by_kind, shortened
 
 MAX_REPORT = 400
@@ -46,7 +46,7 @@ def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Itera
         )
         if taken:
             remedy = "free that first, or create the Service anew with kubectl"
-            yield KubeObstacle((service,), enumerated(causes), remedy)
+            yield KubeObstacle((service,), join_words(causes), remedy)
 
 
 def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObstacle]:

@@ -16,7 +16,7 @@ from ....observed.kubernetes.objects import Objects
 from ....plan.step import Fact, LossNote, Plan
 from ....values import untrusted
 from ....values.codes import Coded
-from ....values.quantities import counted, enumerated
+from ....values.quantities import counted, join_words
 from ..key_source import KeyRequest
 from . import effects, obstacles
 from .controllers import is_left_to_controllers
@@ -109,7 +109,7 @@ class NamespaceReview:
         """Refuse if the namespace itself cannot come back."""
         for each in missing_orphans.values():
             if each.place.resource == places.NAMESPACES:
-                owners = enumerated(
+                owners = join_words(
                     f"the {untrusted.key(owner.kind)} {untrusted.key(owner.name)}" for owner in each.owners
                 )
                 message = f"Kubernetes would delete the namespace {self._shown} again, because its owner is gone: {owners}"

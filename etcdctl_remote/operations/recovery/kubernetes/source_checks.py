@@ -19,7 +19,7 @@ from ....observed.state import ClusterState
 from ....plan.step import LossNote, Plan
 from ....values import untrusted
 from ....values.codes import Coded
-from ....values.quantities import counted, enumerated
+from ....values.quantities import counted, join_words
 from ...backups.backup_copies import fetch_copy, list_backups
 from ...backups.fetch import FetchedBackup
 from ..key_source import ALL_NAMESPACES, FormerKeys, KeyReader, KeyRequest, keys_in_backup
@@ -145,4 +145,4 @@ def _similar(name: str, known: Collection[str]) -> str:
     close = difflib.get_close_matches(name, known, SIMILAR)
     containing = sorted(each for each in known if name in each or each in name)
     names = list(dict.fromkeys((*close, *containing)))[:SIMILAR]
-    return f"; similar names: {enumerated(names)}" if names else ""
+    return f"; similar names: {join_words(names)}" if names else ""

@@ -207,7 +207,9 @@ class RecordingHost(LocalHost):
 def decoded_words(output):
     for line in output.splitlines():
         key, _, value = line.partition("=")
-        yield (untrusted.decoded(line) or untrusted.decoded(value) or key.encode()).decode(errors="replace")
+        yield (untrusted.from_base64(line) or untrusted.from_base64(value) or key.encode()).decode(
+            errors="replace"
+        )
 
 
 @runs("applications/files")
