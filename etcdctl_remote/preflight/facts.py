@@ -17,7 +17,7 @@ from ..observed.host.file_state import PathState
 from ..observed.host.unit_state import UnitState
 from ..observed.state import Data
 from ..remote.host import Host
-from ..remote.sudo_log import Recording, recording
+from ..remote.sudo_log import Recording, parse_recording
 from ..scripts import sections
 from ..values import untrusted
 from .facts_command import FIREWALLS, command
@@ -250,7 +250,7 @@ def _with_system(facts: Facts, by_section: Sections) -> Facts:
         facts,
         uid=untrusted.digits(ids[0]) if ids else None,
         user_exists=len(ids) > 1,
-        recorded=recording(by_section["recorded"]),
+        recorded=parse_recording(by_section["recorded"]),
         os=system[0] if system else "",
         machine=_first_line(by_section, "host") or "",
         kernel=system[1] if len(system) > 1 else "",

@@ -30,7 +30,7 @@ MAX_TIME_RATIO = 0.8
 """Compressing, and sending the result, may each take at most this share of the time to send the plain data."""
 GZIP = 16 + zlib.MAX_WBITS
 FIRST_BYTE = b"\x1f"
-TIMING = "time the line"
+PROBE_ABOUT = "time the line"
 
 Take = Callable[[bytes], None]
 
@@ -75,7 +75,9 @@ def _is_upload_faster_compressed(host: Host, file: BinaryIO, size: int) -> bool:
     if len(zlib.compress(sample, 1)) > MAX_TIME_RATIO * len(sample):
         return False
     compressing_seconds = time.monotonic() - began
-    probe = Command(scripts.load("transfer/probe_up"), about=TIMING, root=False, writes=False, timeout=600)
+    probe = Command(
+        scripts.load("transfer/probe_up"), about=PROBE_ABOUT, root=False, writes=False, timeout=600
+    )
     microseconds = host.run(probe, bytes(len(sample)), check=False).text.strip()
     sending_seconds = (untrusted.seconds(microseconds) or 0.0) / 1e6
     is_line_slow = sending_seconds > len(sample) / FAST_LINE
@@ -85,12 +87,16 @@ def _is_upload_faster_compressed(host: Host, file: BinaryIO, size: int) -> bool:
 def _measure_download_speed(host: Host, size: int) -> float:
     """Measure the bytes a second from a host. The first piece is not counted: its time includes the command's start."""
     arrivals: list[tuple[float, int]] = []
-    probe = Command(scripts.load("transfer/probe_down"), (str(size),), about=TIMING, root=False, writes=False)
+    probe = Command(
+        scripts.load("transfer/probe_down"), (str(size),), about=PROBE_ABOUT, root=False, writes=False
+    )
 
     def note_arrival(data: bytes) -> None:
         arrivals.append((time.monotonic(), len(data)))
         if sum(count for _, count in arrivals) > size:
-            raise Failed(f"{host.name}: {TIMING}: the host sent more than was asked for", "check that host")
+            raise Failed(
+                f"{host.name}: {PROBE_ABOUT}: the host sent more than was asked for", "check that host"
+            )
 
     host.stream(probe, None, note_arrival, lambda stderr: None)
     if len(arrivals) < 2:

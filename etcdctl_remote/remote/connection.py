@@ -37,7 +37,7 @@ NO_REASON = "Unable to open channel."
 NOT_SENT = ("open failed", "Permission denied")
 """A server's errors for a `connect` that sent no packet: OpenSSH's for any cause, and that of other servers for EACCES."""
 LOOPBACK = "127.0.0.1"
-UNREAD = 64 << 20
+MAX_UNREAD_BYTES = 64 << 20
 """The limit for unread bytes on all our channels. The protocol allows 2 MiB for each."""
 
 
@@ -97,7 +97,7 @@ class Link:
             is_asking = keepalive_thread is not None and keepalive_thread.is_alive()
             if silent_seconds >= self.patience.lost_after:
                 self.give_up(f"no response for {self.patience.lost_after:g} s")
-            elif self.unread > UNREAD:
+            elif self.unread > MAX_UNREAD_BYTES:
                 self.give_up("the host sent more data than was requested")
             elif silent_seconds >= self.patience.ask_after and not is_asking:
                 keepalive_thread = start_thread(f"ssh-ask-{self.host}", self.ask)

@@ -29,7 +29,7 @@ from .host import Command, HeldCommand, Host, Listener, Result, Tunnel
 
 EXIT_LOCK_TAKEN = 75
 """Exit code of the remote script when another run holds the lock (EX_TEMPFAIL)."""
-BUSY = 76
+EXIT_BUSY = 76
 """Exit code of the remote script when a command of another run is still running."""
 EXIT_TOO_LATE = 79
 """Exit code of the remote script for a command that arrives too late."""
@@ -182,7 +182,7 @@ def guard_error(host: str, about: str, code: int, stderr: str) -> Problem | None
     """Say why a guard did not run its command; None if the exit code is the command's own."""
     if code == EXIT_LOCK_TAKEN:
         return lock_error(host, stderr)
-    if code == BUSY:
+    if code == EXIT_BUSY:
         return busy_error(host, stderr)
     if code == EXIT_TOO_LATE:
         return Overdue(

@@ -281,7 +281,7 @@ class _Connector:
         if any(server.unchecked for server in (*ssh_route.hops, ssh_route.target)):
             self.unchecked.add(node.name)
         if self.read_only:
-            ssh_route = ssh_route.remembering(self._new_host_keys)
+            ssh_route = ssh_route.with_keys_in_memory(self._new_host_keys)
         patience = self.patience or Timeouts(connect=node.ssh.timeout)
         with self._lock:
             slot = self._slots[ssh_route.target.host, ssh_route.target.port]

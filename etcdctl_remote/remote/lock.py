@@ -34,7 +34,7 @@ from ..desired.layout import Layout
 from ..errors import CommandFailed, ConnectionLost, Locked, Problem, Unreachable, UsageError, gather
 from ..local.background import start_thread
 from .fence import (
-    BUSY,
+    EXIT_BUSY,
     EXIT_LOCK_TAKEN,
     Beside,
     Fence,
@@ -68,7 +68,7 @@ class Lock:
     left_out: dict[str, Problem] = field(default_factory=dict)
     """The hosts that could not be locked, each with the reason. Nothing is written there."""
 
-    def fenced(self, fleet: Fleet) -> Fleet:
+    def guard_fleet(self, fleet: Fleet) -> Fleet:
         """Return a fleet of only the locked hosts. Every command that writes there does so under this lock."""
         locked = replace(fleet, hosts={name: fleet.hosts[name] for name in self.held})
         return _with_terms(locked, self.fence)
@@ -222,7 +222,7 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
                         "give each node its own host: check `address` and `host`",
                     ) from error
                 raise lock_error(host.name, error.stderr) from error
-            if error.exit_status != BUSY:
+            if error.exit_status != EXIT_BUSY:
                 raise
             if time.monotonic() > deadline:
                 raise busy_error(host.name, error.stderr) from error

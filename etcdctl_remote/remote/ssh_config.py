@@ -107,7 +107,7 @@ class Route:
     target: Server
     hops: tuple[Server, ...] = ()
 
-    def remembering(self, keys: list[KnownKey]) -> Route:
+    def with_keys_in_memory(self, keys: list[KnownKey]) -> Route:
         """The same route, with new host keys recorded in memory only."""
         hops = tuple(replace(hop, remembered=keys) for hop in self.hops)
         return Route(replace(self.target, remembered=keys), hops)

@@ -18,8 +18,18 @@ from .exchange import Channel, Feed, Late, hang_up, send_input
 from .host import Command, HeldCommand, Listener, Result, Tunnel
 from .resolver import Resolver
 from .running_command import RunningCommand
-from .sudo import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, script, stream_script, sudo_error
-from .sudo_log import DETECT_RECORDING, recording
+from .sudo import (
+    END_OF_INPUT,
+    NOT_ALLOWED,
+    Mode,
+    SudoPassword,
+    line,
+    piece,
+    script,
+    stream_script,
+    sudo_error,
+)
+from .sudo_log import DETECT_RECORDING, parse_recording
 from .tunnels import SshListener, SshTunnel
 
 GRACE = 3.0
@@ -84,7 +94,7 @@ class SshHost:
         running = self._begin(command, stream_script(command), None)
         try:
             with suppress(OSError, EOFError):  # the exit code reports the failure
-                running.channel.sendall(NO_MORE)
+                running.channel.sendall(END_OF_INPUT)
             running.deadline = time.monotonic() + FOREVER
             ended = False
             while not ended:
@@ -120,7 +130,7 @@ class SshHost:
         running = self._begin(command, stream_script(command), None)
         try:
             running.deadline = time.monotonic() + FOREVER
-            sender = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=NO_MORE)
+            sender = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=END_OF_INPUT)
             sender.start()  # not waited for: a terminal's pipe may never end
             ended = False
             while not ended:
@@ -162,7 +172,7 @@ class SshHost:
     def refuse_recorded(self) -> None:
         if self._unrecorded or not self.sudo:
             return
-        recorded = recording(self.run(DETECT_RECORDING).text.splitlines())
+        recorded = parse_recording(self.run(DETECT_RECORDING).text.splitlines())
         if recorded and recorded.records_input:
             raise Refused(f"{self.name}: {recorded}", recorded.fix)
         self._unrecorded = True

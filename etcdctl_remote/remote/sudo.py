@@ -91,7 +91,7 @@ def stream_script(command: Command) -> bytes:
     return script(Command(scripts.load("ssh/stream"), (str(KILL_AFTER), inner_script)))
 
 
-NO_MORE = b"0\n"
+END_OF_INPUT = b"0\n"
 """Tells a streamed command that its input ends here."""
 
 

@@ -42,7 +42,7 @@ class Recording:
         return f"on the host, run `sudo sh -c 'echo \"{rule}\" >>{SUDOERS}'`"
 
 
-def recording(lines: Iterable[str]) -> Recording | None:
+def parse_recording(lines: Iterable[str]) -> Recording | None:
     """Parse the output of `DETECT_RECORDING`; None if sudo records nothing."""
     rows = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
     if not rows:

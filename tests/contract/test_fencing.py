@@ -247,13 +247,13 @@ def test_stale_run_is_refused_despite_same_user_task_and_start_time(
     fleet = connect()
     touch = Command('touch "$1"', ("@/made",))
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as former:
-        stale = former.fenced(fleet).hosts
+        stale = former.guard_fleet(fleet).hosts
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as lock:
         for name, host in zip(NAMES, hosts, strict=True):
             with pytest.raises(Locked, match=f"{name}: the cluster is locked: ann has been running restart"):
                 stale[name].run(touch)
             assert not (host.folder / "made").exists()
-            lock.fenced(fleet).hosts[name].run(touch)
+            lock.guard_fleet(fleet).hosts[name].run(touch)
             assert (host.folder / "made").exists()
 
 
@@ -265,7 +265,7 @@ def test_command_is_not_run_after_its_safety_check_expired(
     uptime = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
     touch = Command(':>"$1"', ("@/made",), about="restart etcd")
     with hold(fleet, "ann", "restart", path="@/run.lock") as lock:
-        host = lock.fenced(fleet).hosts["n1"]
+        host = lock.guard_fleet(fleet).hosts["n1"]
         with pytest.raises(Overdue, match="n1: restart etcd: not run: its safety check had expired"):
             FencedHost("n1", host, StartBy(uptime - 2)).run(touch)
         assert not marker.exists()

@@ -218,7 +218,7 @@ def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     with hold(connect(server), "ann", "deploy", SINCE, str(path)) as lock:
         assert modes(path, busy) == [0o600, 0o600]
         busy.unlink()
-        lock.fenced(connect(server)).hosts["n1"].run(Command(': >"$1"', (str(marker),)))
+        lock.guard_fleet(connect(server)).hosts["n1"].run(Command(': >"$1"', (str(marker),)))
         assert modes(busy, marker) == [0o600, 0o644]
 
 
@@ -278,7 +278,7 @@ def work(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
     os.mkfifo(pipe)
     os.mkfifo(f"{pipe}.process")
     with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
-        host = lock.fenced(connect(server)).hosts["n1"]
+        host = lock.guard_fleet(connect(server)).hosts["n1"]
         run = threading.Thread(
             target=run_until_lost, args=(host, Command(WORK, (str(pipe),), about="unpack etcd"))
         )
@@ -340,7 +340,7 @@ def test_read_only_command_does_not_take_the_busy_lock(
     server: Sshd, connect: Connect, work: tuple[Path, int]
 ) -> None:
     with hold(connect(server), "bob", "deploy", SINCE, f"{lock_path(server)}-other") as lock:
-        host = lock.fenced(connect(server)).hosts["n1"]
+        host = lock.guard_fleet(connect(server)).hosts["n1"]
         assert host.run(Command("ls -l /proc/self/fd", writes=False)).text.count("busy") == 0
         assert host.run(Command("ls -l /proc/self/fd")).text.count("busy") == 1
 
@@ -352,13 +352,13 @@ def test_command_is_refused_after_another_run_took_the_lock(
     marker = server.folder / "made"
     touch = Command('touch -- "$1"', (str(marker),), about="touch")
     with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lost:
-        host: Host = lost.fenced(connect(server)).hosts["n1"]
+        host: Host = lost.guard_fleet(connect(server)).hosts["n1"]
         lost.held["n1"].close()
         with hold(connect(server), "bob", "stop", SINCE, lock_path(server)) as lock:
             with pytest.raises(Refused, match="bob has been running stop since"):
                 host.run(touch, check=check)
             assert not marker.exists()
-            lock.fenced(connect(server)).hosts["n1"].run(touch, check=check)
+            lock.guard_fleet(connect(server)).hosts["n1"].run(touch, check=check)
             assert marker.exists()
 
 
@@ -398,7 +398,7 @@ def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, c
         Path(f"{lock_path(server)}.busy").open("a") as busy,
     ):
         fcntl.flock(busy, fcntl.LOCK_EX)
-        running = pool.submit(lock.fenced(connect(server)).hosts["n1"].run, Command("echo done"))
+        running = pool.submit(lock.guard_fleet(connect(server)).hosts["n1"].run, Command("echo done"))
         until(lambda: has_waiter(Path(busy.name)))
         fcntl.flock(busy, fcntl.LOCK_UN)
         assert running.result().text == "done\n"
@@ -406,7 +406,7 @@ def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, c
 
 def test_a_command_keeps_its_arguments_and_its_exit_code(server: Sshd, connect: Connect) -> None:
     with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
-        host = lock.fenced(connect(server)).hosts["n1"]
+        host = lock.guard_fleet(connect(server)).hosts["n1"]
         result = host.run(Command('cat; printf "%s|" "$#" "$@"; exit 7', ("a b", "c")), b"in ", check=False)
         assert (result.exit, result.stdout, result.stderr) == (7, b"in 2|a b|c|", b"")
 

@@ -106,7 +106,7 @@ def test_server_that_does_not_speak_ssh_fails_before_the_timeout(
 def test_too_much_unread_data_closes_the_connection(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(connection, "UNREAD", 1 << 20)
+    monkeypatch.setattr(connection, "MAX_UNREAD_BYTES", 1 << 20)
     host = connect(server).hosts["n1"]
     assert isinstance(host, SshHost)
     host.sudo = False

@@ -33,7 +33,7 @@ from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
-from ...remote.sudo_log import DETECT_RECORDING, recording
+from ...remote.sudo_log import DETECT_RECORDING, parse_recording
 from .restore import signing_key_file, staged, swap_in
 
 UNKNOWN_CERTIFICATES = (
@@ -139,7 +139,7 @@ def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generat
 
 def refuse_logged_output(host: Host) -> None:
     """Refuse to read private keys on a host where sudo logs what commands print."""
-    sudo_log = recording(host.run(DETECT_RECORDING).text.splitlines())
+    sudo_log = parse_recording(host.run(DETECT_RECORDING).text.splitlines())
     if sudo_log and sudo_log.records_output:
         problem = "sudo logs the output of commands on this host, so the private keys would end up in its log"
         raise Refused(f"{host.name}: {problem}", sudo_log.fix)

@@ -181,4 +181,4 @@ def _hold_lock(session: Session, policy: TaskPolicy) -> Iterator[Session]:
             still_ours=lock.require,
             lock_again=lambda name: lock.take_again(fleet.hosts[name]),
         )
-        yield replace(session, fleet=lock.fenced(fleet), unreachable=unreachable, guards=guards)
+        yield replace(session, fleet=lock.guard_fleet(fleet), unreachable=unreachable, guards=guards)

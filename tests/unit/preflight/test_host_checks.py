@@ -19,7 +19,7 @@ from etcdctl_remote.preflight import host_checks
 from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, OccupiedDirectory, Process
 from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.storage import room_to_join
-from etcdctl_remote.remote.sudo_log import recording
+from etcdctl_remote.remote.sudo_log import parse_recording
 
 from .host_facts import NOW, certificates, cluster, deployed_facts, fresh_facts
 
@@ -82,7 +82,7 @@ def test_etcd_package_gives_a_warning_unless_its_own_etcd_runs() -> None:
 
 def test_sudo_input_logging_fails_and_output_logging_warns() -> None:
     for output, result in (("input free ops", Grade.FAIL), ("output password ops", Grade.WARN)):
-        finding = only_finding(replace(fresh_facts(), recorded=recording([output])), "sudo log")
+        finding = only_finding(replace(fresh_facts(), recorded=parse_recording([output])), "sudo log")
         assert finding.result is result
         assert ("NOPASSWD:" in finding.message) == ("free" in output)
         assert "NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in finding.message

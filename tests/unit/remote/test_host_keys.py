@@ -80,7 +80,7 @@ def test_fingerprint_has_the_openssh_format() -> None:
 def test_read_only_run_records_new_keys_only_in_memory(tmp_path: Path) -> None:
     file = tmp_path / "known_hosts"
     plain = Server("10.0.0.1", 22, "root", known_hosts=(file,), accept_new=True)
-    server = Route(plain).remembering([]).target
+    server = Route(plain).with_keys_in_memory([]).target
     verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")
     verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")
     assert not file.exists()

@@ -25,7 +25,7 @@ from etcdctl_remote.errors import (
     UsageError,
 )
 from etcdctl_remote.remote import lock as locks
-from etcdctl_remote.remote.fence import BUSY, EXIT_LOCK_TAKEN
+from etcdctl_remote.remote.fence import EXIT_BUSY, EXIT_LOCK_TAKEN
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import hold_most
@@ -97,7 +97,10 @@ SICK = (
     (HUNG, "timed out after 20 s"),
     (LoginFailed("n1: sudo does not let ops run commands as root"), "sudo does not let ops"),
     (CommandFailed("n1", "take the lock", 1, "Read-only file system"), "Read-only file system"),
-    (CommandFailed("n1", "take the lock", BUSY, "unpack etcd (process 7)"), "still running: unpack etcd"),
+    (
+        CommandFailed("n1", "take the lock", EXIT_BUSY, "unpack etcd (process 7)"),
+        "still running: unpack etcd",
+    ),
 )
 
 
@@ -111,7 +114,7 @@ def test_host_that_cannot_be_locked_is_left_out(
     fleet = fleet_of(cluster, **{name: error})
     with hold_most(fleet, {}, "ann", "start") as lock:
         rest = [node.name for node in cluster if node.name != name]
-        assert sorted(lock.held) == sorted(lock.fenced(fleet).hosts) == rest
+        assert sorted(lock.held) == sorted(lock.guard_fleet(fleet).hosts) == rest
         assert list(lock.left_out) == [name]
         assert expected in lock.left_out[name].message
         lock.require()
@@ -222,7 +225,7 @@ def race_for_lock(cluster: list[Node], unhealthy: dict[str, tuple[str, ...]]) ->
 
 
 def test_the_lock_has_exit_codes_of_its_own() -> None:
-    own = re.compile(rf"exit ({EXIT_LOCK_TAKEN}|{BUSY})\b")
+    own = re.compile(rf"exit ({EXIT_LOCK_TAKEN}|{EXIT_BUSY})\b")
     script_names = {
         path.name for path in scripts.FOLDER.rglob("*.sh") if own.search(path.read_text(encoding="utf-8"))
     }

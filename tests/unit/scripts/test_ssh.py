@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 from etcdctl_remote import scripts
-from etcdctl_remote.remote.sudo import NO_MORE, piece
+from etcdctl_remote.remote.sudo import END_OF_INPUT, piece
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 
@@ -52,7 +52,7 @@ def test_sudo_is_found_and_not_run(host: Programs) -> None:
 @runs("ssh/stream")
 def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Programs) -> None:
     with host.start("ssh/stream", 0, "cat; echo read; exec sleep 600") as process:
-        process.stdin.write((piece(b"one ") + piece(b"two\n") + NO_MORE).decode())
+        process.stdin.write((piece(b"one ") + piece(b"two\n") + END_OF_INPUT).decode())
         process.stdin.flush()
         assert [process.stdout.readline() for _ in range(2)] == ["one two\n", "read\n"]
         assert process.poll() is None

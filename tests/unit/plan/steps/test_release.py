@@ -95,7 +95,7 @@ class EndlessHost(StreamingHost):
     sent: int = 0
 
     def stream(self, command: Any, stdin: Any, out: Any, err: Any) -> int:
-        while command.about != compression.TIMING:
+        while command.about != compression.PROBE_ABOUT:
             out(bytes(1 << 20))
             self.sent += 1 << 20
         return 0

@@ -188,7 +188,7 @@ def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> Non
     host: Any = CannedHost("n1")
     PrepareData("n1", snapshot, ETCD, "/data", "", ("etcdutl",)).run(host, ignore_progress)
     send_for_drill(host, snapshot)
-    restore, drill = (command.timeout for command in host.asked if command.about != compression.TIMING)
+    restore, drill = (command.timeout for command in host.asked if command.about != compression.PROBE_ABOUT)
     assert min(restore, drill) > 3 * (8 << 33) / 10e6
 
 
