@@ -51,7 +51,7 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
     if not trips:
         return
     (source, target), round_trip = max(trips.items(), key=lambda trip: trip[1])
-    if not too_far(cluster, round_trip):
+    if not is_too_far(cluster, round_trip):
         return
     heartbeat, election = timeouts(cluster)
     proposed = heartbeat_for(round_trip)
@@ -71,7 +71,7 @@ def timeouts(cluster: ClusterSpec) -> tuple[int, int]:
     return beat, election
 
 
-def too_far(cluster: ClusterSpec, round_trip: float) -> bool:
+def is_too_far(cluster: ClusterSpec, round_trip: float) -> bool:
     """Whether the heartbeat interval or the election timeout is too short for this round trip.
 
     The measurement of the round trip may be off by a tenth.

@@ -21,7 +21,7 @@ from .checked_host import as_finding
 from .facts import Facts
 
 
-def customised(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
+def customised_nodes(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
     """Keep the nodes whose unit the inventory customises. The default unit is known to be good."""
     return tuple(
         node.name

@@ -119,7 +119,9 @@ def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState
     with_new_unit = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
     members_move = bool(moving(desired, state))
     scope = checks.Scope(
-        not state.formed or members_move, members_move, units=unit.customised(desired.cluster, with_new_unit)
+        not state.formed or members_move,
+        members_move,
+        units=unit.customised_nodes(desired.cluster, with_new_unit),
     )
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
     refuse_recorded(session.fleet, plan)

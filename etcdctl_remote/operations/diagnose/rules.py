@@ -212,7 +212,7 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    if far_links := blamed(member, evidence, lambda link: latency.too_far(evidence.cluster, link.least)):
+    if far_links := blamed(member, evidence, lambda link: latency.is_too_far(evidence.cluster, link.least)):
         link = max(far_links, key=lambda link: link.least)
         heartbeat, election = latency.timeouts(evidence.cluster)
         better_heartbeat = latency.heartbeat_for(link.least)

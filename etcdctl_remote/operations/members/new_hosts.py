@@ -151,7 +151,7 @@ def run_preflight(
             cluster,
             desired.generation,
             fleet,
-            checks.Scope(units=unit.customised(cluster, turnover.joining), joining=download_sizes),
+            checks.Scope(units=unit.customised_nodes(cluster, turnover.joining), joining=download_sizes),
             cleared=(*turnover.leaving, *with_misplaced_data) if turnover.leaving else (),
             leaving={*turnover.leaving, *down} - set(turnover.joining),
         )

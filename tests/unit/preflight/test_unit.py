@@ -16,7 +16,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.preflight.facts import Facts
-from etcdctl_remote.preflight.unit import customised, lint
+from etcdctl_remote.preflight.unit import customised_nodes, lint
 from etcdctl_remote.remote import host, units
 from etcdctl_remote.remote.fleet import Fleet
 from tests.shells import runs, sh
@@ -37,12 +37,12 @@ def default_cluster() -> ClusterSpec:
 
 def test_deploy_lints_only_customised_units() -> None:
     spec = default_cluster()
-    assert customised(spec, {"n1", "n2"}) == ()
-    assert customised(replace(spec, service=service.resolve({"Nice": 0})), {"n1", "n2"}) == ("n1", "n2")
-    assert customised(replace(spec, paths=Layout(data="/data")), {"n2"}) == ("n2",)
-    assert customised(replace(spec, user="kv"), {"n1"}) == ("n1",)
+    assert customised_nodes(spec, {"n1", "n2"}) == ()
+    assert customised_nodes(replace(spec, service=service.resolve({"Nice": 0})), {"n1", "n2"}) == ("n1", "n2")
+    assert customised_nodes(replace(spec, paths=Layout(data="/data")), {"n2"}) == ("n2",)
+    assert customised_nodes(replace(spec, user="kv"), {"n1"}) == ("n1",)
     node_with_setting = replace(spec.nodes[0], settings={**spec.nodes[0].settings, "snapshot-count": "7"})
-    assert customised(replace(spec, nodes=(node_with_setting, spec.nodes[1])), {"n1", "n2"}) == ("n1",)
+    assert customised_nodes(replace(spec, nodes=(node_with_setting, spec.nodes[1])), {"n1", "n2"}) == ("n1",)
 
 
 @dataclass
