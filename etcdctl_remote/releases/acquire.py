@@ -97,7 +97,7 @@ def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: 
     return Archive(path, expected, size=None, origin=origin)
 
 
-def planned(release: ReleaseSpec, version: Version, arch: str) -> Archive:
+def placeholder_archive(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     """Return a stand-in for a dry run."""
     origin = Origin(names.archive_url(release, version, arch), None, lambda: None)
     return Archive(

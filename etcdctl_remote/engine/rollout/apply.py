@@ -12,7 +12,7 @@ from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...preflight import checks, unit
-from ...releases.acquire import Archive, acquire_for_hosts, check_availability, planned
+from ...releases.acquire import Archive, acquire_for_hosts, check_availability, placeholder_archive
 from ...releases.distribution import Source, choose_packages
 from ..session.cache import cache_dir
 from ..session.session import ConfirmedSession, Session
@@ -183,7 +183,7 @@ def acquire_archives(
     lacking = {host.arch for host in state.hosts.values() if str(version) not in host.releases}
     if dry_run:
         refuse_mistakes(filter(None, (_unpublished(session, version, arch) for arch in sorted(lacking))))
-        return {arch: planned(session.cluster.release, version, arch) for arch in lacking}
+        return {arch: placeholder_archive(session.cluster.release, version, arch) for arch in lacking}
     by_arch: dict[str, Archive] = {}
     errors: list[UsageError] = []
     for arch in sorted(lacking):
