@@ -66,5 +66,5 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
         return replace(from_journal, why_no_key=problem.message)
 
 
-def signed(manifest: Manifest, signer: Signer) -> Manifest:
+def sign_manifest(manifest: Manifest, signer: Signer) -> Manifest:
     return replace(manifest, signature=signer.sign(manifest.text))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...backups.manifest import Manifest
-from ...backups.provenance import signed
+from ...backups.provenance import sign_manifest
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...errors import Problem
@@ -22,7 +22,9 @@ def sign_and_record(session: Session, manifest: Manifest) -> Manifest:
         store = session.certs.store()
         key = store.root / FILE
         key_is_new = not key.exists()
-        manifest = signed(manifest, store.ensure_backup_signer(needs_certificates=has_store(session.cluster)))
+        manifest = sign_manifest(
+            manifest, store.ensure_backup_signer(needs_certificates=has_store(session.cluster))
+        )
         if key_is_new and not has_store(session.cluster):
             session.ui.tell(
                 f"created {key}, which signs backups. Keep a copy, and give it to colleagues who take backups"

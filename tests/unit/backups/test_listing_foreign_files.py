@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import MANIFESTS_TRIED, manifest_files, read_listing, store_manifest
 from etcdctl_remote.backups.manifest import MAX_MANIFEST_BYTES, Drill, Manifest
-from etcdctl_remote.backups.provenance import Provenance, signed
+from etcdctl_remote.backups.provenance import Provenance, sign_manifest
 from etcdctl_remote.backups.store import Sent, at_most, visible_files
 from etcdctl_remote.errors import Damaged, Problem, Refused, Unreachable
 
@@ -39,11 +39,11 @@ def provenance(tmp_path: Path) -> Provenance:
 def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
     folder: Folder, provenance: Provenance
 ) -> None:
-    other = signed(manifest(NOW - HOUR), provenance.signer)
-    ours = signed(manifest(), provenance.signer)
+    other = sign_manifest(manifest(NOW - HOUR), provenance.signer)
+    ours = sign_manifest(manifest(), provenance.signer)
     for backup in (other, ours):
         store(folder, backup)
-    store_manifest(folder, again := signed(ours.after(FAILED), provenance.signer))
+    store_manifest(folder, again := sign_manifest(ours.after(FAILED), provenance.signer))
     for number, forgery in (
         (7, manifest().encode()),
         (8, b"{"),
@@ -54,7 +54,7 @@ def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
     listing = read_listing(folder, "demo", provenance)
     assert listing.manifests == (again, other)
     assert (listing.doubts, listing.unknown) == ({}, {})
-    store_manifest(folder, last := signed(again.after(FAILED), provenance.signer))
+    store_manifest(folder, last := sign_manifest(again.after(FAILED), provenance.signer))
     assert read_listing(folder, "demo", provenance).manifest_files[ours.name] == (f"{ours.name}.11.json",), (
         "theirs went with the old ones"
     )
@@ -74,7 +74,7 @@ class CountingFolder(Folder):
 def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(
     folder: Folder, provenance: Provenance
 ) -> None:
-    ours = signed(manifest(), provenance.signer)
+    ours = sign_manifest(manifest(), provenance.signer)
     store(folder, ours)
     for number in range(2, 400):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(manifest().encode())
@@ -105,11 +105,11 @@ def test_manifest_whose_date_differs_from_the_name_is_rejected(folder: Folder) -
 
 
 def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, provenance: Provenance) -> None:
-    ours = signed(manifest(), provenance.signer)
+    ours = sign_manifest(manifest(), provenance.signer)
     store(folder, ours)
     (folder.path / f"{ours.name}.999999999.json").write_bytes(b"{}")
     with pytest.raises(Refused, match=r"\.999999999\.json already has the highest possible manifest number"):
-        store_manifest(folder, signed(ours.after(FAILED), provenance.signer))
+        store_manifest(folder, sign_manifest(ours.after(FAILED), provenance.signer))
     assert read_listing(folder, "demo", provenance).manifests == (ours,)
 
 
@@ -125,7 +125,7 @@ class DenyingFolder(Folder):
 
 
 def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, provenance: Provenance) -> None:
-    ours = signed(manifest(), provenance.signer)
+    ours = sign_manifest(manifest(), provenance.signer)
     for backup in (ours, manifest(NOW + HOUR)):
         store(folder, backup)
     scripted_store = DenyingFolder(folder.path)
@@ -193,7 +193,7 @@ def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]
 
 
 def test_signed_manifest_of_another_cluster_is_rejected(folder: Folder, provenance: Provenance) -> None:
-    theirs = signed(manifest(cluster="staging"), provenance.signer)
+    theirs = sign_manifest(manifest(cluster="staging"), provenance.signer)
     store(folder, theirs)
     (folder.path / manifest().name).write_text("x")
     (folder.path / f"{manifest().name}.json").write_bytes(theirs.encode())

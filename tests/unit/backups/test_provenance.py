@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.manifest import Content, Drill, KeyCount, Manifest, pki_of
-from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
+from etcdctl_remote.backups.provenance import Provenance, read_provenance, sign_manifest
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
@@ -53,7 +53,7 @@ def signer(tmp_path: Path) -> Signer:
 
 
 def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -> None:
-    backup = signed(TO_SIGN, signer)
+    backup = sign_manifest(TO_SIGN, signer)
     provenance = Provenance(signer)
     assert provenance.doubt(Manifest.decode(backup.encode(), "x.json")) == ""
     assert CHANGED_FIELDS.keys() == {field.name for field in fields(Manifest)}
@@ -65,7 +65,7 @@ def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -
 
 
 def test_agreement_is_signed_and_cannot_be_taken_out(signer):
-    backup = signed(replace(TO_SIGN, agreement=CHANGED_FIELDS["agreement"]), signer)
+    backup = sign_manifest(replace(TO_SIGN, agreement=CHANGED_FIELDS["agreement"]), signer)
     provenance = Provenance(signer)
     read = Manifest.decode(backup.encode(), "x.json")
     assert (json.loads(backup.encode())["format"], provenance.doubt(read), read.counts) == (3, "", False)
@@ -75,7 +75,7 @@ def test_agreement_is_signed_and_cannot_be_taken_out(signer):
 
 def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, signer: Signer) -> None:
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
-    backup = signed(TO_SIGN, signer)
+    backup = sign_manifest(TO_SIGN, signer)
     (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
     assert "this computer has no backups.key" in read_provenance(spec).doubt(backup)
     Journal(beside(spec.source))(BackedUp(backup.name, backup.stored_sha256, backup.sum))
@@ -106,7 +106,7 @@ def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -
 def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer: Signer) -> None:
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
-    other = signed(manifest(), with_signing_key(tmp_path / "other"))
+    other = sign_manifest(manifest(), with_signing_key(tmp_path / "other"))
     assert read_provenance(spec).doubt(other) == "it is not signed with this cluster's key"
     (tmp_path / "certs" / "demo" / backup_key.FILE).write_text(
         "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"

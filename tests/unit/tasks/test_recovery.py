@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import pki_of
-from etcdctl_remote.backups.provenance import signed
+from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.operations.backups.save import seal_pki
@@ -76,7 +76,7 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
     signer = store.ensure_backup_signer()
     pki = seal_pki(cluster)
     found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
-    found = put_backup(place, signed(with_checksums(found), signer))
+    found = put_backup(place, sign_manifest(with_checksums(found), signer))
     (place.path / found.pki).write_bytes(pki)
     shutil.rmtree(tmp_path / "certs")
 

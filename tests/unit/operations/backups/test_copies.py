@@ -11,7 +11,7 @@ import pytest
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import Manifest, pki_of
-from etcdctl_remote.backups.provenance import signed
+from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec
 from etcdctl_remote.errors import Damaged, Refused
@@ -49,7 +49,7 @@ def stores(tmp_path: Path) -> tuple[Folder, Folder]:
 
 def ours(folder: Folder, found: Manifest, signer: Signer) -> Manifest:
     """Store a backup that is signed."""
-    return put_backup(folder, signed(with_checksums(found), signer))
+    return put_backup(folder, sign_manifest(with_checksums(found), signer))
 
 
 def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> FetchedBackup:
@@ -71,7 +71,9 @@ def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
     forged = put_backup(stores[0], manifest(NOW + HOUR))
     stranger = put_backup(
         stores[1],
-        signed(with_checksums(manifest(NOW + 2 * HOUR)), with_signing_key(cluster.source.parent / "x")),
+        sign_manifest(
+            with_checksums(manifest(NOW + 2 * HOUR)), with_signing_key(cluster.source.parent / "x")
+        ),
     )
     untried = ours(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
     with pytest.raises(

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import Content, pki_of
-from etcdctl_remote.backups.provenance import signed
+from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.backup_list import BackupsView, document
@@ -181,7 +181,7 @@ def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp
     signer = with_signing_key(tmp_path / "certs")
     for each in (manifest(NOW - HOUR), manifest(NOW)):
         backup = replace(each, pki=pki_of(each.name), pki_sha256=hashlib.sha256(b"keys").hexdigest())
-        store(folder, signed(backup, signer))
+        store(folder, sign_manifest(backup, signer))
         (folder.path / backup.pki).write_bytes(b"keys")
     folder.remove(backup.pki)
     if content:
@@ -309,7 +309,7 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     assert "there is no drilled backup signed with this cluster's key" in text
     assert json.dumps(document(report)).count('"doubt": "it is not signed"') == 5
 
-    store(folder, signed(ours := manifest(NOW - 26 * HOUR), signer))
+    store(folder, sign_manifest(ours := manifest(NOW - 26 * HOUR), signer))
     report = read_listings(spec, [folder], NOW)
     assert "newest drilled backup is 26 h old" in BackupsView(report).text(plain)
     assert ours.name not in BackupsView(report).text(plain).partition("cannot verify the origin")[2]

@@ -16,7 +16,7 @@ import pytest
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import read_listing, store_manifest
-from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
+from etcdctl_remote.backups.provenance import Provenance, read_provenance, sign_manifest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.pki.store import Store
@@ -84,7 +84,7 @@ def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: P
     held = store.load()
     place = Folder(laptop / "backups")
     (plain, *_) = read_listing(place, "demo").manifests[1:]
-    store_manifest(place, signed(plain, signer))
+    store_manifest(place, sign_manifest(plain, signer))
     assert f"{plain.name}.2.json: was written by a newer release of this program" in his("backup.list").stdout
 
     recipient = (laptop / "inventory.yaml").read_text().partition("encrypt: [")[2].partition("]")[0]

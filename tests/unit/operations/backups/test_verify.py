@@ -14,7 +14,7 @@ from etcdctl_remote.backups.drill import DrillResult, NoRoom, Unrestorable
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import read_listing, store_manifest
 from etcdctl_remote.backups.manifest import Content, Manifest
-from etcdctl_remote.backups.provenance import signed
+from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.errors import Failed, Locked, Problem, Refused, UsageError
 from etcdctl_remote.operations.backups.drill import DrillSite
@@ -152,13 +152,13 @@ def test_verify_does_not_sign_unsigned_or_foreign_backups(
         found = drill(known.content if sound else Unrestorable("etcd does not take it"))
         assert (found.doubt, recorded_drill(folder)) == ("it is not signed", (sound, ""))
 
-    theirs = signed(known, with_signing_key(laptop / "theirs"))
+    theirs = sign_manifest(known, with_signing_key(laptop / "theirs"))
     store_manifest(folder, theirs)
     found = drill(Unrestorable("etcd does not take it"))
     assert found.doubt == "it is not signed with this cluster's key"
     assert read_listing(folder, "demo").manifests == (theirs,)
 
-    store_manifest(folder, signed(known, signer))
+    store_manifest(folder, sign_manifest(known, signer))
     for sound in (False, True):
         assert drill(known.content if sound else Unrestorable("etcd does not take it")).doubt == ""
         (after,) = read_listing(folder, "demo").manifests

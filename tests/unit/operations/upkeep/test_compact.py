@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.manifest import Content, Manifest
-from etcdctl_remote.backups.provenance import signed
+from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.upkeep import revision_times
 from etcdctl_remote.operations.upkeep.compact import CompactRequest, compact
@@ -157,7 +157,9 @@ def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deploymen
     store.ensure_backup_signer()
     assert revision_times.read_marks(cluster, 0xC1) == ()
     path = folder / f"{mark.by.removeprefix('the backup ')}.json"
-    path.write_bytes(signed(Manifest.decode(path.read_bytes(), "x"), store.ensure_backup_signer()).encode())
+    path.write_bytes(
+        sign_manifest(Manifest.decode(path.read_bytes(), "x"), store.ensure_backup_signer()).encode()
+    )
     assert revision_times.read_marks(cluster, 0xC1) == (mark,)
 
 
