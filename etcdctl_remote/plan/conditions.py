@@ -96,7 +96,7 @@ def would_start(node: str, *, gets_data: bool = False) -> Gate:
     return gate
 
 
-def restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
+def has_restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
     """`node` runs with the desired configuration, is healthy, and has caught up.
 
     Without the first condition, the old process would pass just before it exits.
@@ -114,7 +114,7 @@ def restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
     return gate
 
 
-def linked(node: str) -> Gate:
+def has_all_links(node: str) -> Gate:
     """`node` has links to all other healthy members, as far as it reports them.
 
     Health alone does not show that: a member that cannot reach one peer stays healthy while it reaches another.
@@ -157,10 +157,10 @@ def shows(node: str, client: str, peer: str) -> Gate:
 
     `client` and `peer` are fingerprints. A certificate that was not observed does not pass.
     """
-    return lambda state: _with_node(node, not_shown(state, node, client, peer))
+    return lambda state: _with_node(node, why_not_shown(state, node, client, peer))
 
 
-def not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
+def why_not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
     """Say why `node` does not pass `shows`; empty if it does."""
     host = state.hosts.get(node)
     if host is None or host.wire is None:

@@ -35,7 +35,7 @@ from .permit import Permit, disturbance, refuse_unpermitted, stops
 from .quorum_gate import Risk
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
-from .unsafe_starts import lost_logs, starting, unsafe_start, with_logs
+from .unsafe_starts import hosts_to_start, lost_logs, unsafe_start, with_logs
 
 HOSTS_FRESH = 5.0
 """Seconds for which a permit reuses what was read from the hosts, and asks only the members again."""
@@ -126,7 +126,7 @@ class Executor:
 
     def _check_starts(self, stage: Stage, state: ClusterState | None) -> dict[str, HostState]:
         """Refuse an unsafe start, and return the hosts that start with a log. Without a `state`, observe first."""
-        if not starting(stage.steps):
+        if not hosts_to_start(stage.steps):
             return {}
         state = state or self.observe(())
         if refusal := unsafe_start(stage.steps, state):

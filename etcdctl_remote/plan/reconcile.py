@@ -20,9 +20,9 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
 
     The unit goes last: it must never name a file that is not there yet.
     """
-    changed_units = differing([spec for spec in desired.files if spec.path == Layout.UNIT], host)
+    changed_units = files_to_write([spec for spec in desired.files if spec.path == Layout.UNIT], host)
     other_files = [spec for spec in desired.files if spec.path != Layout.UNIT]
-    steps: list[Step] = [*writing(desired.node, host, other_files, desired.dirs, desired.links)]
+    steps: list[Step] = [*write_steps(desired.node, host, other_files, desired.dirs, desired.links)]
     if changed_units:
         diff = _diffs(changed_units, (), (), host)
         return [
@@ -34,7 +34,7 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
     return steps
 
 
-def writing(
+def write_steps(
     node: str,
     host: HostState,
     files: Iterable[FileSpec],
@@ -48,7 +48,7 @@ def writing(
         if _dir_differs(spec, directory(host, spec.path)) and not _keeps_mode(spec, host)
     )
     links = tuple(spec for spec in links if _link_differs(spec, host.paths.get(spec.path)))
-    changed_files = differing(files, host)
+    changed_files = files_to_write(files, host)
     if dirs or changed_files or links:
         paths = [spec.path for group in (changed_files, links, dirs) for spec in group]
         diff = _diffs(changed_files, links, dirs, host)
@@ -57,14 +57,14 @@ def writing(
         )
 
 
-def differing(files: Iterable[FileSpec], host: HostState) -> tuple[FileSpec, ...]:
+def files_to_write(files: Iterable[FileSpec], host: HostState) -> tuple[FileSpec, ...]:
     """Return the files that are missing or differ."""
     return tuple(spec for spec in files if _file_differs(spec, host.paths.get(spec.path)))
 
 
 def timer_step(node: str, units: tuple[FileSpec, ...], host: HostState) -> InstallTimer:
     """Return the step that writes a service and its timer, and starts the timer."""
-    return InstallTimer(node, units, _diffs(differing(units, host), (), (), host))
+    return InstallTimer(node, units, _diffs(files_to_write(units, host), (), (), host))
 
 
 def unit_step(node: str, unit: FileSpec, host: HostState) -> InstallUnit:

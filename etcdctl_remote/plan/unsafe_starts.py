@@ -23,7 +23,7 @@ from .steps.reboot import Reboot
 from .steps.start_copy import StartCopy, copy_for
 
 
-def starting(steps: Iterable[Step]) -> set[str]:
+def hosts_to_start(steps: Iterable[Step]) -> set[str]:
     """Name the hosts on which these steps start etcd from our unit."""
     return {step.host for step in steps if isinstance(step, StartEtcd | RestartEtcd | Reboot | TakeOver)}
 
@@ -39,7 +39,7 @@ def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
     """Return a refusal if the steps start a member with an override that they do not remove, or without its copy."""
     rewritten = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
     reasons = {}
-    for name in sorted(starting(steps) & state.hosts.keys()):
+    for name in sorted(hosts_to_start(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides
         remaining = [override for override in overrides if not (override.by_deploy and name in rewritten)]
         if copy_for(state.hosts[name]) and name not in planned_copies(steps):

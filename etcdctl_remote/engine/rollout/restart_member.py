@@ -99,7 +99,7 @@ def restart_stages(
             f"Restart {name}",
             (*transfer, step or RestartEtcd(name)),
             gate=restart_gate,
-            until=conditions.all_gates(back, conditions.linked(name)),
+            until=conditions.all_gates(back, conditions.has_all_links(name)),
             deadline=RESTART_DEADLINE,
             dials=(name,),
         ),

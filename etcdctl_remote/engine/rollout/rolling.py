@@ -98,7 +98,7 @@ def _one_by_one(
         spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
         writes = installing(desired, spec, state.hosts[name])
         stayed = data_unchanged(desired, state, [name])
-        back = conditions.restarted(name, partial(stale, spec))
+        back = conditions.has_restarted(name, partial(stale, spec))
         prepare, restarting = restart_stages(
             name, state, writes, stayed=stayed, back=back, repaired=repaired, step=as_user
         )

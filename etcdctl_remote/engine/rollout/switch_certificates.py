@@ -108,7 +108,7 @@ def shows(desired: DesiredState, node: str) -> Gate:
 
 def not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
     """Say why a member does not serve the desired certificates; empty if it does."""
-    return conditions.not_shown(state, node, *_fingerprints(desired, node))
+    return conditions.why_not_shown(state, node, *_fingerprints(desired, node))
 
 
 def describe_not_shown(reasons: Mapping[str, str]) -> str:

@@ -19,13 +19,13 @@ from ...plan.steps.adoption import GiveBack, TakeOver
 
 def take_over_stage(spec: HostSpec, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
     """Restart a member from our unit. It is done once it runs as `spec` says, and has caught up."""
-    restarted = conditions.restarted(spec.node, partial(stale, spec))
+    restarted = conditions.has_restarted(spec.node, partial(stale, spec))
     return _stage(f"Take over {spec.node}", TakeOver(spec.node, unit), restarted, state, repaired)
 
 
 def give_back_stage(name: str, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
     """Restart a member from its old unit. It is done once a process without our digest has caught up."""
-    restarted = conditions.restarted(name, lambda running: running.digest is not None)
+    restarted = conditions.has_restarted(name, lambda running: running.digest is not None)
     return _stage(f"Give {name} back", GiveBack(name, unit), restarted, state, repaired)
 
 
@@ -38,7 +38,7 @@ def _stage(title: str, step: Step, restarted: Gate, state: ClusterState, repaire
         title,
         (*move_steps, step),
         gate=replace(gate, intents=(*gate.intents, *move_intents)),
-        until=conditions.all_gates(restarted, conditions.linked(name)),
+        until=conditions.all_gates(restarted, conditions.has_all_links(name)),
         deadline=RESTART_DEADLINE,
         dials=(name,),
     )

@@ -35,7 +35,7 @@ from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...pki.keyring import Passphrase
-from ...plan.reconcile import writing
+from ...plan.reconcile import write_steps
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import BeginRecord, CopyRelease, LinkLog, SecureReleases
 from ...plan.steps.install import InstallRelease
@@ -241,9 +241,9 @@ def _preparation_steps(desired: DesiredState, host: HostState, etcd: RunningEtcd
     unit = files.pop(Layout.UNIT)
     identity = files.pop(cluster.paths.identity)
     marker = links.pop(cluster.paths.marker)
-    yield from writing(name, host, files.values(), spec.dirs, links.values())
-    yield from writing(name, host, [FileSpec(Layout.STAGED_UNIT, unit.data)])
-    yield from writing(name, host, [identity], links=[marker])
+    yield from write_steps(name, host, files.values(), spec.dirs, links.values())
+    yield from write_steps(name, host, [FileSpec(Layout.STAGED_UNIT, unit.data)])
+    yield from write_steps(name, host, [identity], links=[marker])
 
 
 def _release_copy_steps(desired: DesiredState, host: HostState, etcd: RunningEtcd) -> Iterator[Step]:

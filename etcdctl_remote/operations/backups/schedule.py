@@ -29,7 +29,7 @@ from ...errors import Failed, Refused, UsageError, message_without_host, split_a
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
-from ...plan.reconcile import differing, timer_step, writing
+from ...plan.reconcile import files_to_write, timer_step, write_steps
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.timer import TakeBackup
 from ...values.quantities import size
@@ -220,8 +220,8 @@ def _install_steps(
 ) -> Iterator[Step]:
     """Yield the steps that update one host. The units go last: they must never name a file that is not there yet."""
     script, *units = schedule.files(cluster, desired, host.node)
-    yield from writing(host.node, host, [script], [schedule.directory(cluster)])
-    if differing(units, host) or not report.waits:
+    yield from write_steps(host.node, host, [script], [schedule.directory(cluster)])
+    if files_to_write(units, host) or not report.waits:
         yield timer_step(host.node, tuple(units), host)
 
 

@@ -8,7 +8,7 @@ from ...engine.change import ChangeRun, Part
 from ...errors import Failed
 from ...plan.step import Plan
 from ...plan.steps.membership import PromoteMember
-from ...plan.unsafe_starts import starting
+from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from .revisions import COMPARE, RevisionGap, observed_gap
 
@@ -27,7 +27,7 @@ class RevisionsPart(Part):
             return Plan("")
         # Observe again, because the last answer from a host may be that of a member which the plan has removed.
         if gap := observed_gap(session.fleet, session.observe()):
-            if not self.is_repair or starting(plan.steps).intersection(gap.minority):
+            if not self.is_repair or hosts_to_start(plan.steps).intersection(gap.minority):
                 raise Failed(
                     Coded("data-differs", f"the plan ran, but {gap.description}"), _advise(plan, gap)
                 )

@@ -137,7 +137,7 @@ def _none_serves(state: ClusterState) -> str | None:
 
 def _restarted(before: HostState) -> Gate:
     """Return the gate that waits until a new process runs, is healthy, and has caught up."""
-    return conditions.restarted(before.node, lambda unit: unit.pid == before.unit.pid)
+    return conditions.has_restarted(before.node, lambda unit: unit.pid == before.unit.pid)
 
 
 def _notes(state: ClusterState) -> Iterable[str]:

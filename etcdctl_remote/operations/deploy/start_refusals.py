@@ -11,7 +11,7 @@ from ...observed.diagnosis.best_copy import is_down
 from ...observed.diagnosis.data_loss import quorum_has_data
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ...plan.unsafe_starts import starting
+from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from ..backups.newer_data import outvoted_members
 from ..backups.surviving_logs import read_logs
@@ -19,7 +19,7 @@ from .empty_members import advise_empty, describe_empty, empty_beside_restored
 
 
 def refuse_diverging_start(session: Session, state: ClusterState, plan: Plan) -> None:
-    if started := starting(plan.steps):
+    if started := hosts_to_start(plan.steps):
         refuse_outvoting(session, state)
         refuse_empty(session, state, empty_beside_restored(session, state, started))
 

@@ -34,7 +34,7 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
-from ...plan.unsafe_starts import starting
+from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded, code_of
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_records import remembered
@@ -64,7 +64,7 @@ def start(session: Session, consent: Consent) -> Plan:
     refuse_outvoting(session, state)
     if not (new or data_loss.quorum_has_data(session.cluster, state)):
         state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
-    started = starting(plan_start(session.cluster, state, generation, new).steps)
+    started = hosts_to_start(plan_start(session.cluster, state, generation, new).steps)
     held_back = _hold_back(session, state, started)
     plan = with_restore_ended(
         installation, state, plan_whole_start(installation, state, generation, new, held_back)

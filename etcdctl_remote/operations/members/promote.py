@@ -98,7 +98,7 @@ def promoting(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
             membership.voter_at(url, name),
             _votes(name),
             conditions.caught_up([name]),
-            conditions.linked(name),
+            conditions.has_all_links(name),
         ),
         deadline=DEADLINE,
         dials=(name,),

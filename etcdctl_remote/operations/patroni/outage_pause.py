@@ -32,7 +32,7 @@ from ...plan.steps.adoption import GiveBack, TakeOver
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.keys import write_unchanged
 from ...plan.steps.reboot import Reboot
-from ...plan.unsafe_starts import starting
+from ...plan.unsafe_starts import hosts_to_start
 from .last_primary import listed
 from .patroni import ask, require_scopes, serving
 from .record import config_key, paused_by_us, write_record
@@ -56,7 +56,7 @@ def begins_outage(stage: Stage) -> bool:
 def has_temporary_outage(plan: Plan) -> bool:
     """Whether a plan takes the quorum away and later brings it back."""
     intents = filter(None, map(disturbance, plan.steps))
-    restores_quorum = bool(starting(plan.steps)) or any(intent.act in TEMPORARY for intent in intents)
+    restores_quorum = bool(hosts_to_start(plan.steps)) or any(intent.act in TEMPORARY for intent in intents)
     return restores_quorum and any(map(begins_outage, plan.stages))
 
 

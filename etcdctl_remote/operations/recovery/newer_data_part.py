@@ -16,7 +16,7 @@ from ...plan.step import Plan
 from ...plan.steps.data import MoveAside
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.restore import SwapData
-from ...plan.unsafe_starts import starting
+from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, observed_fall
 from ..backups.newer_data import newer_members
@@ -33,7 +33,7 @@ class NewerDataPart(Part):
         state = self.session.observer.last_seen
         discarded = {step.host for step in plan.steps if isinstance(step, MoveAside | SwapData)}
         discarded |= {step.target for step in plan.steps if isinstance(step, RemoveMember)}
-        touched = discarded | starting(plan.steps)
+        touched = discarded | hosts_to_start(plan.steps)
         records = newer_members(self.session, state, touched) if touched else {}
         return self._judge(state, records, discarded) if records else self._warn_after_fall(state, touched)
 

@@ -155,7 +155,7 @@ def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan
     """Plan to write a member's former files and to restart it."""
     node = way_back.node
     stayed = data_unchanged(change.desired(way_back.old), state, [node])
-    restarted = conditions.restarted(node, lambda unit: unit.digest != way_back.spec.digest)
+    restarted = conditions.has_restarted(node, lambda unit: unit.digest != way_back.spec.digest)
     stages = restart_stages(
         node,
         state,

@@ -14,7 +14,7 @@ from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.data.v2_store import V2Api, V2Files, V2Key, read_files, serves_v2
 from ...observed.state import ClusterState
-from ...plan.steps.v2_keys import written
+from ...plan.steps.v2_keys import changed_keys
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import counted
@@ -95,7 +95,7 @@ def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
         message = (
             f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH} s); "
             "nothing was changed\n"
-            f"  in use: {named({*written(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
+            f"  in use: {named({*changed_keys(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
             f"  listed keys: {named(keys) or 'none'}"
         )
         hint = (

@@ -118,7 +118,7 @@ def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage
         gate=planned_permit(
             Intent(Act.DEFRAGMENT, name), state=state, also=conditions.all_gates(caught_up, *not_leading)
         ),
-        until=conditions.all_gates(caught_up, conditions.linked(name)),
+        until=conditions.all_gates(caught_up, conditions.has_all_links(name)),
         deadline=CAUGHT_UP,
         dials=(name,),
     )

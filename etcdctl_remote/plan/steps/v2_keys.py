@@ -55,14 +55,14 @@ class RemoveV2Keys:
             ) from error
 
 
-def written(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:
+def changed_keys(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:
     earlier = {(entry.key, entry.modified) for entry in before}
     return [entry for entry in after if (entry.key, entry.modified) not in earlier]
 
 
 def refuse_written(before: Iterable[V2Key], after: Iterable[V2Key]) -> None:
     """Refuse the removal if a client has written a key between the two listings."""
-    if new := written(before, after):
+    if new := changed_keys(before, after):
         raise Refused(
             f"a client has just written {untrusted.line(new[-1].key)} through the v2 API; no key was removed",
             "move that client to the v3 API, or stop it",

@@ -174,13 +174,13 @@ def test_caught_up_holds_only_within_the_allowed_lag() -> None:
 def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest: str, applied: int) -> None:
     others = Voter(applied=applied)
     state = observed([Voter(alive=alive, digest=digest), others, others])
-    holds = conditions.restarted("n1", is_outdated)(state) is None
+    holds = conditions.has_restarted("n1", is_outdated)(state) is None
     assert holds == (alive and digest == "new" and applied == 100)
 
 
 def test_restarted_says_what_is_missing() -> None:
     old = observed([Voter(digest="old"), Voter(), Voter()])
-    gate = conditions.restarted("n1", is_outdated)
+    gate = conditions.has_restarted("n1", is_outdated)
     assert gate(old) == "n1: the old process has not exited yet"
     between = replace(old.hosts["n1"], unit=UnitState("inactive", "dead", result="success"), endpoint=None)
     reason = "n1: the old process has exited, and the new one has not started yet (etcd is inactive)"
@@ -265,24 +265,24 @@ def test_shows_and_linked_fail_if_a_peer_link_is_missing() -> None:
     """The member still looks healthy with only one of its two links."""
     cut = replace(GOOD, links=frozenset((3,)))
     assert shows_refusal(cut) == "n1: it has no link to n2 (etcd_network_active_peers)"
-    assert conditions.linked("n1")(state_with_wire(cut)) == shows_refusal(cut)
+    assert conditions.has_all_links("n1")(state_with_wire(cut)) == shows_refusal(cut)
     alone = replace(GOOD, links=frozenset())
     assert (
-        conditions.linked("n1")(state_with_wire(alone))
+        conditions.has_all_links("n1")(state_with_wire(alone))
         == "n1: it has no link to n2, n3 (etcd_network_active_peers)"
     )
 
 
 def test_linked_ignores_links_to_members_that_are_down() -> None:
     cut = replace(GOOD, links=frozenset((2,)))
-    assert conditions.linked("n1")(state_with_wire(cut, Voter(), Voter(), Voter(alive=False))) is None
+    assert conditions.has_all_links("n1")(state_with_wire(cut, Voter(), Voter(), Voter(alive=False))) is None
 
 
 @pytest.mark.parametrize("wire", [None, replace(GOOD, links=None)])
 def test_linked_holds_if_the_links_are_unknown(wire: Wire | None) -> None:
     """Metrics may be off, or on another port. A gate must not wait for data that never comes."""
-    assert conditions.linked("n1")(state_with_wire(wire)) is None
-    assert conditions.linked("n9")(state_with_wire(wire)) is None
+    assert conditions.has_all_links("n1")(state_with_wire(wire)) is None
+    assert conditions.has_all_links("n9")(state_with_wire(wire)) is None
 
 
 def test_every_stops_at_the_first_closed_gate() -> None:
