@@ -20,7 +20,7 @@ def backup(name, revision, **fields):
     return _copy(name, CopyKind.BACKUP, revision, **fields)
 
 
-def timers(name, revision, **fields):
+def timer_backup(name, revision, **fields):
     return _copy(name, CopyKind.TIMER, revision, **fields)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcdctl_remote.console.views.copies import copies_document, copies_table
 from etcdctl_remote.observed.data.copies import rank
-from tests.unit.observed.data_copies import backup, member, timers
+from tests.unit.observed.data_copies import backup, member, timer_backup
 
 
 def rows(table):
@@ -30,7 +30,7 @@ def test_no_copy_is_the_best_of_two_histories():
 
 
 def test_the_json_of_a_copy():
-    assert copies_document(rank([timers("n3:b", 640, hour=5)])) == [
+    assert copies_document(rank([timer_backup("n3:b", 640, hour=5)])) == [
         {
             "name": "n3:b",
             "kind": "timer",

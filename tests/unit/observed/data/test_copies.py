@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdctl_remote.observed.data.copies import ANEW, CopyKind, rank
 from etcdctl_remote.observed.diagnosis.best_copy import advise_rebuild
-from tests.unit.observed.data_copies import NEW_ID, OLD_ID, backup, member, timers
+from tests.unit.observed.data_copies import NEW_ID, OLD_ID, backup, member, timer_backup
 
 
 def names(ranking):
@@ -57,7 +57,7 @@ def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
 
 def test_an_accepted_drop_of_the_revision_begins_a_new_history():
     ranking = rank(
-        [backup("before", 900, hour=1), timers("n1:before", 950, hour=2), backup("accepted", 9, hour=3)]
+        [backup("before", 900, hour=1), timer_backup("n1:before", 950, hour=2), backup("accepted", 9, hour=3)]
     )
     assert (names(ranking), ranking.best.name) == ([["accepted"], ["n1:before", "before"]], "accepted")
 
@@ -68,7 +68,7 @@ def test_an_unaccepted_drop_of_the_revision_leaves_the_older_backup_best():
 
 
 def test_a_timer_backup_stays_best_although_its_hosts_clock_is_slightly_behind():
-    assert rank([timers("n1:b", 51, hour=0.99), backup("b", 50, hour=1)]).best.name == "n1:b"
+    assert rank([timer_backup("n1:b", 51, hour=0.99), backup("b", 50, hour=1)]).best.name == "n1:b"
 
 
 def test_data_that_an_undo_has_moved_aside_is_no_rival_of_the_members():

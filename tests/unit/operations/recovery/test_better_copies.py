@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcdctl_remote.observed.data.copies import rank
 from etcdctl_remote.operations.recovery.better_copies import compare_with
-from tests.unit.observed.data_copies import NEW_ID, backup, member, timers
+from tests.unit.observed.data_copies import NEW_ID, backup, member, timer_backup
 
 CHOSEN = backup("chosen", 50, hour=2, keys=10)
 
@@ -14,7 +14,7 @@ def notes(*others):
 
 
 def test_only_the_best_of_the_newer_copies_is_named():
-    assert notes(timers("n1:b", 60, hour=3), member("n2", 70, hour=4)) == [
+    assert notes(timer_backup("n1:b", 60, hour=3), member("n2", 70, hour=4)) == [
         "the data of n2 (revision 70) is newer than chosen (revision 50): to use it, run `recover --node n2`"
     ]
 
