@@ -52,7 +52,7 @@ def store(folder: Folder, backup: Manifest) -> None:
     store_manifest(folder, backup)
 
 
-def holding(keys, revision, *, hours_ago, **fields):
+def backup_with_keys(keys, revision, *, hours_ago, **fields):
     """Return the manifest of a tested backup with this many keys."""
     return replace(
         manifest(NOW - timedelta(hours=hours_ago)), content=Content(revision, 0, keys, 1), **fields

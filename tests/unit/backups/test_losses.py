@@ -16,7 +16,7 @@ from etcdctl_remote.backups.retention import decide_retention
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.operations.backups.copies import find_latest
 
-from .manifests import NOW, holding, store
+from .manifests import NOW, backup_with_keys, store
 
 ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
@@ -37,14 +37,14 @@ def without_drill(backup):
     ("had", "has", "lost"), [(200, 99, True), (200, 100, False), (20, 0, True), (19, 0, False)]
 )
 def test_a_loss_is_more_than_half_of_at_least_twenty_keys(had, has, lost):
-    backups = [holding(has, 301, hours_ago=0), holding(had, 300, hours_ago=1)]
+    backups = [backup_with_keys(has, 301, hours_ago=0), backup_with_keys(had, 300, hours_ago=1)]
     assert any(recent_losses(backups, NOW)) is lost
 
 
 def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
-    before = holding(5, 300, hours_ago=1)
-    assert any(recent_losses([holding(5, 299, hours_ago=0), before], NOW))
-    assert not any(recent_losses([holding(5, 299, hours_ago=0, cluster_id=1), before], NOW))
+    before = backup_with_keys(5, 300, hours_ago=1)
+    assert any(recent_losses([backup_with_keys(5, 299, hours_ago=0), before], NOW))
+    assert not any(recent_losses([backup_with_keys(5, 299, hours_ago=0, cluster_id=1), before], NOW))
 
 
 @pytest.mark.parametrize("variant", [replace, without_drill], ids=["drilled", "not drilled"])
@@ -52,33 +52,33 @@ def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
 def test_daily_pruning_keeps_the_last_good_backup_for_30_days_while_the_cluster_fills_again(
     variant, keys, revision
 ):
-    good = variant(holding(195, 288, hours_ago=24))
+    good = variant(backup_with_keys(195, 288, hours_ago=24))
     backups = [good]
     for day in range(32):
-        new = variant(holding(keys + 100 * day, revision + 500 * day, hours_ago=-24 * day))
+        new = variant(backup_with_keys(keys + 100 * day, revision + 500 * day, hours_ago=-24 * day))
         backups = prune([new, *backups], NOW + timedelta(days=day))
         assert (good in backups) is (day <= 30), day
     assert backups == [new]
 
 
 def test_the_last_drilled_backup_stays_beside_a_later_one_without_a_drill():
-    drilled = holding(195, 288, hours_ago=3)
-    undrilled = without_drill(holding(195, 290, hours_ago=2))
-    assert {drilled, undrilled} < set(prune([drilled, undrilled, holding(0, 291, hours_ago=1)]))
+    drilled = backup_with_keys(195, 288, hours_ago=3)
+    undrilled = without_drill(backup_with_keys(195, 290, hours_ago=2))
+    assert {drilled, undrilled} < set(prune([drilled, undrilled, backup_with_keys(0, 291, hours_ago=1)]))
 
 
 def test_a_forged_backup_does_not_take_the_place_of_the_last_good_one():
-    good = holding(195, 288, hours_ago=3)
-    forged = holding(195, 288, hours_ago=2)
-    assert good in prune([good, forged, holding(0, 289, hours_ago=1)], unproven={forged.name})
+    good = backup_with_keys(195, 288, hours_ago=3)
+    forged = backup_with_keys(195, 288, hours_ago=2)
+    assert good in prune([good, forged, backup_with_keys(0, 289, hours_ago=1)], unproven={forged.name})
 
 
 @pytest.mark.parametrize(("keys", "named"), [(4, True), (150, False)])
 def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_path, keys, named):
     folder = Folder(tmp_path / "backups")
-    full = holding(195, 288, hours_ago=3)
-    newest = holding(keys, 500, hours_ago=1)
-    for backup in (full, holding(0, 289, hours_ago=2), newest):
+    full = backup_with_keys(195, 288, hours_ago=3)
+    newest = backup_with_keys(keys, 500, hours_ago=1)
+    for backup in (full, backup_with_keys(0, 289, hours_ago=2), newest):
         store(folder, backup)
     copies = find_latest([folder], "demo", NOW, Provenance())
     assert copies.best_first[0].name == newest.name
@@ -87,7 +87,7 @@ def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_p
 
 @pytest.mark.parametrize("field", [{"fell_from": 288}, {"counted": KeyCount(7, 4)}])
 def test_only_a_manifest_with_a_new_field_has_format_4_and_its_signature_covers_that(field):
-    usual = holding(4, 7, hours_ago=0)
+    usual = backup_with_keys(4, 7, hours_ago=0)
     special = replace(usual, **field)
     assert field.keys().isdisjoint(json.loads(usual.text))
     assert field.keys() < json.loads(special.text).keys()
@@ -96,7 +96,7 @@ def test_only_a_manifest_with_a_new_field_has_format_4_and_its_signature_covers_
 
 
 def test_the_last_uncounted_backup_of_an_older_release_stays_for_30_days():
-    old = replace(holding(195, 288, hours_ago=2), content=None, drills=())
-    backups = [old, holding(4, 7, hours_ago=1)]
+    old = replace(backup_with_keys(195, 288, hours_ago=2), content=None, drills=())
+    backups = [old, backup_with_keys(4, 7, hours_ago=1)]
     assert old in prune(backups)
     assert old not in prune(backups, NOW + timedelta(days=30))

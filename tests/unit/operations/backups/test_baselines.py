@@ -23,7 +23,7 @@ from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import Baseline, beside
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.fake_hosts import ReplaySession, cluster_spec
-from tests.unit.backups.manifests import NOW, holding, store, with_signing_key
+from tests.unit.backups.manifests import NOW, backup_with_keys, store, with_signing_key
 from tests.unit.plan.clusters import Voter, observed
 
 GOOD = Baseline(1, 288, "good", accepted=True)
@@ -64,8 +64,8 @@ def test_a_revision_is_judged_by_the_baselines_since_the_last_accepted_one(basel
 
 
 def test_a_folder_without_a_journal_learns_of_a_fall_from_the_manifests(cluster, tmp_path):
-    good = holding(195, 288, hours_ago=2)
-    for backup in (good, holding(4, 7, hours_ago=1, fell_from=288)):
+    good = backup_with_keys(195, 288, hours_ago=2)
+    for backup in (good, backup_with_keys(4, 7, hours_ago=1, fell_from=288)):
         store(Folder(tmp_path / "backups"), backup)
     assert find_fall(local_baselines(cluster), good.cluster_id, 500) == Fall(288, 500, good.name)
 
@@ -73,7 +73,7 @@ def test_a_folder_without_a_journal_learns_of_a_fall_from_the_manifests(cluster,
 @pytest.mark.parametrize("forged", [False, True])
 def test_a_colleagues_later_backup_ends_the_fall_unless_it_may_be_forged(cluster, tmp_path, forged):
     Journal(beside(cluster.source), lambda: NOW - timedelta(hours=2))(EMPTY)
-    store(Folder(tmp_path / "backups"), holding(4, 8, hours_ago=1, cluster_id=1))
+    store(Folder(tmp_path / "backups"), backup_with_keys(4, 8, hours_ago=1, cluster_id=1))
     if forged:
         with_signing_key(tmp_path / "certs/demo")
     assert bool(find_fall(local_baselines(cluster), 1, 8)) is forged
@@ -86,7 +86,7 @@ def test_the_journals_order_counts_when_the_clock_was_set_back(cluster):
 
 
 def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_file(cluster):
-    backup = holding(195, 288, hours_ago=1, agreement=Agreement(Confirmation.UNCONFIRMED, ("n1",)))
+    backup = backup_with_keys(195, 288, hours_ago=1, agreement=Agreement(Confirmation.UNCONFIRMED, ("n1",)))
     assert baseline_of(cluster, backup) is None
     assert baseline_of(replace(cluster, managed=False), backup) == Baseline(
         backup.cluster_id, 288, backup.name
@@ -94,7 +94,7 @@ def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_
 
 
 def test_a_folder_that_cannot_be_looked_up_is_skipped(cluster, tmp_path):
-    store(Folder(tmp_path / "backups"), holding(195, 288, hours_ago=1))
+    store(Folder(tmp_path / "backups"), backup_with_keys(195, 288, hours_ago=1))
     cluster = replace(cluster, backup=BackupSpec(to=(f"{'x' * 300}/etcd", "backups")))
     assert [baseline.revision for baseline in local_baselines(cluster)] == [288]
 
