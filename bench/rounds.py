@@ -24,7 +24,7 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.quorum_view import JUST_BOOTED
 from tests.cluster import drive
-from tests.cluster.database_load import GatewayClient, fill, fill_with_text, trusted
+from tests.cluster.database_load import GatewayClient, fill, fill_with_text, tls_context
 from tests.cluster.slow_line import slow_line
 from tests.lab import faults, writer
 from tests.lab.downloads import lend, mirror_of
@@ -173,7 +173,7 @@ class Bench:
 
     def client(self) -> closing[GatewayClient]:
         node = self.watch.lab.nodes[0]
-        return closing(GatewayClient(node, trusted(node, self.watch.folder)))
+        return closing(GatewayClient(node, tls_context(node, self.watch.folder)))
 
     def _measure_upgrade(self) -> None:
         """Save and restore the members; upgrade them, if the program can."""

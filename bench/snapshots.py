@@ -15,7 +15,7 @@ from typing import cast
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab import releases
 from etcdctl_remote.remote.tunnels import SshTunnel, TunnelChannel
-from tests.cluster.database_load import text
+from tests.cluster.database_load import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader
 
 VALUE = 1850
@@ -54,5 +54,7 @@ def _fill(address: str, pairs: Iterator[tuple[bytes, bytes]]) -> None:
     tunnel = SshTunnel(cast(TunnelChannel, socket.create_connection((host, int(port)))))
     with closing(Grpc(tunnel, None, host, wait=60)) as etcd:
         while batch := list(islice(pairs, BATCH)):
-            puts = [{"request_put": {"key": text(key), "value": text(value)}} for key, value in batch]
+            puts = [
+                {"request_put": {"key": to_base64(key), "value": to_base64(value)}} for key, value in batch
+            ]
             etcd.ask("/v3/kv/txn", {"success": puts})

@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 
 from etcdctl_remote.lab import releases
-from tests.cluster.database_load import text
+from tests.cluster.database_load import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader
 
 from .program import CHECKOUT
@@ -32,7 +32,7 @@ def save_snapshot(folder: Path) -> Path:
         tar.extractall(folder, filter="data")
     programs = next(folder.glob("etcd-v*"))
     path = folder / "snapshot.db"
-    values = [text(os.urandom(size)) for size in range(700, 900)]
+    values = [to_base64(os.urandom(size)) for size in range(700, 900)]
     with running_etcd(programs, folder / "data", *FLAGS) as (process, address):
         wait_for_leader(process, address)
         with closing(http.client.HTTPConnection(address, timeout=60)) as etcd:
@@ -41,7 +41,8 @@ def save_snapshot(folder: Path) -> Path:
                     n: b"/jobs/%s/state" % os.urandom(16).hex().encode() for n in range(first, first + BATCH)
                 }
                 puts = [
-                    {"requestPut": {"key": text(key), "value": values[n % 200]}} for n, key in keys.items()
+                    {"requestPut": {"key": to_base64(key), "value": values[n % 200]}}
+                    for n, key in keys.items()
                 ]
                 etcd.request("POST", "/v3/kv/txn", json.dumps({"success": puts}))
                 etcd.getresponse().read()

@@ -17,19 +17,19 @@ from . import drive, installers
 ELECTION_TIMEOUT = 1.0
 
 
-def look(lab, *flags, nodes=None, program=drive.PROGRAM, task="adopt"):
+def inspect_hosts(lab, *flags, nodes=None, program=drive.PROGRAM, task="adopt"):
     """Run `adopt --host …` or `attach --host …`, which inspects the hosts and writes the inventory."""
     hosts = [word for node in nodes or lab.nodes for word in ("--host", node.address)]
     login = ("--user", "ops", "--key", str(lab.key), "--known-hosts", str(lab.known_hosts))
     return drive.run(lab, task, "--cluster", lab.name, *login, *hosts, *flags, program=program)
 
 
-def written(lab):
+def write_inventory(lab):
     """Run `adopt --host …`, and return the inventory that it wrote and the run.
 
     Then point the inventory to the lab's release archives.
     """
-    done = look(lab)
+    done = inspect_hosts(lab)
     assert done.code == 0, done
     inventory = yaml.safe_load(lab.inventory.read_text("utf-8"))
     if "release" not in inventory:
@@ -39,7 +39,7 @@ def written(lab):
 
 def attach(lab, *flags, program=drive.PROGRAM):
     """Attach, and point the inventory to the lab's release archives."""
-    done = look(lab, *flags, program=program, task="attach")
+    done = inspect_hosts(lab, *flags, program=program, task="attach")
     assert done.code == 0, done
     edit(lab, release={"archive": releases.pattern()})
     return done

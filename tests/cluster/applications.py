@@ -50,7 +50,7 @@ with open("/var/lib/postgresql/written", "a", buffering=1) as seen:
 """
 
 
-def declared(host):
+def inventory_clients(host):
     """Return the `clients` of the inventory."""
     hosts = {"apps": host.address}
     ready = f"{KUBECTL}/readyz"
@@ -89,7 +89,7 @@ def installed(lab, node, *, newest):
 
 def start(lab, node):
     """Point all three applications to the delivered files, start them, and wait until they work."""
-    files = {name: declared_clients.directory(lab, name) for name in declared(node)}
+    files = {name: declared_clients.directory(lab, name) for name in inventory_clients(node)}
     _configure_patroni(node, files["pg"])
     scraper = f"prometheus --config.file={files['metrics']}/prometheus.yml --storage.tsdb.path=/run/scraper"
     services = {
@@ -193,7 +193,7 @@ def assert_working(node, name, since):
     return max(after - before for before, after in pairwise(times))
 
 
-def scraped(node):
+def target_health(node):
     """Return the addresses of Prometheus' targets, each with its health."""
     targets = yaml.safe_load(execute(node, "curl -sf localhost:9090/api/v1/targets"))["data"]["activeTargets"]
     return {target["labels"]["instance"].rpartition(":")[0]: target["health"] for target in targets}

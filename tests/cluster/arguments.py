@@ -58,7 +58,7 @@ class RecordedArguments:
 
 
 @contextmanager
-def watched(node: LabNode) -> Iterator[RecordedArguments]:
+def recording_arguments(node: LabNode) -> Iterator[RecordedArguments]:
     """Collect the arguments of all processes, here and on a node, while something runs."""
     ended = Event()
     obstacle = why_no_audit(node)
@@ -89,7 +89,7 @@ def why_no_audit(node: LabNode) -> str:
     if platform.machine() not in _EXEC:
         return f"nobody has looked up the system calls of {platform.machine()}"
     try:
-        with _conversation() as audit:
+        with _audit_socket() as audit:
             _, enabled, _, pid, *_ = audit.status()
     except OSError as error:
         return f"the audit says {error}"
@@ -111,7 +111,7 @@ def _poll_node(node: LabNode, recorded: RecordedArguments, ended: Event) -> None
 
 
 @contextmanager
-def _conversation() -> Iterator[_Audit]:
+def _audit_socket() -> Iterator[_Audit]:
     """Open a netlink socket to the kernel's audit. Raises OSError if that is not possible."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _AUDIT) as sock:
         sock.bind((0, 0))
@@ -123,7 +123,7 @@ def _conversation() -> Iterator[_Audit]:
 @contextmanager
 def _audit() -> Iterator[_Audit]:
     """Have the kernel report every program that starts during the block."""
-    with _conversation() as audit:
+    with _audit_socket() as audit:
         rule = _rule()
         *_, backlog, lost, _ = audit.status()
         audit.set(1, os.getpid(), 1 << 16)
@@ -169,7 +169,7 @@ class _Audit:
                     return
                 continue
             if kind == EXECUTED:
-                recorded.texts.append(words(content))
+                recorded.texts.append(decode_arguments(content))
             stamp = _TIME.search(content)
             if stamp and float(stamp[1]) > last:
                 return
@@ -207,7 +207,7 @@ class _Audit:
         return kind, number, data[_HEADER.size :]
 
 
-def words(record: bytes) -> bytes:
+def decode_arguments(record: bytes) -> bytes:
     """Decode the arguments in an audit record, which has each of them as plain text or in hexadecimal."""
     matches = _WORD.findall(record)
     return b"\n".join(plain or bytes.fromhex(digits.decode()) for plain, digits in matches)

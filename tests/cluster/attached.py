@@ -13,7 +13,7 @@ from tests.attached_commands import refused_commands
 from tests.waiting import until
 
 from . import adopting, drive, installers, killing
-from .follow_advice import TASKS, answered, next_command
+from .follow_advice import TASKS, next_command, run_and_confirm
 from .installers import INSTALLERS, installed
 
 
@@ -22,9 +22,9 @@ def run(lab, command, code=0):
     return _check_run(command, drive.run(lab, *command.split()), code)
 
 
-def obey(lab, command):
+def run_advised(lab, command):
     """Run an advised task, and answer its question."""
-    return _check_run(command, answered(lab, *command.split()), 0)
+    return _check_run(command, run_and_confirm(lab, *command.split()), 0)
 
 
 def _check_run(command, done, code):
@@ -40,7 +40,7 @@ def kill_after(lab, step, command):
     assert done.code == killing.KILLED, done
 
 
-def says_unfinished(lab):
+def reports_unfinished_run(lab):
     return "has not finished" in " ".join(drive.run(lab, "status", "-o", "json").json()["advice"])
 
 
@@ -62,7 +62,7 @@ def follow_status(lab):
     """Type the first command that `status` advises, and return it."""
     command = next_command(status(lab)["advice"], lab)
     if command.words[0] in TASKS:
-        obey(lab, command.text)
+        run_advised(lab, command.text)
     else:
         execute(lab.node(command.host) if command.host else lab.nodes[0], command.text)
     return command.text
@@ -75,7 +75,7 @@ def save_stopped(lab):
     return output.partition(":")[0]
 
 
-def forget(lab):
+def remove_local_files(lab):
     """Remove the inventory and all that tasks have stored beside it."""
     lab.inventory.unlink(missing_ok=True)
     beside(lab.inventory).unlink(missing_ok=True)
@@ -83,7 +83,7 @@ def forget(lab):
         shutil.rmtree(lab.inventory.with_name(name), ignore_errors=True)
 
 
-def look_with_every_task(lab):
+def run_read_only_tasks(lab):
     """Run every read-only task, and return the runs. The hosts must not change, and no key may be copied from them."""
     before = adopting.files(lab), processes(lab)
     tasks = (

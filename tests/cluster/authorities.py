@@ -30,17 +30,17 @@ PORTS = {"client": 2379, "peer": 2380}
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----\n", re.S)
 
 
-def replaced(lab: Lab, which: str) -> None:
+def replace_ca(lab: Lab, which: str) -> None:
     """Replace one CA. Assert two rolling restarts, and that only this CA's files and issuer have changed."""
-    before = in_force(lab)
-    starts = drive.started(lab)
+    before = certificate_hashes(lab)
+    starts = drive.start_counts(lab)
     issuers_before = issuers(lab)
     drive.must(lab, "rotate-certs", "--ca-only", which, "-y", "--confirm", lab.name)
     plan = next(entry for entry in last_run(lab) if entry["event"] == "plan")
     planned = restarts_in(plan["stages"])
     assert sorted(planned) == sorted([node.name for node in lab.nodes] * 2)
-    assert restarts(lab, starts) == {2}
-    assert changed(before, in_force(lab)) == {node.name: FILES[which] for node in lab.nodes}
+    assert restart_counts(lab, starts) == {2}
+    assert changed_files(before, certificate_hashes(lab)) == {node.name: FILES[which] for node in lab.nodes}
     after = issuers(lab)
     (other,) = PORTS.keys() - {which}
     assert after[PORTS[other]] == issuers_before[PORTS[other]]
@@ -50,20 +50,20 @@ def replaced(lab: Lab, which: str) -> None:
     drive.must(lab, "health")
 
 
-def restarts(lab: Lab, before: dict[str, int]) -> set[int]:
+def restart_counts(lab: Lab, before: dict[str, int]) -> set[int]:
     """Return how often the members have started since `before`. The set has one number if all counts are equal."""
-    return {count - before[name] for name, count in drive.started(lab).items()}
+    return {count - before[name] for name, count in drive.start_counts(lab).items()}
 
 
 def issuers(lab: Lab) -> dict[int, set[str]]:
     """Return the issuers of the certificates that the members serve, by port."""
     return {
-        port: {drive.served(node, port).issuer.rfc4514_string() for node in lab.nodes}
+        port: {drive.served_certificate(node, port).issuer.rfc4514_string() for node in lab.nodes}
         for port in PORTS.values()
     }
 
 
-def in_force(lab: Lab) -> dict[str, str]:
+def certificate_hashes(lab: Lab) -> dict[str, str]:
     """Return the SHA-256 of each certificate file that a member uses, by `node/file`."""
     script = 'cd "$1" && sha256sum *'
     listings = each(lab.nodes, lambda node: execute(node, script, drive.PKI).splitlines())
@@ -74,16 +74,16 @@ def in_force(lab: Lab) -> dict[str, str]:
     }
 
 
-def changed(before: dict[str, str], after: dict[str, str]) -> dict[str, set[str]]:
+def changed_files(before: dict[str, str], after: dict[str, str]) -> dict[str, set[str]]:
     """Name the files that changed, by node."""
     files_by_node: dict[str, set[str]] = {}
-    for path in drive.changed(before, after):
+    for path in drive.changed_paths(before, after):
         node, _, name = path.partition("/")
         files_by_node.setdefault(node, set()).add(name)
     return files_by_node
 
 
-def shown(node: LabNode, port: int) -> list[bytes]:
+def served_chain(node: LabNode, port: int) -> list[bytes]:
     """Return all certificates that a port shows, as the openssl program sees them."""
     dial = ["openssl", "s_client", "-showcerts", "-connect", f"{node.address}:{port}"]
     return _PEM.findall(subprocess.run(dial, input=b"", capture_output=True, check=False).stdout)
@@ -91,7 +91,7 @@ def shown(node: LabNode, port: int) -> list[bytes]:
 
 def verify(node: LabNode, port: int, root: Path, folder: Path) -> None:
     """Have openssl verify the chain that a port serves against `root`."""
-    leaf, *rest = shown(node, port)
+    leaf, *rest = served_chain(node, port)
     (folder / "leaf.crt").write_bytes(leaf)
     (folder / "rest.crt").write_bytes(b"".join(rest))
     intermediates = ("-untrusted", folder / "rest.crt") if rest else ()
@@ -147,7 +147,7 @@ def _await_port(port: int, process: subprocess.Popen[bytes]) -> None:
     raise AssertionError("ssh did not forward the port")
 
 
-def asked(address: str, port: int, files: tuple[Path, Path], path: str = "/version") -> tuple[int, str]:
+def https_get(address: str, port: int, files: tuple[Path, Path], path: str = "/version") -> tuple[int, str]:
     """Request a path with this certificate and key. Return status and body, or 0 and the error if the connection fails."""
     context = ssl.create_default_context()
     context.check_hostname = False
@@ -164,7 +164,7 @@ def asked(address: str, port: int, files: tuple[Path, Path], path: str = "/versi
         connection.close()
 
 
-def saved(lab: Lab, node: LabNode, folder: Path) -> tuple[Path, Path]:
+def copy_peer_credentials(lab: Lab, node: LabNode, folder: Path) -> tuple[Path, Path]:
     """Copy a node's peer certificate and key from the store."""
     folder.mkdir()
     stored = lab.state / "certs" / lab.name / "current" / node.name
@@ -174,10 +174,10 @@ def saved(lab: Lab, node: LabNode, folder: Path) -> tuple[Path, Path]:
     return files
 
 
-def from_node(lab: Lab, source: LabNode, member: LabNode, credentials: tuple[Path, Path]) -> int:
+def peer_status_from(lab: Lab, source: LabNode, member: LabNode, credentials: tuple[Path, Path]) -> int:
     """Connect to a member's peer port from a node, and return the HTTP status.
 
     etcd demands that the source address matches the certificate.
     """
     with tunnel(lab, source, member, 2380) as port:
-        return asked("127.0.0.1", port, credentials)[0]
+        return https_get("127.0.0.1", port, credentials)[0]

@@ -12,7 +12,7 @@ from etcdctl_remote.lab.model import Lab
 from . import matrix
 from .killing import last_run
 
-SEES = 0.5
+DETECTION_DELAY = 0.5
 """Seconds from a stop until the canary's next request notices it, on a busy machine."""
 
 

@@ -20,7 +20,9 @@ REFUSALS = {"TLSV1_ALERT_UNKNOWN_CA", "SSLV3_ALERT_BAD_CERTIFICATE"}
 """The TLS alerts for a certificate from an untrusted CA. Any other error does not count as a refusal."""
 
 
-def writing_on(lab: Lab, folder: Path, pause: float = PAUSE) -> AbstractContextManager[dict[str, WriteLog]]:
+def writing_patiently(
+    lab: Lab, folder: Path, pause: float = PAUSE
+) -> AbstractContextManager[dict[str, WriteLog]]:
     """Write with long timeouts, because other tests keep the machine busy. A write fails after 15 s instead of 3 s."""
     return writing(lab, folder, retry=True, pause=pause, wait=1.0)
 
@@ -34,7 +36,7 @@ def summary(logs: Mapping[str, WriteLog]) -> str:
     )
 
 
-def lost(lab: Lab, logs: Mapping[str, WriteLog]) -> list[str]:
+def lost_writes(lab: Lab, logs: Mapping[str, WriteLog]) -> list[str]:
     """Return the acknowledged writes that some member does not have."""
     missing = []
     for node in lab.nodes:

@@ -109,7 +109,7 @@ def assert_fields_remain(lab: Lab, before: dict[str, Any]) -> None:
         assert set(_fields(document)) - set(_fields(drive.document(lab, task))) == set(), task
 
 
-def assert_same_ends(lab: Lab, release: Installed) -> None:
+def assert_same_exits(lab: Lab, release: Installed) -> None:
     """A pending change, a dry run, a refusal and a mistake have the same exit code and keep their fields."""
     inventory = lab.inventory.read_bytes()
     for code, change, words in EXIT_CASES:

@@ -168,7 +168,7 @@ def fill_database(lab, program=ETCDCTL):
     assert "space exceeded" in execute(lab.nodes[0], f"for _ in $(seq 30); do {put} || break; done")
 
 
-def value(lab):
+def precious_value(lab):
     return etcdctl(lab, "get precious --print-value-only")
 
 
@@ -187,12 +187,12 @@ def go_through_trouble(lab, setup):
     assert "etcd" in attached.run(lab, "logs").out
     assert attached.follow_status(lab) == "start"
     restored = attached.run(lab, f"restore --from latest --confirm {lab.name}")
-    assert value(lab) == "kept"
+    assert precious_value(lab) == "kept"
     cluster_id = json.loads(etcdctl(lab, "get none -w json"))["header"]["cluster_id"]
     assert yaml.safe_load(lab.inventory.read_text())["cluster_id"] == f"{cluster_id:x}"
     assert "`restore --undo`" in restored.out + restored.err
     attached.run(lab, f"restore --undo --confirm {lab.name}")
-    assert value(lab) == "later"
+    assert precious_value(lab) == "later"
     attached.await_healthy(lab)
     assert attached.owners_files(lab) == owners_files
     execute(lab.nodes[0], "[ ! -e /etcd-data ] && [ ! -e /data ]")

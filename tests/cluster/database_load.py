@@ -27,7 +27,7 @@ TXN_OPERATIONS = 100
 """Operations in one transaction. etcd's limit is 128."""
 
 
-def trusted(node: LabNode, folder: Path) -> ssl.SSLContext:
+def tls_context(node: LabNode, folder: Path) -> ssl.SSLContext:
     """Return a TLS context with the certificates of a node's own etcdctl."""
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (folder / name).write_text(execute(node, 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
@@ -54,7 +54,7 @@ class GatewayClient:
         self._connection.close()
 
 
-def text(raw: bytes) -> str:
+def to_base64(raw: bytes) -> str:
     """Encode bytes in base64, as the gateway expects."""
     return base64.b64encode(raw).decode()
 
@@ -65,8 +65,8 @@ def fill(gateway: GatewayClient, megabytes: int, prefix: str = "fill") -> None:
         puts = [
             {
                 "requestPut": {
-                    "key": text(f"{prefix}/{number:05}/{part:03}".encode()),
-                    "value": text(os.urandom(TXN_BYTES // TXN_OPERATIONS)),
+                    "key": to_base64(f"{prefix}/{number:05}/{part:03}".encode()),
+                    "value": to_base64(os.urandom(TXN_BYTES // TXN_OPERATIONS)),
                 }
             }
             for part in range(TXN_OPERATIONS)
@@ -80,7 +80,12 @@ def fill_with_text(gateway: GatewayClient, size: int) -> None:
         if int(gateway("/v3/maintenance/status", {})["dbSize"]) >= size:
             return
         puts = [
-            {"requestPut": {"key": text(b"text/%05d/%03d" % (number, part)), "value": text(document())}}
+            {
+                "requestPut": {
+                    "key": to_base64(b"text/%05d/%03d" % (number, part)),
+                    "value": to_base64(document()),
+                }
+            }
             for part in range(TXN_OPERATIONS)
         ]
         gateway("/v3/kv/txn", {"success": puts})
@@ -93,7 +98,7 @@ def writing(gateway: GatewayClient) -> Iterator[None]:
 
     def write() -> None:
         for _ in range(30_000):
-            gateway("/v3/kv/put", {"key": text(b"busy"), "value": text(b"value")})
+            gateway("/v3/kv/put", {"key": to_base64(b"busy"), "value": to_base64(b"value")})
             if ended.wait(0.02):
                 return
 
@@ -118,7 +123,9 @@ def document() -> bytes:
 def delete(gateway: GatewayClient, prefix: str, until: str = "") -> None:
     """Delete the keys below a prefix, or only those before `until`. Their history stays until a compaction."""
     end = f"{prefix}/{until}" if until else f"{prefix}0"
-    gateway("/v3/kv/deleterange", {"key": text(f"{prefix}/".encode()), "range_end": text(end.encode())})
+    gateway(
+        "/v3/kv/deleterange", {"key": to_base64(f"{prefix}/".encode()), "range_end": to_base64(end.encode())}
+    )
 
 
 def sizes(lab: Lab) -> dict[str, tuple[int, int]]:
@@ -132,7 +139,7 @@ def sizes(lab: Lab) -> dict[str, tuple[int, int]]:
 
 
 @contextmanager
-def silences(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
+def measuring_waits(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
     """Poll each member with serializable reads during the block. Yield each member's longest wait, in seconds."""
     longest = {node.name: 0.0 for node in lab.nodes}
     ended = threading.Event()
@@ -142,7 +149,7 @@ def silences(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
         while not ended.is_set():
             began = time.monotonic()
             with suppress(OSError, http.client.HTTPException):
-                gateway("/v3/kv/range", {"key": text(b"x"), "serializable": True})
+                gateway("/v3/kv/range", {"key": to_base64(b"x"), "serializable": True})
             longest[node.name] = max(longest[node.name], time.monotonic() - began)
             ended.wait(0.02)
         gateway.close()

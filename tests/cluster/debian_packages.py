@@ -15,7 +15,7 @@ NAMES = ("etcd-server", "etcd-client")
 MIRROR = "/srv/mirror"
 
 
-def fetched(os):
+def download(os):
     """Return the packages of a system, with the one dependency that a node lacks."""
 
     def fetch(work):
@@ -28,7 +28,7 @@ def build_of(package):
     return _run("dpkg-deb", "-f", package, "Version").strip()
 
 
-def rebuilt(packages, folder):
+def rebuild(packages, folder):
     """Repack etcd's packages under a higher Debian revision, as a security update would."""
     for package in (candidate for candidate in packages if candidate.name.startswith(NAMES)):
         tree = folder / package.stem

@@ -37,9 +37,9 @@ Observation = TypeVar("Seen")
 ROOT = Path(__file__).parents[2]
 PROGRAM = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
 """The equivalent of the installed console script."""
-TYPED = ("env", *PROGRAM)
+AS_NEW_PROCESS = ("env", *PROGRAM)
 """`PROGRAM` as a new process, as users start it. The kernel does not see the arguments of a fork from `fork_server`."""
-FIRST = ("nice", "-n", "-15", *PROGRAM)
+HIGH_PRIORITY = ("nice", "-n", "-15", *PROGRAM)
 """`PROGRAM` with a high priority, so that other load on the machine does not distort its timing."""
 INVOKE = (sys.executable, "-m", "invoke")
 """What an operator types in a checkout."""
@@ -178,10 +178,10 @@ def finish(process: Started, timeout: float = 4 * PATIENCE) -> Done:
     if process.released:
         return done
     done = without_inventory(process.inventory, done)
-    return replace(done, out=unfolded(done.out))
+    return replace(done, out=unfold_blocks(done.out))
 
 
-def unfolded(text: str) -> str:
+def unfold_blocks(text: str) -> str:
     """Put each block of `status` on one line, so that a test can look for several words in one line."""
 
     def as_line(block: re.Match[str]) -> str:
@@ -314,7 +314,7 @@ STARTS = r"""journalctl --sync; journalctl -q -u etcd.service --no-pager -o cat 
 END { print count + 0 }'"""
 
 
-def started(lab: Lab) -> dict[str, int]:
+def start_counts(lab: Lab) -> dict[str, int]:
     """Count on each node how often systemd has started etcd, by its journal.
 
     A member that has been removed ends by itself, but not always with exit code 0: it panics if it is asked for its
@@ -350,7 +350,7 @@ def certificates(lab: Lab) -> dict[str, int]:
     return serials
 
 
-def served(node: LabNode, port: int) -> x509.Certificate:
+def served_certificate(node: LabNode, port: int) -> x509.Certificate:
     """Return the certificate that a node serves on a port."""
     pem = ssl.get_server_certificate((node.address, port), timeout=10)
     return x509.load_pem_x509_certificate(pem.encode())
@@ -401,7 +401,7 @@ def _lines(listing: Mapping[str, str]) -> list[str]:
     return [f"{path} {line}" for path, line in sorted(listing.items())]
 
 
-def changed(before: Mapping[str, str], after: Mapping[str, str]) -> set[str]:
+def changed_paths(before: Mapping[str, str], after: Mapping[str, str]) -> set[str]:
     """Return the paths that were added, removed or changed."""
     return {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}
 
@@ -432,7 +432,9 @@ def untouched(lab: Lab, but: str = "") -> Iterator[None]:
     assert after[1] == before[1]
 
 
-def fails(lab: Lab, code: int, *phrases: str, task: str = "deploy", inventory: Path | None = None) -> Done:
+def assert_fails(
+    lab: Lab, code: int, *phrases: str, task: str = "deploy", inventory: Path | None = None
+) -> Done:
     """Run a task, and assert its exit code and that standard error contains each of `phrases`."""
     confirmations = {"deploy": ("-y",), "start": ("-y",), "stop": ("--confirm", lab.name)}
     done = run(lab, task, *confirmations.get(task, ()), inventory=inventory)

@@ -29,7 +29,7 @@ class Elections:
     """A node's name for each time that it stopped as a follower."""
 
     @property
-    def by_themselves(self) -> frozenset[int]:
+    def without_transfer(self) -> frozenset[int]:
         """The terms that began without a transfer, as happens when a busy machine misses heartbeats."""
         return self.terms - self.handed
 

@@ -26,18 +26,18 @@ def new_identity(folder):
     return str(identity.to_public())
 
 
-def confirmed(lab, *words, **options):
+def run_with_confirm(lab, *words, **options):
     return drive.must(lab, *words, "--confirm", lab.name, **options)
 
 
-def refused(lab, code, *words):
+def assert_refused(lab, code, *words):
     """Run a task that must be refused with this code, and return its error."""
     done = drive.run(lab, *words, "-o", "json")
     assert (done.code, done.json().get("error_code")) == (4, code), done
     return done.json()
 
 
-def installed(lab):
+def installed_hashes(lab):
     """Hash the units, the certificates and the clients' files of all hosts."""
     script = (
         f"sha256sum /etc/systemd/system/etcd.service {drive.PKI}/* /etc/etcd-clients/*/*/current/* 2>&1; :"

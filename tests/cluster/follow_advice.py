@@ -25,8 +25,18 @@ from etcdctl_remote.tasks import namespace
 from . import drive
 
 TASKS = {name for task, aliases in namespace.task_names.items() for name in (task, *aliases)}
-LOOKING = {"alarms.list", "audit", "backup.list", "certs.list", "check", "health", "logs", "may", "members"}
-LOOKING |= {"plan", "status", "versions"}
+READ_ONLY_TASKS = {
+    "alarms.list",
+    "audit",
+    "backup.list",
+    "certs.list",
+    "check",
+    "health",
+    "logs",
+    "may",
+    "members",
+}
+READ_ONLY_TASKS |= {"plan", "status", "versions"}
 """Tasks that change nothing."""
 SHELL = frozenset(
     [
@@ -65,8 +75,8 @@ class Command:
         return shlex.split(self.text)
 
     @property
-    def looks(self) -> bool:
-        return self.words[0] in LOOKING
+    def is_read_only(self) -> bool:
+        return self.words[0] in READ_ONLY_TASKS
 
 
 @dataclass
@@ -114,7 +124,7 @@ def next_command(message: Iterable[str], lab: Lab, done: Collection[str] = ()) -
     names = [node.name for node in lab.nodes]
     candidates = [command for command in _commands(message, names) if command.text not in done]
     return next(
-        (command for command in candidates if not command.looks), candidates[0] if candidates else None
+        (command for command in candidates if not command.is_read_only), candidates[0] if candidates else None
     )
 
 
@@ -159,12 +169,12 @@ def _run(transcript: Transcript, command: Command) -> list[str]:
         return _run_locally(words)
     if words[0] not in TASKS:
         return _run_on_host(transcript, command.host, text)
-    done = answered(transcript.lab, *words)
+    done = run_and_confirm(transcript.lab, *words)
     transcript.said.append(f"$ {text}\n{done.out}{done.err}")
     return error_lines(done) if done.code else []
 
 
-def answered(lab: Lab, *words: str, env: Mapping[str, str] | None = None) -> drive.Done:
+def run_and_confirm(lab: Lab, *words: str, env: Mapping[str, str] | None = None) -> drive.Done:
     """Run an advised task, and agree to the plan that it shows."""
     assert "--confirm" not in words, f"the advice answers its own question: {shlex.join(words)}"
     asks = any(flag.name == "yes" for flag in namespace[words[0]].get_arguments())

@@ -12,7 +12,7 @@ QUOTA = 40
 """Megabytes."""
 
 
-def takes_writes_again(lab: Lab, gateway: GatewayClient) -> None:
+def resolve_both_causes(lab: Lab, gateway: GatewayClient) -> None:
     """Resolve a NOSPACE alarm twice: once caused by old revisions, and once by too many keys."""
     resolve_old_revisions(lab, gateway)
     resolve_too_many_keys(lab, gateway)

@@ -109,7 +109,7 @@ def installed(lab, installer, folder):
     files = _certificates(lab, installer, folder)
     try:
         if installer.style == "package":
-            each(lab.nodes, lambda node: _install_package(node, installer, debian_packages.fetched(lab.os)))
+            each(lab.nodes, lambda node: _install_package(node, installer, debian_packages.download(lab.os)))
         else:
             preinstalled.preinstall(lab, installer.version, releases.ensure(installer.version))
         each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))

@@ -84,12 +84,12 @@ class Stop:
     seconds: float
 
 
-def nothing_lost(lab: Lab, logs: Mapping[str, WriteLog]) -> None:
+def assert_nothing_lost(lab: Lab, logs: Mapping[str, WriteLog]) -> None:
     """Assert that each client made over 30 writes, that none failed, and that every member has them all."""
     for mode, log in logs.items():
         assert len(log.acked) > 30, mode
         assert log.failed == [], mode
-    assert clients.lost(lab, logs) == []
+    assert clients.lost_writes(lab, logs) == []
 
 
 def running_releases(lab: Lab) -> dict[str, str]:
@@ -99,7 +99,7 @@ def running_releases(lab: Lab) -> dict[str, str]:
     return {node.name: version for node, version in zip(lab.nodes, versions, strict=True)}
 
 
-def settled_on(lab: Lab, line: str) -> None:
+def assert_settled_on(lab: Lab, line: str) -> None:
     """Assert that every member has the storage version of this minor release, and that no downgrade is enabled."""
     for node in lab.nodes:
         status = json.loads(execute(node, "etcdctl.sh endpoint status -w json"))[0]["Status"]
@@ -133,5 +133,5 @@ def _stops(node: LabNode, since: float) -> list[Stop]:
     return periods
 
 
-def same_everywhere(lab: Lab) -> None:
+def assert_same_everywhere(lab: Lab) -> None:
     assert_consistent(lab.nodes)

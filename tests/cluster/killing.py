@@ -93,7 +93,7 @@ def points(lab: Lab) -> list[Cut]:
     return [*early, *late]
 
 
-def at_each(points: Sequence[Cut], check: Callable[[Cut], None]) -> None:
+def check_each(points: Sequence[Cut], check: Callable[[Cut], None]) -> None:
     """Check every point, and then fail with all errors together."""
     errors: dict[Cut, str] = {}
     for point in points:
@@ -104,19 +104,19 @@ def at_each(points: Sequence[Cut], check: Callable[[Cut], None]) -> None:
     assert not errors, "\n\n".join(f"=== {point}\n{message}" for point, message in errors.items())
 
 
-def killed_at(lab: Lab, cut: Cut) -> None:
+def kill_deploy_at(lab: Lab, cut: Cut) -> None:
     """Run `deploy`, and kill it at this point."""
     done = drive.run(lab, *cut.words, "deploy", "-y", program=CUT)
     assert done.code == KILLED, done
 
 
-def killed_once_all_did(lab: Lab, step: str) -> None:
+def kill_deploy_when_all_did(lab: Lab, step: str) -> None:
     """Run `deploy`, and kill it as soon as every host of a stage has done the step with this title."""
     done = drive.run(lab, "all", step, "after", "deploy", "-y", program=CUT)
     assert done.code == KILLED, done
 
 
-def converges(lab: Lab) -> None:
+def assert_converges(lab: Lab) -> None:
     """Deploy again, and assert that nothing is left to do and no temporary file remains."""
     drive.deploy(lab)
     drive.assert_converged(lab)

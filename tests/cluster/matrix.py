@@ -23,7 +23,16 @@ from tests.lab import faults
 
 from . import clients, drive, short_deadlines
 from .killing import CUT, KILLED, last_run
-from .matrix_tasks import HEALTHY, TASKS, Task, base, ensure_version, healthy, inventory_lab, second_address
+from .matrix_tasks import (
+    HEALTHY,
+    TASKS,
+    Task,
+    await_healthy,
+    base,
+    ensure_version,
+    inventory_lab,
+    second_address,
+)
 
 CELL = "cell"
 """The name of the report property that carries a verdict, as JSON: task, fault, text."""
@@ -202,7 +211,7 @@ CLEAN_UP = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null;
 ip addr del "$1/24" dev eth0 2>/dev/null; true"""
 
 
-def forget(lab: Lab) -> None:
+def clean_up(lab: Lab) -> None:
     """Remove what a failed cell may have left and a reset of the lab does not remove."""
     for node in lab.nodes:
         if node.handle().status == "running":
@@ -212,7 +221,7 @@ def forget(lab: Lab) -> None:
 # -- a cell --------------------------------------------------------------------------------
 
 
-def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = None) -> Verdict:
+def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = None) -> Verdict:
     """Run a task under a fault, optionally after step number `point`. Repair, run the task again, and check the result."""
     ensure_version(lab, task.version)
     fault.ready(lab, lab.node(task.other))
@@ -236,15 +245,15 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
         if not task.thin or struck in ("", task.subject):
             assert_serving(lab, but=(struck, task.subject, task.leaves))
         fault.heal(lab, lab.node(struck or task.other))
-        healthy(lab, but=(task.subject, task.leaves))
+        await_healthy(lab, but=(task.subject, task.leaves))
         if done.code != 0:
             if not task.resumes:
                 _assert_no_extra_starts(lab, task, fault, starts, struck)
-                starts = drive.started(lab)
+                starts = drive.start_counts(lab)
             run_again(lab, task)
-    healthy(lab)
+    await_healthy(lab)
     _assert_no_extra_starts(lab, task, fault, starts, struck)
-    assert clients.lost(inventory_lab(lab), logs) == []
+    assert clients.lost_writes(inventory_lab(lab), logs) == []
     assert_same_hash(inventory_lab(lab))
     task.settle(lab)
     assert drive.leftovers(lab) == []
@@ -264,13 +273,13 @@ def run_again(lab: Lab, task: Task) -> None:
     assert done.code == 0, done
 
 
-def everywhere(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
+def run_with_fault_after_each_step(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
     """Run a task without a fault, and then once for each of its steps, with a fault after that step."""
-    points = range(cell(lab, task, NONE, folder).steps)
+    points = range(run_cell(lab, task, NONE, folder).steps)
     first = TASKS.index(task)
     step_faults = [IN_TURN[(first + point) % len(IN_TURN)] for point in points]
     exit_codes = [
-        cell(lab, task, step_fault, folder, point).code for point, step_fault in enumerate(step_faults)
+        run_cell(lab, task, step_fault, folder, point).code for point, step_fault in enumerate(step_faults)
     ]
     stopped = sum(code != 0 for code in exit_codes)
     killed = [
@@ -330,7 +339,7 @@ def _clear_and_count_starts(lab: Lab) -> dict[str, int]:
     """Delete the keys of earlier clients, and return how often each member has started so far."""
     for prefix in ("fresh/", "kept/"):
         execute(lab.nodes[0], 'etcdctl.sh del --prefix "$1" >/dev/null', prefix)
-    return drive.started(lab)
+    return drive.start_counts(lab)
 
 
 def assert_serving(lab: Lab, but: Collection[str]) -> None:
@@ -357,7 +366,7 @@ def _assert_no_extra_starts(
 
     A joining member is exempt if it was partitioned or rebooted: its etcd exits, and systemd restarts it.
     """
-    for name, count in drive.started(lab).items():
+    for name, count in drive.start_counts(lab).items():
         fault_starts = fault.starts if name == struck else 0
         if name == struck == task.subject and (fault.starts or (fault.parts and task.begins)):
             continue

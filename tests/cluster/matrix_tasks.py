@@ -93,14 +93,14 @@ def inventory_lab(lab: Lab) -> Lab:
     return replace(lab, nodes=tuple(node for node in lab.nodes if node.name in names))
 
 
-def only_base(lab: Lab) -> None:
+def list_only_base(lab: Lab) -> None:
     """Remove all but the first three nodes from the inventory."""
     lines = lab.inventory.read_text(encoding="utf-8").splitlines(keepends=True)
     text = "".join(line for line in lines if not re.match(r"  n[4-9]: ", line))
     lab.inventory.write_text(text, encoding="utf-8")
 
 
-def named(lab: Lab, name: str) -> None:
+def add_to_inventory(lab: Lab, name: str) -> None:
     """Append a node to the inventory, unless it is there."""
     text = lab.inventory.read_text(encoding="utf-8")
     if f"\n  {name}: " not in text:
@@ -109,7 +109,7 @@ def named(lab: Lab, name: str) -> None:
         lab.inventory.write_text(text[: last.end()] + line + text[last.end() :], encoding="utf-8")
 
 
-def healthy(lab: Lab, but: Collection[str] = ()) -> None:
+def await_healthy(lab: Lab, but: Collection[str] = ()) -> None:
     """Wait until every member answers a linearizable read."""
     members = [node for node in inventory_lab(lab).nodes if node.name not in but]
     each(members, lambda node: execute(node, HEALTHY))
@@ -142,7 +142,7 @@ def leave_free_pages(lab: Lab) -> None:
 
 
 def _list_fourth(lab: Lab) -> None:
-    named(lab, "n4")
+    add_to_inventory(lab, "n4")
 
 
 def _remove_fourth(lab: Lab) -> None:
@@ -150,7 +150,7 @@ def _remove_fourth(lab: Lab) -> None:
 
 
 def _add_third_again(lab: Lab) -> None:
-    named(lab, "n3")
+    add_to_inventory(lab, "n3")
     drive.must(lab, "add-node", "-y")
 
 
@@ -158,23 +158,23 @@ def _wipe_third(lab: Lab) -> None:
     execute(
         lab.node("n3"), "systemctl stop etcd; rm -rf /var/lib/etcd/*; rmdir /var/lib/etcd 2>/dev/null || :"
     )
-    healthy(lab, but=["n3"])
+    await_healthy(lab, but=["n3"])
 
 
-def learner(lab: Lab, name: str) -> None:
+def leave_learner(lab: Lab, name: str) -> None:
     """Leave a node as a running learner, by killing `add-node` after it has started etcd."""
-    named(lab, name)
+    add_to_inventory(lab, name)
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
-    healthy(lab, but=[name])
+    await_healthy(lab, but=[name])
 
 
 def _leave_fourth_as_learner(lab: Lab) -> None:
-    learner(lab, "n4")
+    leave_learner(lab, "n4")
 
 
 def _replace_fourth_with_third(lab: Lab) -> None:
-    named(lab, "n3")
+    add_to_inventory(lab, "n3")
     drive.must(lab, "replace-node", "--name", "n4", "--with", "n3", "-y")
 
 
@@ -196,7 +196,7 @@ def _leave_first_address(lab: Lab) -> None:
     assert f"  n3: {{address: {new}, names: [{old}]}}\n" in lab.inventory.read_text(encoding="utf-8")
     execute(lab.node("n3"), ORDER, old, new)
     drive.must(lab, "restart", "-y", "--node", "n3")
-    healthy(lab)
+    await_healthy(lab)
     drive.edit_node(lab, "n3", new)
     drive.must(lab, "deploy", "-y")
     drive.assert_converged(lab)
@@ -206,7 +206,7 @@ def _return_to_first_address(lab: Lab) -> None:
     old = lab.node("n3").address
     new = second_address(lab)
     execute(lab.node("n3"), ORDER, new, old, new)
-    healthy(lab)
+    await_healthy(lab)
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", old)
     drive.assert_converged(lab)
 

@@ -15,7 +15,7 @@ from . import clients, drive
 def served_serials(lab: Lab) -> dict[str, int]:
     """Return the serial of the certificate that each port serves to a new connection."""
     return {
-        f"{node.name}:{port}": drive.served(node, port).serial_number
+        f"{node.name}:{port}": drive.served_certificate(node, port).serial_number
         for node in lab.nodes
         for port in (2379, 2380)
     }
@@ -28,7 +28,7 @@ def assert_no_request_repeated(lab: Lab, logs: Mapping[str, WriteLog]) -> None:
         assert len(log.acked) > 30, mode
     assert logs["fresh"].connections == len(logs["fresh"].acked)
     assert logs["kept"].connections == len(lab.nodes)
-    assert clients.lost(lab, logs) == []
+    assert clients.lost_writes(lab, logs) == []
 
 
 def assert_no_write_lost(lab: Lab, logs: Mapping[str, WriteLog], starts: Mapping[str, int]) -> None:
@@ -36,9 +36,9 @@ def assert_no_write_lost(lab: Lab, logs: Mapping[str, WriteLog], starts: Mapping
     for mode, log in logs.items():
         assert log.failed == [], mode
         assert len(log.acked) > 100, mode
-    restarts = {name: count - starts[name] for name, count in drive.started(lab).items()}
+    restarts = {name: count - starts[name] for name, count in drive.start_counts(lab).items()}
     assert restarts == dict.fromkeys(starts, 2), "two restarts in all"
-    assert clients.lost(lab, logs) == []
+    assert clients.lost_writes(lab, logs) == []
     drive.assert_converged(lab)
 
 
@@ -50,7 +50,7 @@ def assert_only_new_ca_trusted(lab: Lab, folder: Path, old: Path) -> None:
     assert not any(clients.acceptance_by_member(lab, old).values())
 
 
-def new_ca(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
+def replace_ca_under_load(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
     """Replace the CA while clients write.
 
     Each member must restart twice, a client with the bundle must never fail, and the old CA's client must be accepted
@@ -58,7 +58,7 @@ def new_ca(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
     """
     clients.equip(lab, folder)
     clients.equip(lab, old)
-    starts = drive.started(lab)
+    starts = drive.start_counts(lab)
     with clients.writing(lab, folder, retry=True, wait=wait) as logs:
         drive.must(lab, "rotate-certs", "--ca", "--pause-before-leaves", "-y")
         for client in (folder, old):

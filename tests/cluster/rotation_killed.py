@@ -26,12 +26,12 @@ STEPS = 2 * 3 * 4 + 3
 """The steps of a CA replacement. Each node has three steps and a restart in each of two phases, and one in the third."""
 
 
-def killed(lab: Lab, number: int, when: str, *words: str) -> drive.Done:
+def run_and_kill(lab: Lab, number: int, when: str, *words: str) -> drive.Done:
     """Run a task, and kill it at a step. The steps of all hosts are counted together."""
     return drive.run(lab, "any", str(number), when, *words, program=CUT)
 
 
-def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
+def kill_leaf_rotation(lab: Lab, folder: Path, pair: Pair) -> str:
     """Kill a rotation of the leaves at each point. No request may fail or be repeated, and no member may restart."""
     clients.equip(lab, folder)
     pids = drive.pids(lab)
@@ -39,7 +39,7 @@ def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
     with clients.writing(lab, folder) as logs:
         for number, when in points:
             before = served_serials(lab)
-            done = killed(lab, number, when, "rotate-certs", "--force", "-y")
+            done = run_and_kill(lab, number, when, "rotate-certs", "--force", "-y")
             assert done.code == KILLED, done
             drive.must(lab, "rotate-certs", "-y")
             assert not set(served_serials(lab).values()) & set(before.values()), (number, when)
@@ -50,16 +50,16 @@ def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
     return f"{len(points)} × killed; {clients.summary(logs)}"
 
 
-def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
+def kill_ca_replacement(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
     """Kill a CA replacement every few steps until it completes. The old CA's client is accepted until the last phase."""
     for client in (folder, old):
         clients.equip(lab, client)
-    starts = drive.started(lab)
+    starts = drive.start_counts(lab)
     before = served_serials(lab)
     kills: Counter[State] = Counter()
     with clients.writing(lab, folder, retry=True) as logs:
         step_number = pair.first
-        while (done := killed(lab, step_number, "after", "rotate-certs", "--ca", "-y")).code == KILLED:
+        while (done := run_and_kill(lab, step_number, "after", "rotate-certs", "--ca", "-y")).code == KILLED:
             phase = rotation_phase(lab)
             kills[phase] += 1
             assert kills.total() <= STEPS * 2, "it does not come to an end"

@@ -72,7 +72,7 @@ def _await_peer_port(node: LabNode) -> None:
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline:
         with suppress(OSError):
-            drive.served(node, 2380)
+            drive.served_certificate(node, 2380)
             return
         time.sleep(0.05)
     raise AssertionError(f"{node.name} does not speak to its peers")

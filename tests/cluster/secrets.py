@@ -50,7 +50,7 @@ _EXPECTED_RIGHTS = {
 
 # $1 is etcd's directory, and the other arguments are the folders to search for leftover files. Prints three lines of
 # base64: a listing of $1, a tar of all files, and the systemd journal. A last line marks the end.
-LOOK = r"""
+SCAN = r"""
 find "$1" -printf '%p|%y %m %u:%g\0' 2>/dev/null | base64 -w0; echo
 find "$@" -xdev \( -path /run/log -o -path /run/udev -o -path /var/log/journal \) -prune \
   -o -type f -size -1025k -print0 2>/dev/null | tar -cf - --null -T - 2>/dev/null | base64 -w0; echo
@@ -58,7 +58,7 @@ journalctl -q --no-pager -o cat 2>/dev/null | base64 -w0; echo
 echo end
 """
 STOP = "systemctl stop --no-block etcd.service || :\n"
-BROKEN = (Failed, ValueError, tarfile.TarError)
+SCAN_ERRORS = (Failed, ValueError, tarfile.TarError)
 """The errors that a scan raises if the node goes down meanwhile."""
 
 
@@ -67,13 +67,13 @@ BROKEN = (Failed, ValueError, tarfile.TarError)
 _OPENERS: list[pyrage.x25519.Identity | str] = []
 
 
-def opened_by(opener: pyrage.x25519.Identity | str) -> None:
+def register_opener(opener: pyrage.x25519.Identity | str) -> None:
     """Register the identity or passphrase that decrypts a test's sealed keys. Call it before any are created."""
     _OPENERS.insert(0, opener)
 
 
 @functools.lru_cache(maxsize=256)
-def opened(sealed: bytes) -> bytes:
+def unseal(sealed: bytes) -> bytes:
     """Decrypt a sealed key, or fail: the search for leaks could not recognise a key that it cannot read."""
     for opener in _OPENERS:
         with suppress(pyrage.DecryptError):
@@ -125,7 +125,7 @@ class Keys:
         paths = {path for folder in folders for path in folder.rglob("*.key") if path.is_file()}
         secrets_by_path = {path: _secrets(path.read_bytes()) for path in paths}
         sealed = {path for folder in folders for path in folder.rglob("*.key.age")}
-        secrets_by_path |= {path: _secrets(opened(path.read_bytes())) for path in sealed}
+        secrets_by_path |= {path: _secrets(unseal(path.read_bytes())) for path in sealed}
         secrets = frozenset(chain.from_iterable(secrets_by_path.values()))
         signing = frozenset(
             chain.from_iterable(
@@ -144,9 +144,9 @@ class Keys:
 
     def shown_in(self, text: bytes) -> bool:
         """Whether a text contains one of these keys, or any private key in PEM."""
-        return ANY_PRIVATE_KEY.search(text) is not None or self.theirs_in(text)
+        return ANY_PRIVATE_KEY.search(text) is not None or self.known_key_in(text)
 
-    def theirs_in(self, text: bytes) -> bool:
+    def known_key_in(self, text: bytes) -> bool:
         """Whether a text contains one of these keys."""
         if any(secret in text for secret in self.secrets):
             return True
@@ -182,9 +182,9 @@ class NodeScan:
         return cls(listed, files, journal)
 
 
-def look(node: LabNode, then: str = "") -> NodeScan:
+def scan_node(node: LabNode, then: str = "") -> NodeScan:
     """Scan a node with a single command."""
-    return NodeScan.read(execute(node, LOOK + then, CONFIG, *FOLDERS))
+    return NodeScan.read(execute(node, SCAN + then, CONFIG, *FOLDERS))
 
 
 def complaints(scan: NodeScan, keys: Keys) -> Iterator[str]:
@@ -193,7 +193,7 @@ def complaints(scan: NodeScan, keys: Keys) -> Iterator[str]:
     signing = Keys.of(keys.signing, keys.signing)
     for path, content in scan.files.items():
         if _OWN_KEY.fullmatch(path.removeprefix(f"{root}/")):
-            if signing.theirs_in(content):
+            if signing.known_key_in(content):
                 yield f"{path} has the key of a CA"
         elif _leaks_key(Path(path), content, keys):
             yield f"{path} has a private key"
@@ -204,7 +204,7 @@ def complaints(scan: NodeScan, keys: Keys) -> Iterator[str]:
 
 def _leaks_key(path: Path, content: bytes, keys: Keys) -> bool:
     """Whether a file contains a private key. In `.ssh`, only our own keys count, because login keys belong there."""
-    return keys.theirs_in(content) if path.parent.name == ".ssh" else keys.shown_in(content)
+    return keys.known_key_in(content) if path.parent.name == ".ssh" else keys.shown_in(content)
 
 
 def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
@@ -300,7 +300,7 @@ def scan_and_stop(labs: Sequence[Lab]) -> None:
     """Search labs for leaks after a test, and stop etcd on them, because the idle clusters would use up a core."""
     places = [(lab, node) for lab in labs for node in lab.hosts]
     keys = {lab.name: Keys.below(stores(lab)) for lab in labs}
-    scans = each(places, lambda place: last_look(place[1]))
+    scans = each(places, lambda place: scan_and_stop_node(place[1]))
     problems = [
         f"{node.container}: {problem}"
         for (lab, node), scan in zip(places, scans, strict=True)
@@ -313,13 +313,13 @@ def scan_and_stop(labs: Sequence[Lab]) -> None:
         shutil.rmtree(scratch(lab.inventory), ignore_errors=True)
 
 
-def last_look(node: LabNode) -> NodeScan | None:
+def scan_and_stop_node(node: LabNode) -> NodeScan | None:
     """Scan a node and stop its etcd. Return None if a test has switched the node off."""
     if node.handle().status != "running":
         return None
     try:
-        return look(node, STOP)
-    except BROKEN:
+        return scan_node(node, STOP)
+    except SCAN_ERRORS:
         if node.handle().status == "running":
             raise
         return None

@@ -16,7 +16,7 @@ from etcdctl_remote.lab.hosts import execute
 from tests.lab import faults
 
 from . import drive, latency
-from .database_load import GatewayClient, text
+from .database_load import GatewayClient, to_base64
 
 KEYS = 60_000
 PREFIX = "/big/"
@@ -32,13 +32,14 @@ rm -rf /run/systemd/system.control/etcd.service.d; systemctl daemon-reload"""
 def fill(gateway):
     for first in range(0, KEYS, 100):
         puts = [
-            {"key": _key(number), "value": text(os.urandom(1500))} for number in range(first, first + 100)
+            {"key": _key(number), "value": to_base64(os.urandom(1500))}
+            for number in range(first, first + 100)
         ]
         gateway("/v3/kv/txn", {"success": [{"requestPut": put} for put in puts]})
 
 
 def _key(number):
-    return text(f"{PREFIX}{number:06}".encode())
+    return to_base64(f"{PREFIX}{number:06}".encode())
 
 
 @contextmanager
@@ -56,7 +57,7 @@ def load(lab, context):
                 while not ended.wait(0.05):
                     for _ in range(3):
                         gateway("/v3/kv/range", {"key": _key(rng.randrange(KEYS)), "serializable": True})
-                    gateway("/v3/kv/put", {"key": text(node.name.encode()), "value": text(b"x")})
+                    gateway("/v3/kv/put", {"key": to_base64(node.name.encode()), "value": to_base64(b"x")})
 
     threads = [threading.Thread(target=use, args=(node,)) for node in lab.nodes]
     for thread in threads:

@@ -25,7 +25,7 @@ SIGN_OF_LIFE = re.compile(r"(\x1b7.*?\x1b8)+\x1b\[K")
 """The progress indicator, which the program draws and erases whenever the machine is slow."""
 
 
-def encrypted(lab: Lab) -> Path:
+def encrypted_key(lab: Lab) -> Path:
     """Return a copy of the lab's SSH key that is encrypted with a passphrase."""
     key = lab.state / "id_encrypted"
     key.write_bytes(lab.key.read_bytes())
@@ -51,10 +51,12 @@ def run(
     timeout: float = 4 * PATIENCE,
 ) -> drive.Done:
     """Run one task on a pseudo-terminal, with a lab's inventory."""
-    return on(lab.inventory, *words, answers=answers, env=env, program=program, timeout=timeout)
+    return run_with_inventory(
+        lab.inventory, *words, answers=answers, env=env, program=program, timeout=timeout
+    )
 
 
-def on(
+def run_with_inventory(
     inventory: Path,
     *words: str,
     answers: Answers = (),

@@ -39,7 +39,7 @@ def test_a_unit_of_another_name_is_adopted_and_given_back_on_both_systems(lab3, 
     assert {execute(node, "cut -d. -f1 /etc/debian_version").strip() for node in lab3.nodes} == {"12", "13"}
     installer = INSTALLERS["how-to"]
     with installed(lab3, installer, tmp_path):
-        adopting.written(lab3)
+        adopting.write_inventory(lab3)
         drive.must(lab3, "adopt", "-y")
         assert adopting.managers(lab3, installer) == ["ours"] * 3
 

@@ -48,9 +48,9 @@ def roll_out_setting(lab: Lab, folder: Path) -> None:
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     clients.equip(lab, folder)
     since = time.time()
-    with clients.writing_on(lab, folder, pause=0.04) as logs:
+    with clients.writing_patiently(lab, folder, pause=0.04) as logs:
         drive.deploy(lab)
-    invariants.nothing_lost(lab, logs)
+    invariants.assert_nothing_lost(lab, logs)
     stops = invariants.stops(lab, since)
     assert [stop.node for stop in stops] == restarts_in(last_plan(lab))
     assert sorted(stop.node for stop in stops) == ["n1", "n2", "n3"]
@@ -62,4 +62,4 @@ def try_invalid_setting(lab: Lab) -> None:
     """A setting that etcd rejects in a trial start is refused before any member stops."""
     drive.edit(lab, settings="{cipher-suites: [FOO]}")
     with drive.untouched(lab, "/var/lib/etcd"):
-        drive.fails(lab, 4, "would not start", "FOO", "nothing was stopped")
+        drive.assert_fails(lab, 4, "would not start", "FOO", "nothing was stopped")

@@ -39,11 +39,11 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
 
 
 def served_serials(lab):
-    return {drive.served(node, port).serial_number for node in lab.nodes for port in (2379, 2380)}
+    return {drive.served_certificate(node, port).serial_number for node in lab.nodes for port in (2379, 2380)}
 
 
 def loaded_modules(lab, task):
     """Run a task in a new interpreter, and list the modules of ours that it has loaded by its end."""
-    done = drive.finish(drive.start(lab, task, program=drive.TYPED, env={"PYTHONVERBOSE": "1"}))
+    done = drive.finish(drive.start(lab, task, program=drive.AS_NEW_PROCESS, env={"PYTHONVERBOSE": "1"}))
     assert done.code == 0, done
     return sorted(set(re.findall(r"import '(etcdctl_remote[\w.]*)'", done.err)))

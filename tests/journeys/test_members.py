@@ -25,7 +25,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
     drive.name_only(lab, "n1")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing_on(lab, tmp_path, pause=0.06) as logs:
+    with clients.writing_patiently(lab, tmp_path, pause=0.06) as logs:
         add_two_nodes(lab)
         lose_disk_and_replace(lab)
         lose_host_and_replace(lab)
@@ -36,7 +36,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 def add_two_nodes(lab: Lab) -> None:
     """Add two nodes. `deploy` adds no member, and names the task that does."""
     drive.name_only(lab, "n1", "n2", "n3")
-    drive.assert_line(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
+    drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")
     drive.must(lab, "add-node", "-y")
     assert_members(lab, "n1", "n2", "n3")
 
@@ -46,7 +46,7 @@ def lose_disk_and_replace(lab: Lab) -> None:
     execute(lab.node("n3"), WIPE)
     with pytest.raises(Failed, match="Assertion failed"):
         execute(lab.node("n3"), "systemctl start etcd")
-    drive.assert_line(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
+    drive.assert_line(drive.assert_fails(lab, 4), "n3:", "`replace-node --name n3`")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     assert_members(lab, "n1", "n2", "n3")
 

@@ -20,7 +20,9 @@ LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cu
 def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Path) -> None:
     drive.deploy(lab3)
     survivor, *others = lab3.nodes
-    drive.fails(lab3, 4, "has a quorum, so there is nothing to recover", "replace-node", task="recover")
+    drive.assert_fails(
+        lab3, 4, "has a quorum, so there is nothing to recover", "replace-node", task="recover"
+    )
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as logs:
         each(others, faults.kill)
@@ -28,7 +30,7 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
     logged = set(map(int, execute(survivor, LOGGED).split()))
     assert {number for number, _ in logs["fresh"].acked} & logged
 
-    drive.fails(lab3, 4, "lost its quorum", "`recover`")
+    drive.assert_fails(lab3, 4, "lost its quorum", "`recover`")
     drive.must(lab3, "recover", "--confirm", lab3.name)
     recovered = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, recovered.split())) >= logged

@@ -20,9 +20,9 @@ QUESTION = r"Run this plan\? \[y/N\]: "
 
 
 def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> None:
-    terminal.login(lab3, "admin", terminal.encrypted(lab3))
+    terminal.login(lab3, "admin", terminal.encrypted_key(lab3))
     password = access.give_password(lab3)
-    drive.fails(lab3, 3, "passphrase", "ssh-add")
+    drive.assert_fails(lab3, 3, "passphrase", "ssh-add")
     shown = mistype_password(lab3) + decline_then_deploy(lab3, password) + rotate_certs(lab3, password)
     assert_not_leaked(lab3, shown, (PASSPHRASE, password, "not this one"))
 
@@ -46,7 +46,7 @@ def decline_then_deploy(lab: Lab, password: str) -> str:
     """Answering no changes nothing, and answering yes deploys the cluster."""
     passwords = [(KEY, PASSPHRASE), (SUDO, password)]
     assert invoke(lab, "deploy", answers=[*passwords, (QUESTION, "n")]).code == 4
-    assert drive.started(lab) == {"n1": 0, "n2": 0, "n3": 0}
+    assert drive.start_counts(lab) == {"n1": 0, "n2": 0, "n3": 0}
     done = invoke(lab, "deploy", answers=[*passwords, (QUESTION, "y")])
     assert done.code == 0, done
     assert (done.out.count("passphrase of"), done.out.count("sudo password")) == (1, 1)

@@ -17,10 +17,10 @@ def test_upgrade_to_3_6_loses_no_write(lab_factory: drive.Factory, release: Rele
     lab = lab_factory(3, version="3.5.37")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing_on(lab, tmp_path, pause=0.06) as logs:
+    with clients.writing_patiently(lab, tmp_path, pause=0.06) as logs:
         drive.must(lab, "upgrade", "--to", "3.6.18", "-y")
     assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
     assert 'version: "3.6.18"' in lab.inventory.read_text(encoding="utf-8")
     drive.assert_converged(lab)
-    invariants.nothing_lost(lab, logs)
+    invariants.assert_nothing_lost(lab, logs)
     invariants.assert_consistent(lab.nodes)

@@ -155,7 +155,7 @@ def _install_and_adopt(life, birth):
     old = life.place / "old"
     installer = replace(installers.INSTALLERS[birth.origin], version=birth.version)
     with installers.installed(three, installer, old):
-        adopting.written(three)
+        adopting.write_inventory(three)
         life.edit(backup=_backup_section(life, birth))
         life.run(f"adopt --import {old}/ca.crt,{old}/ca.key" if installer.ca else "adopt")
         try:

@@ -208,7 +208,7 @@ class Life:
         """Return the next task that a message advises; empty if there is none, or it is read-only."""
         lines = [line.replace(f" -i {self.here.inventory}`", "`") for line in message]
         command = follow_advice.next_command(lines, self.here, followed)
-        if command is None or command.looks:
+        if command is None or command.is_read_only:
             return ""
         return command.text
 

@@ -16,7 +16,7 @@ from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery import restore
 from etcdctl_remote.tasks import recovery
 from etcdctl_remote.values.secret import Login, Secret
-from tests.cluster.follow_advice import LOOKING, TASKS
+from tests.cluster.follow_advice import READ_ONLY_TASKS, TASKS
 from tests.simulation.accounts import accounts_in, keys_in
 from tests.simulation.machine import Machine, is_trusted
 from tests.simulation.rebuilds import read_simulated_data
@@ -123,7 +123,7 @@ def _access(client: ClientHost, world: SiteWorld) -> dict[str, object]:
 def commands_in(lines: Iterable[str]) -> list[str]:
     """List the tasks in backticks that change something, without the inventory's flag."""
     quoted = (text for line in lines for text in re.findall(r"`([^`]+)`", line))
-    tasks = (text for text in quoted if text.split()[0] in TASKS - LOOKING)
+    tasks = (text for text in quoted if text.split()[0] in TASKS - READ_ONLY_TASKS)
     changing = (text for text in tasks if {"-n", "--dry-run"}.isdisjoint(text.split()))
     return list(dict.fromkeys(re.sub(r" -i \S+", "", text) for text in changing))
 

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives import serialization as ser
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.model import LabNode
 from tests.cluster import arguments, secrets
-from tests.cluster.arguments import words
+from tests.cluster.arguments import decode_arguments
 
 from .pki import openssl
 
@@ -54,7 +54,7 @@ def test_every_form_of_a_key_is_found(key_folder: Path, kind: str) -> None:
     keys = secrets.Keys.below(key_folder)
     assert len(keys.secrets) == 1 + 1 + 1 + 3
     detected = {
-        name: keys.theirs_in(b"some text\n" + text)
+        name: keys.known_key_in(b"some text\n" + text)
         for name, text in forms(key_folder / f"{kind}.key").items()
     }
     assert set(detected.values()) == {True}, detected
@@ -85,15 +85,17 @@ def test_encrypted_key_is_decrypted_and_searched_for(
         "passphrase": (pyrage.passphrase.encrypt(pem, "of a test"), "of a test"),
     }[encryption]
     (tmp_path / "ca.key.age").write_bytes(sealed)
-    secrets.opened_by("not this one")
-    secrets.opened_by(pyrage.x25519.Identity.generate())
+    secrets.register_opener("not this one")
+    secrets.register_opener(pyrage.x25519.Identity.generate())
     with pytest.raises(AssertionError, match="what opens a sealed key"):
         secrets.Keys.below(tmp_path)
-    secrets.opened_by(opener)
+    secrets.register_opener(opener)
     keys = secrets.Keys.below(tmp_path)
     assert len(keys.secrets) == 1
     for text in forms(key_folder / "ec.key").values():
-        assert keys.shown_in(words(b'audit(1.5:2): argc=2 a0="sh" a1=' + text.hex().upper().encode()))
+        assert keys.shown_in(
+            decode_arguments(b'audit(1.5:2): argc=2 a0="sh" a1=' + text.hex().upper().encode())
+        )
 
 
 def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
@@ -105,7 +107,7 @@ def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
     program.chmod(0o755)
     places = [str(folder / name) for name in ("config", "tmp", "none")]
     env = {**os.environ, "PATH": f"{program.parent}:{os.environ['PATH']}"}
-    argv = ["sh", "-c", secrets.LOOK, "sh", *places]
+    argv = ["sh", "-c", secrets.SCAN, "sh", *places]
     return subprocess.run(argv, capture_output=True, text=True, check=True, env=env).stdout
 
 
@@ -169,7 +171,7 @@ def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
         cuts.append("\n".join([modes, base64.b64encode(damaged).decode(), journal, end]))
     cuts.append("\n".join([modes, packed, f"*{journal}", end]))
     for cut in cuts:
-        with pytest.raises(secrets.BROKEN):
+        with pytest.raises(secrets.SCAN_ERRORS):
             secrets.NodeScan.read(cut)
 
 
@@ -185,12 +187,12 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
     def last_look(*states: str) -> secrets.NodeScan | None:
         remaining = iter(states)
         monkeypatch.setattr(LabNode, "handle", lambda _: SimpleNamespace(status=next(remaining)))
-        return secrets.last_look(LabNode("n1", "n1", "192.0.2.1", None))
+        return secrets.scan_and_stop_node(LabNode("n1", "n1", "192.0.2.1", None))
 
     monkeypatch.setattr(secrets, "execute", answer)
     assert last_look("exited") is None
     assert last_look("running", "exited") is None
-    with pytest.raises(secrets.BROKEN):
+    with pytest.raises(secrets.SCAN_ERRORS):
         last_look("running", "running")
 
 
@@ -258,8 +260,8 @@ def test_a_store_that_others_can_read_is_named(tmp_path: Path) -> None:
 def test_the_arguments_in_an_audit_record_are_read() -> None:
     """Plain arguments are quoted, and others are hexadecimal. A long argument comes in parts."""
     record = b'audit(1.5:2): argc=3 a0="sh" a1=612062 a2_len=9000 a2[0]=410A'
-    assert words(record) == b"sh\na b\nA\n"
-    assert words(b"audit(1.5:2):  a2[1]=42") == b"B"
+    assert decode_arguments(record) == b"sh\na b\nA\n"
+    assert decode_arguments(b"audit(1.5:2):  a2[1]=42") == b"B"
 
 
 class Audit:
@@ -293,7 +295,7 @@ def fake_audit(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
             raise audit
         yield audit
 
-    monkeypatch.setattr(arguments, "_conversation", conversation)
+    monkeypatch.setattr(arguments, "_audit_socket", conversation)
 
 
 @pytest.mark.parametrize(
@@ -308,7 +310,7 @@ def test_fallback_from_audit_to_proc_states_the_reason(
     monkeypatch: pytest.MonkeyPatch, local_node: LabNode, audit: Audit | OSError, why: str
 ) -> None:
     fake_audit(monkeypatch, audit)
-    with arguments.watched(local_node) as watch:
+    with arguments.recording_arguments(local_node) as watch:
         pass
     assert watch.by == f"looking at /proc, for {why}"
     monkeypatch.setattr(arguments, "execute", lambda *_: "another boot")
@@ -320,5 +322,5 @@ def test_failure_of_an_available_audit_is_raised(
 ) -> None:
     fake_audit(monkeypatch, Audit())
     assert arguments.why_no_audit(local_node) == ""
-    with pytest.raises(PermissionError, match="no rules today"), arguments.watched(local_node):
+    with pytest.raises(PermissionError, match="no rules today"), arguments.recording_arguments(local_node):
         pytest.fail("nobody was listening")

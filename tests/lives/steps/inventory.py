@@ -67,6 +67,6 @@ def tls_on(life, number):
 def encrypt_ca(life, number):
     life.attempt("plan")
     key = {"protect": "age", "recipients": [life.recipient], "identity": f"{life.place}/identity"}
-    secrets.opened_by(pyrage.x25519.Identity.from_str((life.place / "identity").read_text()))
+    secrets.register_opener(pyrage.x25519.Identity.from_str((life.place / "identity").read_text()))
     life.edit(pki={"ca_key": key})
     life.run("certs.init")

@@ -42,11 +42,11 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             ("auth", "enable"),
         ):
             installers.etcdctl(node, installer, *words)
-        assert "password of etcd's root user is required" in adopting.look(lab).err
+        assert "password of etcd's root user is required" in adopting.inspect_hosts(lab).err
         monkeypatch.setenv("ROOT_PASSWORD", "wrong")
-        assert "does not accept that password" in adopting.look(lab, *PASSWORD_FLAG).err
+        assert "does not accept that password" in adopting.inspect_hosts(lab, *PASSWORD_FLAG).err
         monkeypatch.setenv("ROOT_PASSWORD", "se:c ret")
-        assert adopting.look(lab, *PASSWORD_FLAG).code == 0
+        assert adopting.inspect_hosts(lab, *PASSWORD_FLAG).code == 0
         before = adopting.files(lab)
         done = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
         declared_clients.assert_canary_ran(done)
@@ -90,7 +90,7 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
     with installed(lab, PIGSTY, tmp_path):
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
             installers.etcdctl(survivor, PIGSTY, *words.split())
-        assert adopting.look(lab, *PASSWORD_FLAG, task=task).code == 0
+        assert adopting.inspect_hosts(lab, *PASSWORD_FLAG, task=task).code == 0
         adopting.edit(lab, release={"archive": releases.pattern()})
         if task == "adopt":
             drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
@@ -121,7 +121,7 @@ def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factor
         for words in ("user add root:lost", "user grant-role root root", "auth enable"):
             installers.etcdctl(old, PIGSTY, *words.split())
         monkeypatch.setenv("ROOT_PASSWORD", "wrong")
-        refusal = adopting.look(old_lab, *PASSWORD_FLAG).err
+        refusal = adopting.inspect_hosts(old_lab, *PASSWORD_FLAG).err
         assert "`restore --from saved.db --foreign -i NEW_INVENTORY`" in refusal
         database = execute(old, "systemctl stop etcd; base64 /var/lib/etcd/member/snap/db")
     (tmp_path / "db").write_bytes(base64.b64decode(database))

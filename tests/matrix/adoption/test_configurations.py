@@ -34,9 +34,9 @@ def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
     confirm = ("--confirm", lab.name)
     with installed(lab, installer, tmp_path):
         if name == "linode":
-            execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.look(lab).err)[1])
+            execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.inspect_hosts(lab).err)[1])
         before = adopting.files(lab), adopting.member_list(lab, installer)
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         assert NOTES.get(name, "Nice from 0 to -10") in drive.must(lab, "adopt", *confirm).err
         assert adopting.managers(lab, installer) == ["ours"]
         assert "GOMAXPROCS" not in lab.inventory.read_text()
@@ -80,7 +80,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
                 'chmod 755 /srv; for file do mkdir -p "${file%/*}"; echo theirs >"$file"; done',
                 *foreign_files,
             )
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
             run("adopt", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
         installers.etcdctl(lab.nodes[0], installer, "put", "precious", "newer")
@@ -117,7 +117,7 @@ def test_clients_with_tls_1_2_connect_after_tls_is_turned_on_under_rsa_suites(la
     installer = CONFIGURATIONS["sample"]
     lab = lab_factory(1, version=installer.version)
     with installed(lab, installer, tmp_path):
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         adopting.edit(lab, tls={"clients": "both", "peers": "off"})
         drive.must(lab, "deploy", "--confirm", lab.name)
@@ -136,9 +136,9 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
     (node,) = lab.nodes
     with installed(lab, installer, tmp_path):
         execute(node, f"mkdir {link}")
-        assert f"our tasks need the name {link}" in adopting.look(lab).err
+        assert f"our tasks need the name {link}" in adopting.inspect_hosts(lab).err
         execute(node, f"rmdir {link}")
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         execute(node, f"systemctl stop etcd; rm {link}")
         for words in ("restore --from latest", "destroy", "destroy --delete-data", "adopt --undo"):
@@ -157,14 +157,14 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
     new = lab.nodes[1]
     confirm = ("--confirm", lab.name)
     with installed(old_lab, installer, tmp_path):
-        inventory, _ = adopting.written(old_lab)
+        inventory, _ = adopting.write_inventory(old_lab)
         drive.must(lab, "adopt", *confirm, "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
         drive.must(lab, "check")
         adopting.edit(lab, nodes=inventory["nodes"] | {new.name: new.address})
         declared_clients.assert_canary_ran(drive.must(lab, "add-node", *confirm))
         adopting.edit(lab, pki=inventory["pki"] | {"names": ["etcd.example.net"]})
         drive.must(lab, "deploy", *confirm)
-        assert "etcd.example.net" in str(drive.served(lab.nodes[0], 2379).extensions)
+        assert "etcd.example.net" in str(drive.served_certificate(lab.nodes[0], 2379).extensions)
         drive.must(lab, "upgrade", "--to", "3.6.18", *confirm)
         assert drive.get(new, "precious") == "kept"
         drive.assert_converged(lab)
@@ -176,7 +176,7 @@ def test_advice_for_a_log_that_root_owns_changes_the_owner_of_no_other_file(lab_
     lab = lab_factory(1, version=installer.version)
     (node,) = lab.nodes
     with installed(lab, replace(installer, user="etcd"), tmp_path):
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         execute(
             node,
@@ -193,7 +193,7 @@ def test_a_ca_replacement_does_not_report_a_lost_register_if_there_never_was_one
     installer = CONFIGURATIONS["pigsty"]
     lab = lab_factory(1, version=installer.version)
     with installed(lab, installer, tmp_path):
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         assert "`adopt --import CERT,KEY" in " ".join(drive.document(lab, "status")["advice"])
         done = drive.run(lab, "rotate-certs", "--ca", "--pause-before-leaves", "--confirm", lab.name)

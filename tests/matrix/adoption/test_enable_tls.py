@@ -20,7 +20,7 @@ INSTALLER = INSTALLERS["percona"]
 
 
 def adopt(lab):
-    inventory, _ = adopting.written(lab)
+    inventory, _ = adopting.write_inventory(lab)
     assert inventory["tls"] == {"clients": "off", "peers": "off"}
     drive.must(lab, "adopt", "-y")
 
@@ -58,10 +58,10 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
         assert (refused.code, f"n1: http from {own_address}\n" in refused.err) == (4, True), refused
         assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == 4
         clients.equip(lab, tmp_path)
-        with clients.writing_on(lab, tmp_path) as writes:
+        with clients.writing_patiently(lab, tmp_path) as writes:
             done = deploy(lab, "on")
         assert done.code == 0, done
-        invariants.nothing_lost(lab, writes)
+        invariants.assert_nothing_lost(lab, writes)
         assert (schemes(lab, "clientURLs"), drive.document(lab, "status")["advice"]) == ({"https"}, [])
         drive.assert_converged(lab)
         assert deploy(lab, "both").code == 2, "a step back needs the cluster's name"
@@ -136,7 +136,7 @@ def test_two_schemes_are_refused_on_an_old_patch_with_advice_to_upgrade(lab_fact
 def test_a_new_cluster_always_has_tls(lab3):
     drive.edit(lab3, tls="{clients: off}")
     with drive.untouched(lab3):
-        drive.fails(lab3, 4, "a new cluster always has TLS")
+        drive.assert_fails(lab3, 4, "a new cluster always has TLS")
 
 
 @pytest.mark.alone

@@ -39,7 +39,7 @@ def test_an_installation_is_adopted_and_every_task_works(
     with installed(lab, installer, tmp_path):
         members = adopting.member_list(lab, installer)
         with drive.untouched(lab, "/var/lib/etcd/"):
-            adopting.written(lab)
+            adopting.write_inventory(lab)
             assert drive.must(lab, "adopt", "-n").out.count("Take over") == installer.nodes
         assert not (lab.state / "certs").exists()
         with adopting.traffic(lab, installer, tmp_path) as writes:
@@ -108,7 +108,7 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
     """With the imported key, certificates can be issued at once; the old clients write until the old CA is dropped."""
     installer = INSTALLERS["etcdadm"]
     with installed(lab3, installer, tmp_path):
-        inventory, _ = adopting.written(lab3)
+        inventory, _ = adopting.write_inventory(lab3)
         assert inventory["pki"] == {"peer_ca": "same", "key": "rsa-2048", "names": ["etcd.example.org"]}
         assert "adopt --import CERT,KEY" in drive.must(lab3, "adopt", "-y").err
         importing = ("adopt", "-y", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
@@ -123,11 +123,13 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
             drive.deploy(lab3)
         for node in lab3.nodes:
             assert execute(node, "ps -o user= -C etcd; find /var/lib/etcd ! -user etcd").split() == ["etcd"]
-            assert "etcd.example.org" in str(drive.served(node, 2379).extensions)
+            assert "etcd.example.org" in str(drive.served_certificate(node, 2379).extensions)
         assert "have changed since the adoption" in drive.run(lab3, "adopt", "--undo", "-y").err
         adopting.edit(lab3, pki={**inventory["pki"], "peer_ca": "separate"})
-        drive.fails(lab3, 4, "`rotate-certs --ca`")
+        drive.assert_fails(lab3, 4, "`rotate-certs --ca`")
         drive.must(lab3, "rotate-certs", "--ca", "--confirm", lab3.name)
-        issuers = {drive.served(lab3.nodes[0], port).issuer.rfc4514_string() for port in (2379, 2380)}
+        issuers = {
+            drive.served_certificate(lab3.nodes[0], port).issuer.rfc4514_string() for port in (2379, 2380)
+        }
         assert (len(issuers), "CN=old CA" in issuers) == (2, False)
         drive.assert_converged(lab3)

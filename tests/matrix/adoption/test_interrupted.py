@@ -27,7 +27,7 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
     installer = INSTALLERS[name]
     lab = lab_factory(3, version=installer.version)
     with installed(lab, installer, tmp_path):
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         before = adopting.files(lab)
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
             killed = drive.run(
@@ -59,7 +59,7 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
 def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp_path):
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
-        adopting.written(lab3)
+        adopting.write_inventory(lab3)
         before = adopting.files(lab3)
         for step in itertools.count():
             with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
@@ -87,7 +87,7 @@ def test_a_member_that_does_not_come_back_is_given_back(lab3, tmp_path):
     """The trial start passes, because it leaves out the operator's commands."""
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
-        adopting.written(lab3)
+        adopting.write_inventory(lab3)
         adopting.edit(lab3, service={"ExecStartPre": "/bin/false"})
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
             done = drive.run(lab3, "adopt", "-y")

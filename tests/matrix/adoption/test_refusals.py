@@ -26,7 +26,7 @@ def lab(lab3, tmp_path):
 
 def assert_refused(lab, *words, nodes=None):
     with drive.untouched(lab, "/var/lib/etcd/"):
-        done = adopting.look(lab, nodes=nodes)
+        done = adopting.inspect_hosts(lab, nodes=nodes)
     assert (done.code, [word for word in words if word not in done.err]) == (4, []), done
     assert not lab.inventory.exists()
     return done
@@ -95,9 +95,9 @@ def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
 
 def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied(lab):
     """An inventory from `init` would start our hourly compaction, among other things."""
-    inventory, _ = adopting.written(lab)
+    inventory, _ = adopting.write_inventory(lab)
     text = lab.inventory.read_text("utf-8")
-    assert (adopting.look(lab).code, lab.inventory.read_text("utf-8")) == (2, text)
+    assert (adopting.inspect_hosts(lab).code, lab.inventory.read_text("utf-8")) == (2, text)
     with drive.untouched(lab, "/var/lib/etcd/"):
         for task in ("check", "status"):
             done = drive.run(lab, task)
@@ -157,7 +157,7 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         third,
         "sed -i '1i # This file is managed by Puppet' /etc/systemd/system/etcd.service; systemctl daemon-reload",
     )
-    adopting.written(lab)
+    adopting.write_inventory(lab)
     assert "a configuration manager may maintain" in drive.run(lab, "adopt", "-y").err
     assert adopting.managers(lab, INSTALLER) == ["theirs"] * 3
     drive.must(lab, "adopt", "--confirm", lab.name)

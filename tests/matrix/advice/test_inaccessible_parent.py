@@ -30,7 +30,7 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
     }
     checked = drive.run(lab3, "check")
     with drive.untouched(lab3):
-        refused = drive.fails(lab3, 4)
+        refused = drive.assert_fails(lab3, 4)
     assert checked.code != 0
     for command in fixes.values():
         assert f"`{command}`" in " ".join(checked.out.split())

@@ -11,7 +11,7 @@ from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.cluster.killing import CUT, KILLED
-from tests.cluster.rotation_killed import killed
+from tests.cluster.rotation_killed import run_and_kill
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -24,18 +24,18 @@ MOVED_ASIDE = 4
 def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     _, second, _ = lab3.nodes
-    before = drive.served(second, 2379).issuer
-    assert killed(lab3, 2, "after", "rotate-certs", "--ca", "-y").code == KILLED
+    before = drive.served_certificate(second, 2379).issuer
+    assert run_and_kill(lab3, 2, "after", "rotate-certs", "--ca", "-y").code == KILLED
     drive.deploy(lab3)
     assert follow_advice.follow(lab3) == ["rotate-certs --ca"]
-    assert drive.served(second, 2379).issuer != before
+    assert drive.served_certificate(second, 2379).issuer != before
 
 
 def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     removal = ("remove-node", "--name", "n3", "-y", "--confirm", lab3.name)
-    assert killed(lab3, OFF_THE_LIST, "after", *removal).code == KILLED
+    assert run_and_kill(lab3, OFF_THE_LIST, "after", *removal).code == KILLED
     command = follow_advice.next_command(drive.document(lab3, "status")["advice"], lab3)
     assert command is not None
     assert command.text == "remove-node --name n3"
@@ -43,7 +43,7 @@ def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
     drive.name_only(lab3, "n1", "n2", "n3")
     assert follow_advice.follow(lab3) == ["add-node --name n3"]
 
-    assert killed(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
+    assert run_and_kill(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
     (advice,) = drive.document(lab3, "status")["advice"]
     assert advice.startswith("`remove-node --name n3` has not finished")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
@@ -92,8 +92,8 @@ def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: L
     )
     for node in lab3.nodes:
         execute(node, break_host)
-    drive.fails(lab3, 4, "`deploy`", task="start")
-    refused = drive.fails(lab3, 4, "has not finished", "If `start` refuses and asks for `deploy`")
+    drive.assert_fails(lab3, 4, "`deploy`", task="start")
+    refused = drive.assert_fails(lab3, 4, "has not finished", "If `start` refuses and asks for `deploy`")
     (command,) = re.findall(r"`sudo (mv [^`]+)`", refused.err)
     for node in lab3.nodes:
         execute(node, command)

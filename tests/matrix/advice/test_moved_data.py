@@ -137,7 +137,7 @@ def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> Non
     drive.put(n1, "precious", "later")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     before = drive.pids(lab)
-    done = drive.fails(lab, 4)
+    done = drive.assert_fails(lab, 4)
     for name in ("n1", "n3"):
         drive.assert_line(done, name, "change the inventory back", "Move the data to another disk")
     assert drive.pids(lab) == before
@@ -197,6 +197,6 @@ def test_other_files_beside_linked_data_are_never_touched(lab: Lab) -> None:
     n2 = lab.node("n2")
     move_data(lab, n2)
     execute(n2, f"mkdir {SSD}/postgres && chown root: {SSD} && chmod 777 {SSD}")
-    drive.fails(lab, 4, "n2", "not only etcd's")
+    drive.assert_fails(lab, 4, "n2", "not only etcd's")
     run_confirmed(lab, "destroy", "--delete-data")
     assert execute(n2, f"ls -A {SSD}; stat -c %a {SSD}").split() == ["postgres", "777"]

@@ -86,7 +86,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(lab: Lab) -> N
     drive.edit_node(
         lab, "n2", f"{{host: {new_addresses['n2']}, address: {n2.address}, advertise: {dns_name(n2)}}}"
     )
-    drive.fails(lab, 4, f"n2: does not have the address {n2.address}", task="readdress")
+    drive.assert_fails(lab, 4, f"n2: does not have the address {n2.address}", task="readdress")
     publish(lab, new_addresses)
     assert follow_advice.follow(lab) == ["readdress"]
     drive.must(lab, "check")  # the connections from the old address are still listed

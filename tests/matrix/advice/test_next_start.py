@@ -127,7 +127,7 @@ def test_an_old_unit_with_the_setting_is_neither_taken_over_nor_given_back(lab3,
     installer = INSTALLERS["kubespray"]
     node = lab3.node("n2")
     with installed(lab3, installer, tmp_path):
-        adopting.written(lab3)
+        adopting.write_inventory(lab3)
         execute(node, f"printf '\\n{FORCE}\\n' >>{installer.config}")
         assert_refused(lab3, "adopt", "-y", file=installer.config)
         execute(node, f"sed -i /{FORCE}/d {installer.config}")

@@ -36,7 +36,7 @@ def run(lab, command, code=0):
 
 
 def obey(lab, command):
-    done = follow_advice.answered(lab, *command.split(), env=ENV)
+    done = follow_advice.run_and_confirm(lab, *command.split(), env=ENV)
     assert done.code == 0, done
 
 

@@ -158,7 +158,7 @@ def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
     assert_check_fails(cluster, "JSON gateway API, which is off", "enable-grpc-gateway")
 
     cluster.edit(with_settings(cluster, enable_grpc_gateway=True))
-    attached.obey(cluster.lab, "restart")
+    attached.run_advised(cluster.lab, "restart")
     assert "revision" in execute(cluster.client, '"$@"', *request)
     assert "0 warned" in attached.run(cluster.lab, "check").out
     assert_works(cluster, Patroni.working(cluster))
@@ -191,7 +191,7 @@ def test_a_single_member_that_advertises_localhost(cluster, release):
         "correct ETCD_ADVERTISE_CLIENT_URLS in /etc/etcd/etcd.env",
     )
     single.edit(single.working)
-    attached.obey(single.lab, "restart")
+    attached.run_advised(single.lab, "restart")
     assert_works(single, patroni)
 
 

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.cluster
 @pytest.fixture
 def lab(tmp_path):
     with containers.lab(tmp_path, "docker", size=3) as docker_lab:
-        attached.forget(docker_lab)
+        attached.remove_local_files(docker_lab)
         bitnami.start(docker_lab)
         yield docker_lab
 
@@ -43,21 +43,21 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
 
     attached.run(lab, f"restore --from latest --confirm {lab.name}")
     attached.run(lab, f"restart --node {first.name} --confirm {lab.name}")
-    assert containers.value(lab) == "kept"
+    assert containers.precious_value(lab) == "kept"
     assert on_all(lab, f"stat -c %u:%a {DATA}; find {DATA} -mindepth 1 ! -user 1001") == ["0:775"] * 3
 
     on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
     assert re.findall("`(.+?)`", attached.status(lab)["advice"][0])[:2] == ["backup", "start"]
     error = " ".join(attached.run(lab, "start -y", 1).err.split())
     containers.await_etcd(lab)
-    assert (containers.value(lab), on_all(lab, f"ls {DATA}")) == ("", ["member"] * 3)
+    assert (containers.precious_value(lab), on_all(lab, f"ls {DATA}")) == ("", ["member"] * 3)
 
     advice = re.findall(r"run `([^`]+)` on (\w+), and then `([^`]+)` there", error)
     assert [name for _, name, _ in advice] == [node.name for node in lab.nodes]
     for stop, name, put_back in advice:
         execute(lab.node(name), f"{stop} && {put_back}")
     attached.run(lab, "start -y")
-    assert containers.value(lab) == "kept"
+    assert containers.precious_value(lab) == "kept"
     attached.run(lab, f"restore --undo --confirm {lab.name}")
-    assert containers.value(lab) == "later"
+    assert containers.precious_value(lab) == "later"
     attached.await_healthy(lab)

@@ -131,7 +131,7 @@ def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
         execute(node, EDIT_UNIT, old, node.address)
         cause = "server.crt lacks that address"
     else:
-        drive.fails(lab, 4, cause, task="readdress")
+        drive.assert_fails(lab, 4, cause, task="readdress")
     status = drive.document(lab, "status")
     assert status["state"] != "healthy"
     (advice,) = status["advice"]

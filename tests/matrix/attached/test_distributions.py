@@ -26,7 +26,7 @@ def host(tmp_path_factory):
 
 @pytest.fixture(params=DISTRIBUTIONS)
 def name(request, host):
-    attached.forget(host)
+    attached.remove_local_files(host)
     distributions.start(host.nodes[0], DISTRIBUTIONS[request.param])
     yield request.param
     distributions.remove(host.nodes[0], DISTRIBUTIONS[request.param])

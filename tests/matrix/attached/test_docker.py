@@ -22,7 +22,7 @@ def docker(tmp_path_factory):
 
 @pytest.fixture
 def host(docker):
-    attached.forget(docker)
+    attached.remove_local_files(docker)
     execute(
         docker.nodes[0],
         f"systemctl disable --now store; rm -rf {DOCKER_RUN.file} /home/ops/volumes /var/lib/etcdctl-remote; "
@@ -40,7 +40,7 @@ def test_a_unit_around_docker_run(host):
     assert "another volume" in attached.run(host, f"restore --from latest --confirm {host.name}", 4).err
     execute(node, f"mv {DOCKER_RUN.file}.old {DOCKER_RUN.file}; systemctl daemon-reload; {DOCKER_RUN.stop}")
 
-    attached.forget(host)
+    attached.remove_local_files(host)
     assert DOCKER_RUN.data in adopting.attach(host).out
     attached.save_stopped(host)
 
@@ -53,11 +53,11 @@ def test_compose(host):
 
     execute(node, COMPOSE.stop)
     attached.run(host, f"recover --node {node.address} --confirm {host.name}")
-    assert containers.value(host) == "later"
+    assert containers.precious_value(host) == "later"
 
     execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
     assert attached.follow_status(host) == "restore --from latest"
-    assert containers.value(host) == "kept"
+    assert containers.precious_value(host) == "kept"
 
 
 def test_the_data_of_a_container_that_is_gone_is_saved(host):
@@ -71,13 +71,13 @@ def test_the_data_of_a_container_that_is_gone_is_saved(host):
     backup = attached.save_stopped(host)
     assert "create the container" in attached.run(host, f"restore --from {backup} -y", 4).err
 
-    attached.forget(host)
-    assert "--data-dir" in adopting.look(host, task="attach").err
+    attached.remove_local_files(host)
+    assert "--data-dir" in adopting.inspect_hosts(host, task="attach").err
     adopting.attach(host, "--data-dir", COMPOSE.data)
     backup = attached.save_stopped(host)
     execute(node, "cd /home/ops && docker compose create")
     attached.run(host, f"restore --from {backup} --confirm {host.name}")
-    assert containers.value(host) == "kept"
+    assert containers.precious_value(host) == "kept"
 
 
 def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
@@ -90,12 +90,12 @@ def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
             node, f"docker run -d --name {name} --network trio -p {number}2379:2379 {IMAGE} /etcd {flags}"
         )
     containers.await_etcd(host)
-    refusal = adopting.look(host, task="attach")
+    refusal = adopting.inspect_hosts(host, task="attach")
     assert refusal.code == 4, refusal
     assert "no volume" in adopting.attach(host, *re.search("`(--run-by .*)`", refusal.err)[1].split()).err
     assert "remove-node" not in attached.run(host, "status").out
     assert "test restore passed" in attached.run(host, "backup").out
     assert "only look at it and back it up" in attached.run(host, "defrag -y", 4).err
 
-    attached.forget(host)
+    attached.remove_local_files(host)
     assert "container e2" in adopting.attach(host, "--endpoint", "http://127.0.0.1:22379").out

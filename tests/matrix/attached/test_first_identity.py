@@ -49,7 +49,7 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
         move, restore = re.findall("`(.+?)`", status["advice"][0])
         execute(first, move)
         attached.await_healthy(lab)
-        attached.obey(lab, restore)
+        attached.run_advised(lab, restore)
         assert execute(third, "etcdctl get /n1").split() == ["/n1", "own"]
 
 
@@ -73,7 +73,7 @@ def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
         (advice,) = attached.status(lab)["advice"]
         assert "identity of a first start" in advice
         recover = re.findall("`(.+?)`", advice)[0].replace("NODE", "n1")
-        attached.obey(lab, recover)
+        attached.run_advised(lab, recover)
         attached.await_healthy(lab)
         assert execute(lab.nodes[2], "etcdctl get /n1").split() == ["/n1", "own"]
 

@@ -19,7 +19,7 @@ LARGE = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x
 
 def test_read_only_tasks_change_nothing_and_find_no_fault_in_the_defaults(k8s):
     attached.await_healthy(k8s)
-    runs = attached.look_with_every_task(k8s)
+    runs = attached.run_read_only_tasks(k8s)
     assert "--encryption-provider-config" in runs["backup"].err
     assert "`sudo kubeadm certs renew etcd-server`" in run(k8s, "certs --fail-within 400d", 1).out
     run(k8s, "may --act restart --node n2")

@@ -60,7 +60,7 @@ def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(l
     assert run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
     run(lab, "backup.prune --yes")
     assert f"from {good_backup}" in run(lab, "restore --from latest -n").out
-    attached.obey(lab, re.findall("`(.+?)`", status["advice"][0])[0])
+    attached.run_advised(lab, re.findall("`(.+?)`", status["advice"][0])[0])
     assert attached.status(lab)["advice"] == []
     kubelet.await_write(node)
     assert json.loads(execute(node, f"{MAPS}/precious"))["data"] == {"a": "kept"}

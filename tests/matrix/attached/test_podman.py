@@ -13,29 +13,29 @@ pytestmark = pytest.mark.cluster
 
 def test_three_quadlets_with_bind_mounts(tmp_path):
     with containers.lab(tmp_path, "podman", size=3) as lab:
-        attached.forget(lab)
+        attached.remove_local_files(lab)
         containers.go_through_trouble(lab, QUADLET)
         containers.restart(lab)
         for node in lab.nodes[1:]:
             execute(node, f"{QUADLET.stop}; rm -r {QUADLET.data}/member")
         attached.run(lab, f"recover --confirm {lab.name}")
-        assert containers.value(lab) == "later"
+        assert containers.precious_value(lab) == "later"
         attached.await_healthy(lab)
 
 
 def test_a_container_with_a_named_volume_and_no_unit(tmp_path):
     with containers.lab(tmp_path, "podman") as lab:
         (node,) = lab.nodes
-        attached.forget(lab)
+        attached.remove_local_files(lab)
         options = "--cgroups disabled --network host --ulimit host -v keys:/data -e ETCD_NAME=n1"
         execute(node, f"podman run -d --name store {options} {IMAGE} /etcd --data-dir /data/etcd")
         containers.await_etcd(lab)
         containers.etcdctl(lab, "put precious kept")
         assert "/volumes/keys/_data/etcd" in adopting.attach(lab).out
-        attached.look_with_every_task(lab)
+        attached.run_read_only_tasks(lab)
         containers.etcdctl(lab, "put precious later")
         attached.kill_after(lab, "stop etcd", f"restore --from latest --confirm {lab.name}")
         attached.run(lab, f"restore --from latest --confirm {lab.name}")
-        assert containers.value(lab) == "kept"
+        assert containers.precious_value(lab) == "kept"
         containers.restart(lab)
         attached.await_healthy(lab)

@@ -31,7 +31,7 @@ def test_the_emptied_first_member_joins_again(k8s):
     until(
         lambda: "of its own" in attached.status(k8s)["members"][0]["error"], "the cluster of one", pause=3.0
     )
-    assert attached.says_unfinished(k8s)
+    assert attached.reports_unfinished_run(k8s)
     attached.run(k8s, "health", 1)
 
     assert "stays in /var/lib/etcd/moved-aside." in attached.run(k8s, command).err

@@ -75,7 +75,7 @@ def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_
         for step in ("run a temporary etcd*", "move * aside*"):
             attached.kill_after(lab3, step, command)
             execute(lab3.nodes[2], "systemctl start --no-block etcd")
-            assert attached.says_unfinished(lab3)
+            assert attached.reports_unfinished_run(lab3)
         attached.run(lab3, command)
 
 

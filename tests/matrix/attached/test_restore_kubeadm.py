@@ -121,7 +121,7 @@ def test_a_killed_restore_is_undone(k8s, restore, revision_after_delete):
 @pytest.mark.parametrize("step", STEPS)
 def test_a_killed_restore_is_finished(k8s, restore, revision_after_delete, step):
     attached.kill_after(k8s, step, restore)
-    assert attached.says_unfinished(k8s)
+    assert attached.reports_unfinished_run(k8s)
     run(k8s, restore)
     names, revision = config_maps(k8s)
     assert ("precious" in names, revision > revision_after_delete) == (True, True)

@@ -51,7 +51,7 @@ def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, flags, value):
     with changed_after_backup(lab3, "percona", tmp_path) as etcdctl:
         attached.kill_after(lab3, "move * aside*", f"restore --from latest {confirm}")
         execute(lab3.nodes[1], UNSWAP, INSTALLERS["percona"].data)
-        assert attached.says_unfinished(lab3)
+        assert attached.reports_unfinished_run(lab3)
         assert "has not finished" in run(lab3, f"defrag {confirm}", 4).err
         assert "nothing to recover" in run(lab3, f"recover {confirm}", 4).err
         assert "has not reached every host" in run(lab3, "start -y", 4).err

@@ -24,8 +24,8 @@ def follow_advice(lab):
     for command in commands:
         if command.words[0] == "sudo":
             execute(lab.node(command.host), command.text)
-        elif not command.looks:
-            attached.obey(lab, command.text)
+        elif not command.is_read_only:
+            attached.run_advised(lab, command.text)
     attached.await_healthy(lab)
     return [command.text for command in commands]
 
@@ -47,7 +47,7 @@ def test_a_full_cluster(lab3, tmp_path):
         installers.etcdctl(node, installer, "put", "large", program="/usr/local/bin/fill")
         adopting.attach(lab3)
         assert set(follow_advice(lab3)) == {"alarms.resolve"}
-        attached.look_with_every_task(lab3)
+        attached.run_read_only_tasks(lab3)
         adopt(lab3, installer)
 
 
@@ -127,4 +127,4 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
         adopting.edit(lab3, cluster_id="abc", attach=None)
         assert "belongs to the cluster" in run(lab3, "defrag -y", 4).err
         lab3.inventory.unlink()
-        assert "password of etcd's root user is required" in adopting.look(lab3, task="attach").err
+        assert "password of etcd's root user is required" in adopting.inspect_hosts(lab3, task="attach").err

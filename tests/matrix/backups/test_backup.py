@@ -57,7 +57,7 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
     drive.put(first, "after", "the backup")
     before = highest_revision(lab3)
 
-    drive.fails(lab3, 2, "restore needs a backup", "--from latest", task="restore")
+    drive.assert_fails(lab3, 2, "restore needs a backup", "--from latest", task="restore")
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         assert drive.run(lab3, "restore", "--from", "latest", "-y").code == 2, "--yes is not enough"
         planned = drive.must(lab3, "restore", "--from", "latest", "-n", "--diff").out
@@ -76,7 +76,7 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
     _assert_old_data_cannot_rejoin(lab3)
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "the backup")
-    assert not clients.lost(lab3, writes)
+    assert not clients.lost_writes(lab3, writes)
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)
 
@@ -165,7 +165,7 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     saved_cluster.restore(lab3)
     survivor, *others = lab3.nodes
     execute(survivor, FILL)
-    drive.fails(lab3, 4, "has a quorum", "replace-node", task="recover")
+    drive.assert_fails(lab3, 4, "has a quorum", "replace-node", task="recover")
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as writes:
         each(others, lambda node: faults.kill(node))
@@ -189,7 +189,7 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     backup = _back_up_with_drill_on_a_node(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0):
         each(lab3.nodes, lambda node: execute(node, drive.BLANK))
-    drive.fails(lab3, 4, "no host has any usable data", "restore --from latest", task="recover")
+    drive.assert_fails(lab3, 4, "no host has any usable data", "restore --from latest", task="recover")
     done = drive.must(lab3, "restore", "--from", backup["name"], "--confirm", lab3.name)
     record_property(
         SUMMARY_LINE, f"all three destroyed: serves again {done.seconds:.1f} s after `restore` was typed"
@@ -267,13 +267,15 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
         for mode, client in writes.items()
     }
     assert all(client.acked for client in early_writes.values())
-    assert not clients.lost(lab, early_writes), "what was acknowledged before the backup began is in it"
+    assert not clients.lost_writes(lab, early_writes), (
+        "what was acknowledged before the backup began is in it"
+    )
     assert drive.get(last, "after") == ""
     invariants.assert_consistent(lab.nodes)
     if members > 1:
         survivors = 2 * members // 5 or 1  # fewer than a quorum
         each(lab.nodes[survivors:], lambda node: execute(node, drive.BLANK))
         drive.must(lab, "recover", "--confirm", lab.name)
-        assert not clients.lost(lab, early_writes)
+        assert not clients.lost_writes(lab, early_writes)
         invariants.assert_consistent(lab.nodes)
     drive.assert_converged(lab)

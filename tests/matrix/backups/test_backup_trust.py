@@ -37,7 +37,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     age_key = pyrage.x25519.Identity.generate()
-    secrets.opened_by(age_key)
+    secrets.register_opener(age_key)
     (tmp_path / "identity.txt").write_text(f"{age_key}\n", "utf-8")
     store = tmp_path / "store"
     drive.put(first, "whose", "ours")

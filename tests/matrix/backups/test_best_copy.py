@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, attached, drive, installers, power_damage, saved_cluster
-from tests.cluster.follow_advice import answered, next_command
+from tests.cluster.follow_advice import next_command, run_and_confirm
 from tests.cluster.installers import INSTALLERS, installed
 from tests.waiting import until
 
@@ -71,7 +71,7 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
     revisions = {copy["name"]: copy["revision"] for copy in status["copies"]}
     assert (best_copy(status) in ("n2", "n3"), command) == (True, "recover")
     assert revisions["n2"] - 22 == revisions[backup] - 17 == revisions["n1"]
-    done = answered(lab3, "recover")
+    done = run_and_confirm(lab3, "recover")
     print(done)
     drive.assert_line(done, "database damaged, log sound", "best")
     drive.assert_line(done, backup, "drilled")
@@ -94,7 +94,7 @@ def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
     assert f"{backup} (revision" in drive.must(lab3, "recover", "--node", "n1", "-n").out
     _, command = status_and_command(lab3)
     assert command == "restore --from latest"
-    assert answered(lab3, *command.split()).code == 0
+    assert run_and_confirm(lab3, *command.split()).code == 0
     assert [count_keys(node) for node in lab3.nodes] == [5] * 3
 
 
@@ -114,7 +114,7 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     assert f"{newest} (revision 11) is newer" in drive.must(lab, "restore", "--from", "latest", "-n").out
     status, command = status_and_command(lab)
     assert (best_copy(status), command) == (newest, f"restore --from {newest}")
-    assert answered(lab, *command.split()).code == 0
+    assert run_and_confirm(lab, *command.split()).code == 0
     assert count_keys(node) == 10
 
 
@@ -135,7 +135,7 @@ def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_facto
 
     status, command = status_and_command(lab)
     assert (best_copy(status), command) == ("n1", "recover")
-    assert answered(lab, command).code == 0
+    assert run_and_confirm(lab, command).code == 0
     assert count_keys(node) == 10
     (folder,) = execute(node, "cd /var/lib/etcd; ls -d moved-aside.* | tail -n 1").split()
     assert f"n1:{folder} has 10 keys" in drive.must(lab, "restore", "--from", f"n1:{folder}", "-n").out
@@ -161,7 +161,7 @@ def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_p
         status, command = status_and_command(lab3)
         assert (status["state"], command) == ("degraded", "recover --node n3")
         assert "never-started" not in status["advice_codes"]
-        attached.obey(lab3, command)
+        attached.run_advised(lab3, command)
         assert [count_keys_attached(node) for node in lab3.nodes] == [8] * 3
         attached.await_healthy(lab3)
 
@@ -198,5 +198,5 @@ def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
     assert drive.run(lab3, "recover", "--confirm", lab3.name).code == 4
     status, command = status_and_command(lab3)
     assert (best_copy(status), command) == (backup["name"], f"restore --from {backup['name']}")
-    assert answered(lab3, *command.split()).code == 0
+    assert run_and_confirm(lab3, *command.split()).code == 0
     assert [count_keys(node) for node in lab3.nodes] == [20] * 3

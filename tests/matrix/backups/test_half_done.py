@@ -66,7 +66,7 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
     installer = INSTALLERS["how-to"]
     confirm = ("--confirm", lab3.name)
     with installed(lab3, installer, tmp_path):
-        adopting.written(lab3)
+        adopting.write_inventory(lab3)
         take_over = f"move the old {installer.unit} aside, and restart etcd from our unit"
         assert drive.run(lab3, "all", take_over, "after", "adopt", "-y", program=CUT).code == KILLED
         drive.must(lab3, "etcdctl", "-c", "put during adoption")
@@ -100,7 +100,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
     installer = INSTALLERS["how-to"]
     confirm = ("--confirm", lab3.name)
     with installed(lab3, installer, tmp_path):
-        adopting.written(lab3)
+        adopting.write_inventory(lab3)
         steps = drive.must(lab3, "adopt", "-n", "-o", "json").json()["stages"][0]["steps"]
         titles = [step["step"] for step in steps if step["host"] == "n1"]
         assert drive.run(lab3, "n1", str(len(titles) - 1), "after", "adopt", "-y", program=CUT).code == KILLED

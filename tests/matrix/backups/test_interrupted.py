@@ -14,7 +14,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive, invariants, saved_cluster
-from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
+from tests.cluster.killing import CUT, KILLED, Cut, check_each, cuts, last_run
 from tests.cluster.matrix import STOPPED
 from tests.journals import read, runs
 from tests.lab import faults
@@ -69,7 +69,7 @@ def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
         assert (drive.get(second, "before"), drive.get(second, "after")) == ("kept", "the backup")
         drive.assert_converged(lab3)
 
-    at_each(list(cut_by_step.values()), check)
+    check_each(list(cut_by_step.values()), check)
     _kill_and_rerun_undo(lab3, restore)
     _end_a_killed_restore_with_start(lab3, restore)
 
@@ -98,7 +98,7 @@ def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
         drive.assert_converged(lab)
 
-    at_each(list(cut_by_step.values()), check)
+    check_each(list(cut_by_step.values()), check)
 
 
 def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None:
@@ -162,7 +162,7 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     status = drive.document(lab3, "status")
     assert "has not finished: run `start` to end it" in status["advice"][0]
     for task in ("deploy", "restart", "defrag"):
-        drive.fails(lab3, 4, "has not finished", "nothing was changed", task=task)
+        drive.assert_fails(lab3, 4, "has not finished", "nothing was changed", task=task)
     drive.put(first, "since", "the reboot")
     drive.assert_line(
         drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`"

@@ -65,7 +65,7 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
 def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     drive.edit(lab3, settings=f"{{quota-backend-bytes: {full_database.QUOTA}MB}}")
     drive.deploy(lab3)
-    gateway = database_load.GatewayClient(lab3.nodes[0], database_load.trusted(lab3.nodes[0], tmp_path))
+    gateway = database_load.GatewayClient(lab3.nodes[0], database_load.tls_context(lab3.nodes[0], tmp_path))
     drive.put(lab3.nodes[0], "gone", "a secret value")
     drive.must(lab3, "backup")
     execute(lab3.nodes[0], "etcdctl.sh del gone")

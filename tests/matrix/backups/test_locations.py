@@ -56,7 +56,7 @@ def test_full_disks_are_refused_while_the_members_keep_running(
 def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
     age_key = pyrage.x25519.Identity.generate()
-    secrets.opened_by(age_key)
+    secrets.register_opener(age_key)
     identity = tmp_path / "identity.txt"
     identity.write_text(f"{age_key}\n", "utf-8")
     elsewhere = tmp_path / "elsewhere"

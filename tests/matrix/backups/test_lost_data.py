@@ -58,7 +58,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         attached.await_healthy(lab)
         attached.run(lab, "backup.prune --yes")
         assert good_backup in backup_names(lab)
-        attached.obey(lab, restore)
+        attached.run_advised(lab, restore)
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
         attached.await_healthy(lab)
 

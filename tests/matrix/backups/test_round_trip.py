@@ -17,7 +17,7 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     drive.deploy(lab3)
     clients.equip(lab3, tmp_path)
     drive.put(lab3.nodes[0], "before", "kept")
-    with clients.writing_on(lab3, tmp_path, pause=0.06) as writes:
+    with clients.writing_patiently(lab3, tmp_path, pause=0.06) as writes:
         backup = drive.document(lab3, "backup")
     assert backup["drilled"]
     drive.put(lab3.nodes[0], "after", "the backup")
@@ -29,10 +29,10 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     restore_latest(lab3)
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert_values(lab3, before="kept", after="the backup")
-    assert not clients.lost(lab3, writes)
+    assert not clients.lost_writes(lab3, writes)
 
     each(lab3.nodes, lambda node: execute(node, drive.BLANK))
-    drive.fails(lab3, 4, "restore --from latest", task="recover")
+    drive.assert_fails(lab3, 4, "restore --from latest", task="recover")
     restore_latest(lab3)
 
 

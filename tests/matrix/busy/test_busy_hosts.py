@@ -40,7 +40,7 @@ def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step):
         done = finish_on_busy_hosts(lab3, *task.split())
     assert step in done.err
     assert all(client.acked for client in writes.values())
-    assert clients.lost(lab3, writes) == []
+    assert clients.lost_writes(lab3, writes) == []
     drive.assert_converged(lab3)
 
 
@@ -48,7 +48,7 @@ def test_adopt_finishes_on_busy_hosts(lab3, tmp_path):
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         with faults.busy(lab3.nodes):
-            adopting.written(lab3)
+            adopting.write_inventory(lab3)
         with adopting.traffic(lab3, installer, tmp_path, **CLIENTS):
             finish_on_busy_hosts(lab3, "adopt")
         assert adopting.managers(lab3, installer) == ["ours"] * 3

@@ -123,7 +123,7 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     drive.assert_line(done, "n3", "server.crt is not the one that was issued")
     drive.must(lab3, "health")
     after = drive.certificates(lab3)
-    assert drive.changed(
+    assert drive.changed_paths(
         {name: str(serial) for name, serial in before.items()},
         {name: str(serial) for name, serial in after.items()},
     ) == {"n3/server"}

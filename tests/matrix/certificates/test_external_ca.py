@@ -37,7 +37,7 @@ def external_pki(authority: openssl.Made, peer_authority: openssl.Made, extra_ke
 
 def served_certificates(lab: Lab) -> tuple[x509.Certificate, x509.Certificate]:
     """Return the certificates that the member serves to clients and to peers."""
-    return drive.served(lab.nodes[0], 2379), drive.served(lab.nodes[0], 2380)
+    return drive.served_certificate(lab.nodes[0], 2379), drive.served_certificate(lab.nodes[0], 2380)
 
 
 def issuers(lab: Lab) -> list[str]:
@@ -121,7 +121,9 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
 ) -> None:
     lab = lab1
     drive.edit(lab, pki=external_pki(authority, peer_authority))
-    drive.fails(lab, 4, "n1-peer.csr: CN etcd-peer-n1", "n1-server.csr", "n1-client.csr", "NODE-KIND.crt")
+    drive.assert_fails(
+        lab, 4, "n1-peer.csr: CN etcd-peer-n1", "n1-server.csr", "n1-client.csr", "NODE-KIND.crt"
+    )
     assert execute(lab.nodes[0], "ls -d /etc/etcd /opt/etcd /var/lib/etcd 2>/dev/null || :") == ""
     sign_pending_requests(lab, authority, peer_authority)
     drive.deploy(lab)
@@ -196,7 +198,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     away = tmp_path / "away.txt"
     age_key = pyrage.x25519.Identity.generate()
     identity.write_text(f"{age_key}\n")
-    secrets.opened_by(age_key)
+    secrets.register_opener(age_key)
     sealing = f"{{protect: age, recipients: [{age_key.to_public()}], identity: {identity}}}"
     drive.edit(lab, pki=f"{{ca_key: {sealing}}}")
     drive.deploy(lab)
@@ -231,7 +233,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     assert not {leaf.serial_number for leaf in served_certificates(lab)} & {
         leaf.serial_number for leaf in before
     }
-    authorities.replaced(lab, "client")
+    authorities.replace_ca(lab, "client")
     assert len(list(store.glob("ca/*/ca.key.age"))) == 2
     assert not list(store.glob("ca/*/*.key"))
 

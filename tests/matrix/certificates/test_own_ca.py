@@ -27,7 +27,7 @@ PORTS = "{metrics: 2381}"
 def passphrase_env(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
     for name in ("CA_PHRASE", "IMPORT_PHRASE", "BACKUP_PHRASE"):
         monkeypatch.setenv(name, f"the {name} of a test")
-    secrets.opened_by("the CA_PHRASE of a test")
+    secrets.register_opener("the CA_PHRASE of a test")
     return monkeypatch
 
 
@@ -86,7 +86,7 @@ def assert_intermediates_listed(lab: Lab) -> None:
     places += [("n3", "disk"), ("n3", "wire:2380")]
     assert [(row["node"], row["place"]) for row in rows] == [(None, "laptop"), *places]
     assert {(row["subject"], row["verdict"], row["signs"]) for row in rows} == {("their-peers", "ok", True)}
-    leaf, intermediate_pem = authorities.shown(lab.nodes[0], 2380)
+    leaf, intermediate_pem = authorities.served_chain(lab.nodes[0], 2380)
     intermediate = x509.load_pem_x509_certificate(intermediate_pem)
     assert {row["serial"] for row in rows} == {f"{intermediate.serial_number:x}"}
     assert x509.load_pem_x509_certificate(leaf).issuer == intermediate.subject
@@ -117,7 +117,7 @@ def issue_each_kind(lab: Lab, programs: Path, folder: Path) -> None:
 def scrape(node: LabNode, certificate: Path, port: int) -> int:
     """Read the metrics as Prometheus does."""
     files = (certificate, certificate.with_suffix(".key"))
-    status, text = authorities.asked(node.address, port, files, "/metrics")
+    status, text = authorities.https_get(node.address, port, files, "/metrics")
     assert "etcd_server_has_leader 1" in text
     return status
 
@@ -125,25 +125,29 @@ def scrape(node: LabNode, certificate: Path, port: int) -> int:
 def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
     """All members refuse n2's former peer certificate, even from n2's address, and accept the current ones."""
     n1, n2, _ = lab.nodes
-    former = authorities.saved(lab, n2, folder / "former")
-    before = authorities.in_force(lab)
+    former = authorities.copy_peer_credentials(lab, n2, folder / "former")
+    before = authorities.certificate_hashes(lab)
     pids = drive.pids(lab)
     done = drive.must(lab, "rotate-certs", "--node", "n2", "--only", "peer", "--within", "400d", "-y")
     drive.assert_line(done, "peer certificate for n2 (expires in 364 days")
-    assert authorities.changed(before, authorities.in_force(lab)) == {"n2": {"peer.crt", "peer.key"}}
+    assert authorities.changed_files(before, authorities.certificate_hashes(lab)) == {
+        "n2": {"peer.crt", "peer.key"}
+    }
     assert drive.pids(lab) == pids
     quiet = drive.run(lab, "rotate-certs", "--if-needed", "-y")
     assert (quiet.code, quiet.out, quiet.err) == (0, "", "")
     for member in lab.nodes:
-        assert authorities.from_node(lab, n2, member, former) == 200, "valid until it is revoked"
+        assert authorities.peer_status_from(lab, n2, member, former) == 200, "valid until it is revoked"
     serial = x509.load_pem_x509_certificate(former[0].read_bytes()).serial_number
     done = drive.must(lab, "certs.revoke", "--serial", f"{serial:X}", "-y")
     assert "the former peer certificate of n2" in done.err
     assert "verified on n1, n2, n3" in done.err
-    current = {node: authorities.saved(lab, node, folder / node.name) for node in (n1, n2)}
+    current = {node: authorities.copy_peer_credentials(lab, node, folder / node.name) for node in (n1, n2)}
     for member in lab.nodes:
-        assert authorities.from_node(lab, n2, member, former) == 0
-        assert {authorities.from_node(lab, node, member, files) for node, files in current.items()} == {200}
+        assert authorities.peer_status_from(lab, n2, member, former) == 0
+        assert {
+            authorities.peer_status_from(lab, node, member, files) for node, files in current.items()
+        } == {200}
     drive.must(lab, "health")
     drive.assert_converged(lab)
 

@@ -49,10 +49,10 @@ def test_ca_replacement_does_not_restart_or_demote_the_primary(
         for _ in range(2):
             stopped = drive.run(lab3, *REPLACE)
             assert stopped.code == 4, stopped
-            before = drive.certificates(lab3), drive.started(lab3)
+            before = drive.certificates(lab3), drive.start_counts(lab3)
             again = drive.run(lab3, *REPLACE)
             assert (again.code, again.err.splitlines()[-1]) == (4, stopped.err.splitlines()[-1]), again
-            assert (drive.certificates(lab3), drive.started(lab3)) == before, "it waits"
+            assert (drive.certificates(lab3), drive.start_counts(lab3)) == before, "it waits"
             advised_tasks += run_advised_commands(lab3, again)
         assert advised_tasks == ["certs.export", "certs.issue"]
         drive.must(lab3, *REPLACE)

@@ -21,9 +21,9 @@ def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "1")
     older = tmp_path / "older.age"
-    former_files = authorities.saved(lab3, lab3.nodes[1], tmp_path / "old")
+    former_files = authorities.copy_peer_credentials(lab3, lab3.nodes[1], tmp_path / "old")
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
-    authorities.replaced(lab3, "peer")
+    authorities.replace_ca(lab3, "peer")
     assert peer_statuses(lab3, former_files) == {0}
     check_older_store_is_refused(lab3, older)
     roll_back(lab3, former_files)
@@ -33,7 +33,7 @@ def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
 
 def peer_statuses(lab: Lab, former_files: Files) -> set[int]:
     """Return the members' HTTP statuses for n2's former peer certificate, presented from n2."""
-    return {authorities.from_node(lab, lab.nodes[1], member, former_files) for member in lab.nodes}
+    return {authorities.peer_status_from(lab, lab.nodes[1], member, former_files) for member in lab.nodes}
 
 
 def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
@@ -54,12 +54,12 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
 
 def roll_back(lab: Lab, former_files: Files) -> None:
     """Roll back one phase, with one restart each. The task warns that the removed CA is trusted again."""
-    starts = drive.started(lab)
+    starts = drive.start_counts(lab)
     done = drive.must(lab, "rotate-certs", "--back", "-y")
     drive.assert_line(
         done, "the removed CA", "will be trusted again", "Do not roll back if its key may have leaked"
     )
-    assert authorities.restarts(lab, starts) == {1}
+    assert authorities.restart_counts(lab, starts) == {1}
     assert peer_statuses(lab, former_files) == {200}
     drive.must(lab, "health")
     drive.assert_converged(lab)

@@ -12,7 +12,7 @@ from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import clients, drive, rotation_killed
 from tests.cluster.drive import Factory
 from tests.cluster.load_settings import DATA_IN_MEMORY
-from tests.cluster.rotation_checks import assert_no_request_repeated, new_ca, served_serials
+from tests.cluster.rotation_checks import assert_no_request_repeated, replace_ca_under_load, served_serials
 from tests.cluster.version_pairs import Pair
 from tests.reporting import SUMMARY_LINE, RecordProperty
 
@@ -49,9 +49,11 @@ def test_applications_keep_writing_during_leaf_and_ca_rotation(
 ) -> None:
     lab = deploy_cluster(lab_factory, pair)
     record_property(SUMMARY_LINE, f"leaves: {renew_leaves(lab, tmp_path / 'leaves')}")
-    record_property(SUMMARY_LINE, f"leaves, {rotation_killed.new_leaves(lab, tmp_path / 'leaves', pair)}")
-    record_property(SUMMARY_LINE, f"CA: {new_ca(lab, tmp_path / 'ca', tmp_path / 'old')}")
-    killed = rotation_killed.new_ca(lab, tmp_path / "ca-killed", tmp_path / "old-killed", pair)
+    record_property(
+        SUMMARY_LINE, f"leaves, {rotation_killed.kill_leaf_rotation(lab, tmp_path / 'leaves', pair)}"
+    )
+    record_property(SUMMARY_LINE, f"CA: {replace_ca_under_load(lab, tmp_path / 'ca', tmp_path / 'old')}")
+    killed = rotation_killed.kill_ca_replacement(lab, tmp_path / "ca-killed", tmp_path / "old-killed", pair)
     record_property(SUMMARY_LINE, f"CA, {killed}")
 
 
@@ -88,7 +90,7 @@ def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None
     changed = {name for name, serial in drive.certificates(lab3).items() if before[name] != serial}
     assert changed == {"n2/server", "n2/peer"}
     for port in (2379, 2380):
-        names = drive.served(lab3.nodes[1], port).extensions.get_extension_for_class(
+        names = drive.served_certificate(lab3.nodes[1], port).extensions.get_extension_for_class(
             x509.SubjectAlternativeName
         )
         assert "etcd.example.org" in names.value.get_values_for_type(x509.DNSName)

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives import serialization as ser
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab
 from tests.cluster import drive, secrets
-from tests.cluster.arguments import BY_AUDIT, watched, why_no_audit
+from tests.cluster.arguments import BY_AUDIT, recording_arguments, why_no_audit
 from tests.reporting import SUMMARY_LINE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -27,7 +27,7 @@ def identity(tmp_path: Path) -> Path:
     path = tmp_path / "identity.txt"
     age_key = pyrage.x25519.Identity.generate()
     path.write_text(f"{age_key}\n")
-    secrets.opened_by(age_key)
+    secrets.register_opener(age_key)
     return path
 
 
@@ -61,9 +61,9 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     )
     keys = secrets.Keys.below()
     outputs = []
-    with watched(node) as arguments:
+    with recording_arguments(node) as arguments:
         for words in runs:
-            done = drive.run(lab, *words, program=drive.TYPED, env={"PHRASE": PHRASE})
+            done = drive.run(lab, *words, program=drive.AS_NEW_PROCESS, env={"PHRASE": PHRASE})
             assert done.code == 0, done
             keys |= secrets.Keys.below(secrets.stores(lab), tmp_path)
             outputs += [done.out.encode(), done.err.encode()]
@@ -72,7 +72,7 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     )
     assert (arguments.by == BY_AUDIT) == has_audit
     assert len(keys.secrets) >= 3 * 3 + 2 + 4, "three times three leaves, two handed out, four of CAs"
-    on_node = secrets.look(node)
+    on_node = secrets.scan_node(node)
     texts = [*arguments.texts, *outputs, on_node.journal, Path(copy).read_bytes()]
     assert any(b"certs.restore" in text for text in arguments.texts)
     assert any(b"sha256sum" in text for text in arguments.texts), "what the node runs is seen"
@@ -97,9 +97,9 @@ def assert_modes_and_owners(modes: dict[str, str]) -> None:
 def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
     """The search that follows every test on nodes finds a planted key, and a key with loose permissions."""
     node = lab.nodes[0]
-    assert list(secrets.complaints(secrets.look(node), keys)) == []
+    assert list(secrets.complaints(secrets.scan_node(node), keys)) == []
     sealed = next(secrets.stores(lab).glob("*/ca/*/peer-ca.key.age")).read_bytes()
-    ca = pem_to_der(secrets.opened(sealed))
+    ca = pem_to_der(secrets.unseal(sealed))
     pem = (secrets.stores(lab) / lab.name / "current" / "n1" / "server.key").read_bytes()
     write(node, "/var/tmp/left.pem", pem)
     write(node, "/root/left.der", ca)
@@ -108,7 +108,7 @@ def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
         f"""cp -p {drive.PKI}/server.key {drive.PKI}/server.key.bak && chmod 644 {drive.PKI}/peer.key
         systemd-cat echo {base64.b64encode(ca).decode()} && journalctl --sync""",
     )
-    complaints = list(secrets.complaints(secrets.look(node), keys))
+    complaints = list(secrets.complaints(secrets.scan_node(node), keys))
     pki_folder = execute(node, 'readlink -f "$1"', drive.PKI).strip()
     assert sorted(complaints) == [
         f"{pki_folder}/peer.key is 'f 644 root:etcd', wanted 'f 640 root:etcd'",

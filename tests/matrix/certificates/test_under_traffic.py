@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.model import Lab
 from tests.cluster import clients, drive, invariants
-from tests.cluster.rotation_checks import new_ca, served_serials
+from tests.cluster.rotation_checks import replace_ca_under_load, served_serials
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_leaves_and_cas_are_replaced_while_applications_write(lab3: Lab, tmp_path: Path) -> None:
     drive.deploy(lab3)
     renew_leaves(lab3, tmp_path / "leaves")
-    new_ca(lab3, tmp_path / "ca", tmp_path / "old", wait=1.0)
+    replace_ca_under_load(lab3, tmp_path / "ca", tmp_path / "old", wait=1.0)
 
 
 def renew_leaves(lab: Lab, folder: Path) -> None:
@@ -24,9 +24,9 @@ def renew_leaves(lab: Lab, folder: Path) -> None:
     clients.equip(lab, folder)
     pids = drive.pids(lab)
     old_serials = served_serials(lab)
-    with clients.writing_on(lab, folder) as writes:
+    with clients.writing_patiently(lab, folder) as writes:
         drive.must(lab, "rotate-certs", "--force", "-y")
-    invariants.nothing_lost(lab, writes)
+    invariants.assert_nothing_lost(lab, writes)
     assert drive.pids(lab) == pids
     assert not set(served_serials(lab).values()) & set(old_serials.values())
     drive.assert_converged(lab)

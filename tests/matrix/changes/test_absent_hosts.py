@@ -11,7 +11,7 @@ from tests import released
 from tests.cluster import compatibility, drive, saved_cluster
 from tests.cluster import declared_clients as clients
 from tests.cluster.compatibility import STOPPED, SWITCHED, advice_codes
-from tests.cluster.folders import confirmed
+from tests.cluster.folders import run_with_confirm
 from tests.cluster.follow_advice import follow
 from tests.cluster.killing import CUT, KILLED
 from tests.lab import faults
@@ -50,7 +50,7 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     endpoints = clients.read(lab3, n2, "web", "endpoints")
     drive.must(lab3, "backup")
     drive.put(n2, "original", "yes")
-    confirmed(lab3, *RESTORE)
+    run_with_confirm(lab3, *RESTORE)
     kill_after(lab3, "all-but-n1", f"Switch to the new data: {SWITCHED}", *UNDO)
     faults.power_off(n1)
     drive.run(lab3, "start", "-y")
@@ -137,7 +137,7 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
     login = ":".join(clients.read(lab, host, "web", name) for name in ("username", "password"))
     assert execute(n1, 'etcdctl.sh --user "$1" put /app/a 1', login).strip() == "OK"
     assert drive.get(n1, "since") == "yes"
-    confirmed(lab, *RESTORE)
+    run_with_confirm(lab, *RESTORE)
     assert drive.get(n1, "since") == ""
 
 

@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from tests.cluster import drive
-from tests.cluster.killing import Cut, at_each, converges, cuts, killed_at, last_run
+from tests.cluster.killing import Cut, assert_converges, check_each, cuts, kill_deploy_at, last_run
 from tests.cluster.traffic import traffic
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -34,12 +34,12 @@ def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> 
     def check(cut: Cut) -> None:
         interval = 102 + first_host_cuts.index(cut)
         drive.edit(lab3, settings=f"{{heartbeat-interval: {interval}}}")
-        before = drive.started(lab3)
-        killed_at(lab3, cut)
-        converges(lab3)
-        restarts = {name: count - before[name] for name, count in drive.started(lab3).items()}
+        before = drive.start_counts(lab3)
+        kill_deploy_at(lab3, cut)
+        assert_converges(lab3)
+        restarts = {name: count - before[name] for name, count in drive.start_counts(lab3).items()}
         assert restarts == dict.fromkeys(before, 1)
 
     with traffic(lab3, lab3.nodes[1]) as client:
-        at_each(first_host_cuts, check)
+        check_each(first_host_cuts, check)
     assert client.acknowledged > 5 * len(first_host_cuts)

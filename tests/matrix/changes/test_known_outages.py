@@ -32,7 +32,7 @@ from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED
 from tests.cluster.matrix import SERVES
-from tests.cluster.matrix_tasks import healthy, learner
+from tests.cluster.matrix_tasks import await_healthy, leave_learner
 from tests.journals import read, runs
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, Release
@@ -141,26 +141,26 @@ def lab(deployed: Lab, release: Release, tmp_path: Path) -> Iterator[Lab]:
     release(NEWEST)
     clients.equip(deployed, tmp_path)
     yield deployed
-    healthy(deployed)
+    await_healthy(deployed)
 
 
 def with_bug(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
     """Return the program with an injected bug, `gated` or `ungated`, and with a high priority."""
-    return *drive.FIRST[:-2], "-m", "tests.cluster.injected_bugs", gate, mistake
+    return *drive.HIGH_PRIORITY[:-2], "-m", "tests.cluster.injected_bugs", gate, mistake
 
 
 @pytest.mark.parametrize("incident", INCIDENTS, ids=str)
 def test_gate_refuses_a_restart_that_would_stop_writes(
     lab: Lab, tmp_path: Path, incident: Incident, record_property: RecordProperty
 ) -> None:
-    before = drive.started(lab)
+    before = drive.start_counts(lab)
     with incident.fault(lab):
         with clients.writing(lab, tmp_path, retry=True) as gated:
             done = drive.run(lab, *RESTART, *incident.nodes, program=with_bug("gated", incident.mistake))
         assert done.code == 4, done
         assert incident.refusal in done.err, done
         assert max(client.longest_gap for client in gated.values()) < OUTAGE_SECONDS, clients.summary(gated)
-        assert drive.started(lab)["n1"] == before["n1"]
+        assert drive.start_counts(lab)["n1"] == before["n1"]
 
         with clients.writing(lab, tmp_path, retry=True) as ungated:
             done = restart_ungated(lab, incident)
@@ -171,8 +171,8 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
     record_property(
         SUMMARY_LINE, f"with the gate: {clients.summary(gated)}; without: {clients.summary(ungated)}"
     )
-    healthy(lab)
-    assert clients.lost(lab, ungated) == []
+    await_healthy(lab)
+    assert clients.lost_writes(lab, ungated) == []
 
 
 def restart_ungated(lab: Lab, incident: Incident) -> drive.Done:
@@ -211,7 +211,7 @@ def test_stopped_learner_is_not_promoted(
     pair.inventory.write_text(re.sub(r"^  n2: .*\n", "", text, flags=re.MULTILINE), encoding="utf-8")
     drive.deploy(alone)
     execute(alone.nodes[0], WRITE_MANY)
-    learner(pair, "n2")
+    leave_learner(pair, "n2")
     execute(pair.node("n2"), STOP_WHEN_CAUGHT_UP)
     words = ("promote", "--name", "n2", "--no-canary", "-y", "--confirm", pair.name)
 

@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive
-from tests.cluster.matrix_tasks import healthy
+from tests.cluster.matrix_tasks import await_healthy
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -26,7 +26,7 @@ def lose_quorum(lab: Lab) -> None:
     """`deploy` refuses and names `start`."""
     each(lab.nodes[1:], lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, "/var/lib/etcd/"):
-        drive.fails(lab, 4, "lost its quorum", "→ run `start`")
+        drive.assert_fails(lab, 4, "lost its quorum", "→ run `start`")
         assert "there is no quorum" in drive.must(lab, "status").out
     drive.must(lab, "start", "-y")
     assert_serves(lab)
@@ -64,6 +64,6 @@ def stop_and_destroy(lab: Lab) -> None:
 
 def assert_serves(lab: Lab) -> None:
     """Assert that every member has the key, and that nothing is left to do."""
-    healthy(lab)
+    await_healthy(lab)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)

@@ -53,7 +53,7 @@ def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path:
     copy = tmp_path / "inventory.yaml"
     shutil.copy(lab.inventory, copy)
     with drive.untouched(lab, DATA):
-        done = drive.fails(lab, 4, "nothing was changed", inventory=copy)
+        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=copy)
         drive.assert_line(done, "n1, n2, n3 are members", "no CA on this computer")
         drive.assert_line(
             done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is no copy"
@@ -62,7 +62,7 @@ def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path:
         cluster = reader.load(copy)
         store = Store.beside(cluster)
         store.save(store.prepare(cluster, datetime.now(UTC)))
-        done = drive.fails(lab, 4, "nothing was changed", inventory=copy)
+        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=copy)
         drive.assert_line(done, f"{lab.name} was not deployed with the certificates in certs/{lab.name}")
         drive.assert_line(done, "`certs.restore --from-hosts`")
 
@@ -89,7 +89,7 @@ def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> No
     shutil.copytree(lab.state / "certs" / lab.name, tmp_path / "certs" / "other")
     certs = drive.folder(tmp_path / "certs")
     with drive.untouched(lab, DATA):
-        done = drive.fails(lab, 4, "nothing was changed", inventory=inventory)
+        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=inventory)
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", f"member of the cluster {lab.name}", "not of other")
     assert drive.folder(tmp_path / "certs") == certs
@@ -107,7 +107,7 @@ def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
     )
     execute(node, "ssh-keygen -q -A && systemctl restart ssh")
     try:
-        done = drive.fails(lab, 3, "has changed", "ssh-keygen -R")
+        done = drive.assert_fails(lab, 3, "has changed", "ssh-keygen -R")
         drive.assert_line(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
         (command,) = re.findall(r"`(ssh-keygen -lf \S+)` on the host's console", done.err)
         assert _fingerprint(node, "ecdsa") in execute(node, command)
@@ -121,7 +121,7 @@ def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path
     inventory = lab.inventory.with_name("accept.yaml")
     text = lab.inventory.read_text()
     inventory.write_text(text.replace(f"known_hosts: {lab.known_hosts}", f"known_hosts: {known_hosts}"))
-    done = drive.fails(lab, 3, "is unknown", "accept-new", inventory=inventory)
+    done = drive.assert_fails(lab, 3, "is unknown", "accept-new", inventory=inventory)
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", _fingerprint(node, "ed25519"))
     assert not known_hosts.exists()
@@ -133,7 +133,7 @@ def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path
     entries = known_hosts.read_text().splitlines()
     assert sorted(line.split()[0] for line in entries) == sorted(node.address for node in lab.nodes)
     known_hosts.write_text("\n".join([_with_key_of(entries[0], entries[1]), *entries[1:]]) + "\n")
-    drive.fails(lab, 3, "has changed", inventory=inventory)
+    drive.assert_fails(lab, 3, "has changed", inventory=inventory)
     inventory.unlink()
 
 
@@ -153,7 +153,7 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
     down = lab.nodes[1:]
     each(down, lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, DATA):
-        done = drive.fails(lab, 4, "lost its quorum", "→ run `start`")
+        done = drive.assert_fails(lab, 4, "lost its quorum", "→ run `start`")
         for node in down:
             drive.assert_line(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
@@ -179,7 +179,7 @@ def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> No
     try:
         drive.edit(lab, settings='{snapshot-count: "20000"}')
         with drive.untouched(replace(lab, nodes=rest), DATA):
-            done = drive.fails(lab, 3, gone.address)
+            done = drive.assert_fails(lab, 3, gone.address)
         assert "n3" in done.err
         health = drive.run(lab, "health")
         assert health.code == 1
@@ -209,7 +209,7 @@ def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
     pid = drive.pids(lab)[hung.name]
     execute(hung, f"kill -STOP {pid}")
     try:
-        done = drive.fails(lab, 1)
+        done = drive.assert_fails(lab, 1)
         drive.assert_line(done, f"{hung.name} ", "is frozen", "systemctl kill -s CONT etcd")
         assert drive.pids(lab)[hung.name] == pid
         drive.edit(lab, settings='{snapshot-count: "40000"}')
@@ -233,7 +233,7 @@ def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> Non
         assert status["tolerates"] == 0
         drive.edit(lab, settings='{snapshot-count: "20000"}')
         with drive.untouched(lab, DATA):
-            done = drive.fails(lab, 4, f"{isolated.name} is running but disconnected from its peers")
+            done = drive.assert_fails(lab, 4, f"{isolated.name} is running but disconnected from its peers")
         drive.assert_line(
             done, f"{peer.name}:", f"port 2380 of {peer.name}", f"from {isolated.name}", "a firewall drops"
         )

@@ -55,7 +55,7 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     drive.assert_line(refused, "a quorum needs 2", "n2 does not respond")
     drive.assert_line(refused, "→ fix that first")
     assert drive.pids(lab3) == before
-    drive.fails(lab3, 4, "n2: etcd is not running: run `start`", task="restart")
+    drive.assert_fails(lab3, 4, "n2: etcd is not running: run `start`", task="restart")
     drive.must(lab3, "start", "-y")
     execute(n2, "shutdown -r +30")
     while_shutting_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
@@ -72,7 +72,7 @@ def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
     for task in ("restart", "deploy"):
         if task == "deploy":
             drive.edit(lab, settings="{heartbeat-interval: 200}")
-        drive.fails(
+        drive.assert_fails(
             lab,
             4,
             "would not be able to reconnect to each other after a restart",

@@ -83,7 +83,7 @@ def assert_bad_unit_options_are_refused(lab: Lab) -> None:
     """Every option that systemd would ignore is reported for every node, and nothing changes."""
     drive.edit(lab, service="{MemoryMax: lots, Foo: 1}")
     with drive.untouched(lab, "/var/lib/etcd"):
-        done = drive.fails(lab, 4, "fix it under `service`", "nothing was changed")
+        done = drive.assert_fails(lab, 4, "fix it under `service`", "nothing was changed")
     for node in lab.nodes:
         drive.assert_line(
             done,
@@ -109,13 +109,13 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     assert positions == sorted(positions)
 
     before = drive.pids(lab3)
-    starts = drive.started(lab3)
+    starts = drive.start_counts(lab3)
     since = time.time()
     with traffic(lab3, lab3.nodes[0]) as client:
         drive.deploy(lab3)
     after = drive.pids(lab3)
     assert all(after[name] not in (0, before[name]) for name in before)
-    assert drive.started(lab3) == {name: count + 1 for name, count in starts.items()}
+    assert drive.start_counts(lab3) == {name: count + 1 for name, count in starts.items()}
     assert_restarted_one_by_one(lab3, since)
     assert client.acknowledged > 10
     assert client.longest_gap < 10
@@ -138,9 +138,11 @@ def assert_bad_settings_are_refused(lab: Lab) -> None:
     execute(lab.nodes[2], 'install -d -o etcd -g etcd -m 750 /var/log/etcd; touch "$1"', log)
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings="{cipher-suites: [FOO]}", service="{LimitCORE: 4096}")
-        drive.fails(lab, 4, "n1: etcd 3.6.18 would not start", "FOO", "nothing was stopped")
+        drive.assert_fails(lab, 4, "n1: etcd 3.6.18 would not start", "FOO", "nothing was stopped")
         drive.edit(lab, settings=f"{{log-outputs: [stderr, {log}]}}")
-        done = drive.fails(lab, 4, f"n3: etcd 3.6.18 would not start: the user etcd cannot write to {log}")
+        done = drive.assert_fails(
+            lab, 4, f"n3: etcd 3.6.18 would not start: the user etcd cannot write to {log}"
+        )
         assert "n1: etcd" not in done.err
 
 
@@ -189,7 +191,7 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
 
     execute(lab3.nodes[0], script, DROPIN, "[Service]\nExecStartPost=\n")
     assert execute(lab3.nodes[0], "systemctl show -P ExecStartPost etcd").strip() == ""
-    drive.fails(lab3, 4, "n1: ", f"{DROPIN}:ExecStartPost=")
+    drive.assert_fails(lab3, 4, "n1: ", f"{DROPIN}:ExecStartPost=")
 
 
 def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: drive.Factory) -> None:
@@ -221,9 +223,9 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     history = elections(lab3, since)
     assert history.followers == ("n1", "n2", "n3"), "nobody restarts while it leads"
     assert report["leader_changes"] == len(history.terms), history
-    assert len(history.handed) == 1 or history.by_themselves, history
+    assert len(history.handed) == 1 or history.without_transfer, history
     for name, seconds in downtimes.items():
-        assert seconds - canaries.SEES < report["stops"][name] < seconds + 2, (report, downtimes)
+        assert seconds - canaries.DETECTION_DELAY < report["stops"][name] < seconds + 2, (report, downtimes)
     assert done.json()["canary"]["longest_gap"] == report["longest_gap"]
     canaries.assert_cleaned_up(lab3)
     gaps = [report["longest_gap"]]
@@ -261,7 +263,7 @@ def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: L
     )
     faults.close(lab3.nodes[1], 12380)
     with drive.untouched(lab3, "/var/lib/etcd"):
-        drive.fails(lab3, 4, "port 12380 of n2", "cannot be reached from n1", "nothing was changed")
+        drive.assert_fails(lab3, 4, "port 12380 of n2", "cannot be reached from n1", "nothing was changed")
     faults.rejoin(lab3)
     since = time.time()
     drive.deploy(lab3)
@@ -271,7 +273,7 @@ def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: L
     assert {url.rpartition(":")[2] for url in invariants.member_list(lab3.nodes[0]).values()} == {"12380"}
     for node in lab3.nodes:
         assert drive.get(node, "a") == "b"
-        assert drive.served(node, 12379) == drive.served(node, 12381)
+        assert drive.served_certificate(node, 12379) == drive.served_certificate(node, 12381)
         assert execute(node, "stat -c '%a %U:%G' /var/log/etcd").strip() == "750 etcd:etcd"
         assert "ready to serve client requests" in execute(node, "cat /var/log/etcd/etcd.log")
         assert "ready to serve client requests" in execute(node, "journalctl -u etcd -n 100 -o cat")

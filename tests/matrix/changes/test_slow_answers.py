@@ -63,7 +63,7 @@ def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
 def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3, tmp_path):
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
-        adopting.written(lab3)
+        adopting.write_inventory(lab3)
         step = f"move the old {installer.unit} aside, and restart etcd from our unit"
         assert drive.run(lab3, "all", step, "after", "adopt", "-y", program=CUT).code == KILLED
         until(lambda: "ours" in adopting.managers(lab3, installer))

@@ -39,7 +39,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
     confirm = ("--confirm", lab.name)
     drive.name_only(lab, "n1", "n2", "n3")
     with applications.installed(lab, host, newest=newest) as patroni:
-        clients.declare(lab, **applications.declared(host))
+        clients.declare(lab, **applications.inventory_clients(host))
         drive.deploy(lab)
         applications.start(lab, host)
 
@@ -56,7 +56,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             )
             return done
 
-        clients.declare(lab, True, **applications.declared(host))
+        clients.declare(lab, True, **applications.inventory_clients(host))
         task("deploy", "-y")
         assert clients.auth_state(lab.nodes[0])[0] if newest else "pg" in clients.users(lab.nodes[0])
         task("rotate-certs", "--force", "-y")
@@ -86,7 +86,11 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             assert "will demote its primary" in drive.must(lab, "upgrade", "--to", "3.5.37", "-n").out
         drive.assert_converged(lab)
         up = dict.fromkeys((node.address for node in members), "up")
-        until(lambda: applications.scraped(host) == up, lambda: applications.scraped(host), pause=1.0)
+        until(
+            lambda: applications.target_health(host) == up,
+            lambda: applications.target_health(host),
+            pause=1.0,
+        )
 
 
 def lose_data(node):

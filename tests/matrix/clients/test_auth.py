@@ -138,7 +138,7 @@ def test_without_the_cas_key_the_commands_are_printed(lab_factory):
 def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     lab = lab_factory(1)
     (node,) = lab.nodes
-    secrets.opened_by("a passphrase")
+    secrets.register_opener("a passphrase")
     env = {"PHRASE": "a passphrase"}
     confirm = ("--confirm", lab.name)
     drive.edit(lab, pki="{ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}")

@@ -69,16 +69,16 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     drive.name_only(lab, "n1", "n2", "n3")
     clients.declare(lab, app={"hosts": [{"name": "db", "ip": away.address}, "n1"], "reload": RECORD_RELOAD})
     drive.deploy(lab)
-    old_issuer = drive.served(n1, 2379).issuer
+    old_issuer = drive.served_certificate(n1, 2379).issuer
     execute(away, "systemctl stop ssh")
     done = drive.run(lab, "rotate-certs", "--ca", "-y")
-    assert (done.code, drive.served(n1, 2379).issuer) == (1, old_issuer), done
+    assert (done.code, drive.served_certificate(n1, 2379).issuer) == (1, old_issuer), done
     drive.assert_line(done, "paused after state 1 of 3")
     assert (reload_counts(n1), "app@db" in done.err) == ([1], True)
     assert clients.ask(lab, n1, "app", "put", "a", "1") == "OK"
     execute(away, "systemctl start ssh")
     drive.must(lab, "rotate-certs", "--ca", "-y")
-    assert drive.served(n1, 2379).issuer != old_issuer
+    assert drive.served_certificate(n1, 2379).issuer != old_issuer
     assert clients.read(lab, away, "app", "ca.crt").count("BEGIN") == 1
     assert clients.ask(lab, n1, "app", "put", "a", "2") == "OK"
     drive.assert_converged(lab)

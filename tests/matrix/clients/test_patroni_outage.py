@@ -63,6 +63,6 @@ def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory,
         pair.until(lambda: "does not fail over: pg1 is the primary" in advice(lab))
         assert_resumes("restart")
         lab.inventory.unlink()
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         assert_resumes("adopt")
         assert_resumes("adopt", "--undo")

@@ -28,7 +28,7 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         pair.keeping("pg1"),
     ):
         config = pair.config
-        adopting.written(lab)
+        adopting.write_inventory(lab)
         assert "#3118" in drive.must(lab, "adopt", "-y").err
         adopting.edit(lab, release={"archive": releases.pattern()})
         done = drive.run(lab, *upgrade, "--confirm", lab.name)

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, utils
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, drive
 from tests.cluster import declared_clients as clients
-from tests.cluster.folders import confirmed
+from tests.cluster.folders import run_with_confirm
 from tests.cluster.installers import INSTALLERS, installed
 from tests.cluster.killing import CUT, KILLED
 
@@ -83,7 +83,7 @@ def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_fact
     clients.assert_canary_ran(drive.must(lab, "rotate-certs", "--ca", "-y"))
     assert (forged_token_gives_root(lab, key), log_in(lab, user, password)) == (False, "")
 
-    confirmed(lab, "restore", "--from", "latest")
+    run_with_confirm(lab, "restore", "--from", "latest")
     assert (forged_token_gives_root(lab, key), log_in(lab, user, password)) == (False, "")
     drive.assert_converged(lab)
 
@@ -92,10 +92,10 @@ def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp
     lab = lab_factory(1)
     (node,) = lab.nodes
     with installed(lab, INSTALLERS["percona"], tmp_path):
-        adopting.written(lab)
-        confirmed(lab, "adopt")
+        adopting.write_inventory(lab)
+        run_with_confirm(lab, "adopt")
         adopting.edit(lab, auth=True, clients={"app": {"hosts": ["n1"], "prefix": "/app/", "reload": "true"}})
-        confirmed(lab, "deploy")
+        run_with_confirm(lab, "deploy")
         drive.must(lab, "backup")
         password = clients.read(lab, node, "app", "password")
 
@@ -105,10 +105,10 @@ def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp
         assert put_with_old_password() == "OK"
         adopting.edit(lab, tls={"clients": "both", "peers": "off"})
         drive.assert_line(
-            confirmed(lab, "deploy"), "app is known by its certificate", "`password` are removed"
+            run_with_confirm(lab, "deploy"), "app is known by its certificate", "`password` are removed"
         )
         assert "authentication failed" in put_with_old_password()
-        confirmed(lab, "restore", "--from", "latest")
+        run_with_confirm(lab, "restore", "--from", "latest")
         assert "authentication failed" in put_with_old_password()
         assert clients.ask(lab, node, "app", "put", "/app/a", "2") == "OK"
         drive.assert_converged(lab)
@@ -120,7 +120,7 @@ def test_the_plan_of_a_revocation_has_both_choices_for_a_declared_client(lab_fac
     (node,) = lab.nodes
     clients.declare(lab, app={"hosts": ["n1"]})
     drive.deploy(lab)
-    done = confirmed(lab, "certs.revoke", "--name", "app")
+    done = run_with_confirm(lab, "certs.revoke", "--name", "app")
     drive.assert_line(done, "LETS IT IN AGAIN", "run `rotate-certs` now", "remove it from `clients`")
     drive.must(lab, "rotate-certs", "-y")
     assert clients.ask(lab, node, "app", "put", "a", "1") == "OK"

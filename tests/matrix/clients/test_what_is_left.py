@@ -24,7 +24,7 @@ def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factor
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     replaced = drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
     assert "n3 stays a host of app" in replaced.out + replaced.err
-    folders.confirmed(lab, "remove-node", "--name", "n2")
+    folders.run_with_confirm(lab, "remove-node", "--name", "n2")
     endpoints = ",".join(f"https://{lab.node(name).address}:2379" for name in ("n1", "n4"))
     for name in ("n1", "n2", "n3"):
         assert clients.read(lab, lab.node(name), "app", "endpoints") == endpoints
@@ -59,7 +59,7 @@ def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp
     drive.deploy(lab)
     drive.must(lab, "backup")
     clients.declare(lab, True, web=WEB)
-    folders.confirmed(lab, "deploy")
+    folders.run_with_confirm(lab, "deploy")
     outdated = folders.copy(lab, tmp_path / "colleague")
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     words = ("restore", "--from", "latest", "--confirm", lab.name)

@@ -12,7 +12,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from tests.cluster import adopting, attached, damaged_value, drive, saved_cluster
 from tests.cluster.damaged_value import KEY, damage
-from tests.cluster.database_load import GatewayClient, fill, sizes, trusted
+from tests.cluster.database_load import GatewayClient, fill, sizes, tls_context
 from tests.cluster.installers import INSTALLERS, etcdctl_flags, installed
 
 pytestmark = pytest.mark.cluster
@@ -46,7 +46,7 @@ def backup_from(lab, node, *flags):
 def test_wrong_value_in_a_large_database(lab3, tmp_path):
     lab = lab3
     saved_cluster.restore(lab)
-    with closing(GatewayClient(lab.nodes[0], trusted(lab.nodes[0], tmp_path))) as client:
+    with closing(GatewayClient(lab.nodes[0], tls_context(lab.nodes[0], tmp_path))) as client:
         fill(client, 135)
     assert min(in_use for _, in_use in sizes(lab).values()) > 128 << 20
     damaged_value.put(lab)

@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
 from tests.cluster import adopting, attached, drive, saved_cluster
-from tests.cluster.follow_advice import answered, follow
+from tests.cluster.follow_advice import follow, run_and_confirm
 from tests.cluster.installers import INSTALLERS, installed
 from tests.waiting import until
 
@@ -91,7 +91,7 @@ def test_an_empty_member_beside_restored_ones_is_not_started_and_is_never_health
         assert attached.run(lab3, "restart --node n3 -y -o json", 1).json()["error_code"] == "data-differs"
 
         assert "`replace-node --name n3`" in attached.run(lab3, "compare", 1).out
-        attached.obey(lab3, "replace-node --name n3")
+        attached.run_advised(lab3, "replace-node --name n3")
         assert count_keys(lab3, "/key/") == [100] * 3
         attached.await_healthy(lab3)
 
@@ -150,8 +150,8 @@ def test_newer_data_comes_back_after_the_majority_has_written_past_it(lab3):
     assert backup["problem_codes"] == ["newer-data"]
     unconfirmed = drive.run(lab3, "recover", "--node", "n3", "-y")
     assert (unconfirmed.code, "n1 has 110 keys that n3 lacks" in unconfirmed.err) == (2, True), unconfirmed
-    assert answered(lab3, "recover", "--node", "n3").code == 0
-    assert answered(lab3, "restore", "--from", backup["name"], "--prefix", "/later/").code == 0
+    assert run_and_confirm(lab3, "recover", "--node", "n3").code == 0
+    assert run_and_confirm(lab3, "restore", "--from", backup["name"], "--prefix", "/later/").code == 0
     assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([100] * 3, [110] * 3)
     assert follow(lab3) == []
 
@@ -176,5 +176,5 @@ def test_newer_data_stays_known_after_systemd_has_started_its_member(lab3):
     execute(lab3.nodes[2], "systemctl start --no-block etcd")
     assert "n3" in failing_in_health(lab3)
     assert advised_commands(lab3)[:3] == ["backup", "recover --node n3", "backup --accept"]
-    assert answered(lab3, "recover", "--node", "n3").code == 0
+    assert run_and_confirm(lab3, "recover", "--node", "n3").code == 0
     assert count_keys(lab3, "/newer/") == [100] * 3

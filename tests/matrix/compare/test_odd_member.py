@@ -38,7 +38,7 @@ def commands(hint):
 
 def obey(lab, *advised):
     for words in advised:
-        done = follow_advice.answered(lab, *words)
+        done = follow_advice.run_and_confirm(lab, *words)
         assert done.code == 0, done
 
 

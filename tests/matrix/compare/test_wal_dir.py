@@ -121,7 +121,7 @@ def type_printed_repair(lab, name):
     printed = re.findall(r"^ +on (this computer|\w+): `(.*)`$", refusal, re.M)
     for host, command in printed:
         if host == "this computer":
-            attached.obey(lab, command)
+            attached.run_advised(lab, command)
         else:
             execute(lab.node(host), 'runuser -l ops -c "$1"', command)
     attached.await_healthy(lab)

@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from tests.cluster import clients, debian_packages, drive, invariants
-from tests.cluster.debian_packages import MIRROR, VERSIONS, fetched
+from tests.cluster.debian_packages import MIRROR, VERSIONS, download
 
 pytestmark = pytest.mark.cluster
 
@@ -20,7 +20,7 @@ def offer_on_mirrors(lab, packages, version):
 @pytest.mark.parametrize(("os", "size"), [("debian12", 5), ("debian13", 3)])
 def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_path, os, size):
     lab = lab_factory(size, os=os)
-    packages = fetched(os)
+    packages = download(os)
     offer_on_mirrors(lab, packages, VERSIONS[os])
     assert f"offers etcd {VERSIONS[os]}" in drive.must(lab, "check").out
     drive.deploy(lab)
@@ -29,16 +29,16 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     drive.assert_converged(lab)
     drive.must(lab, "backup")
 
-    fixed = debian_packages.rebuilt(packages, tmp_path)
+    fixed = debian_packages.rebuild(packages, tmp_path)
     offer_on_mirrors(lab, fixed, VERSIONS[os])
     each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
     assert "a newer build" in drive.must(lab, "versions").out
     assert drive.run(lab, "plan").code == 5
     before = drive.pids(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing_on(lab, tmp_path) as writes:
+    with clients.writing_patiently(lab, tmp_path) as writes:
         drive.deploy(lab)
-    invariants.nothing_lost(lab, writes)
+    invariants.assert_nothing_lost(lab, writes)
     assert not before.items() & drive.pids(lab).items()
     for node in lab.nodes:
         assert execute(node, "cat /opt/etcd/v*/.build").strip() == debian_packages.build_of(fixed[0])
@@ -48,12 +48,12 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
 
 
 def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
-    offer_on_mirrors(lab3, fetched("debian12"), "3.4.23")
+    offer_on_mirrors(lab3, download("debian12"), "3.4.23")
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     refused = drive.run(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
     assert (refused.code, "offers etcd 3.4.23" in refused.err) == (2, True), refused
-    offer_on_mirrors(lab3, fetched("debian13"), "3.4.23")
+    offer_on_mirrors(lab3, download("debian13"), "3.4.23")
     drive.must(lab3, "check")
     assert "`upgrade --to 3.5.16`" in drive.must(lab3, "versions").out
     drive.must(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
@@ -63,10 +63,10 @@ def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
 
 
 def test_a_package_that_differs_from_the_mirrors_list_is_not_unpacked(lab3):
-    offer_on_mirrors(lab3, fetched("debian12"), "3.4.23")
+    offer_on_mirrors(lab3, download("debian12"), "3.4.23")
     execute(
         lab3.node("n2"),
         f"printf x | dd of=$(echo {MIRROR}/etcd-server*) bs=1 seek=100000 conv=notrunc status=none",
     )
-    drive.fails(lab3, 1, "n2", "Hash Sum mismatch")
+    drive.assert_fails(lab3, 1, "n2", "Hash Sum mismatch")
     assert execute(lab3.node("n2"), "ls -A /opt/etcd") == ""

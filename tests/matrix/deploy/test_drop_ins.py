@@ -34,7 +34,7 @@ def test_first_start_is_refused_if_a_drop_in_clears_a_required_key(lab3: Lab) ->
     clear_by_drop_in(first, "ExecStartPre")
     clear_by_drop_in(second, "EnvironmentFile")
     with drive.untouched(lab3):
-        drive.fails(lab3, 4, f"{DROPIN}:ExecStartPre=", f"{DROPIN}:EnvironmentFile=")
+        drive.assert_fails(lab3, 4, f"{DROPIN}:ExecStartPre=", f"{DROPIN}:EnvironmentFile=")
     for node in (first, second):
         execute(node, 'sed -i "/=$/d" "$1"', DROPIN)
     drive.deploy(lab3)

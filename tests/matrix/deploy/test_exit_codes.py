@@ -82,7 +82,7 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
         assert len(re.findall("^error: n3: cannot connect|^  n3: ", done.err, re.M)) == 1, done
     faults.power_on(lab3.nodes[2])
     after = drive.all_files(lab3)
-    assert not {path for path in drive.changed(before, after) if not path.startswith("n3:")}
+    assert not {path for path in drive.changed_paths(before, after) if not path.startswith("n3:")}
     assert not [path for path in after if "etcd.service" in path or "/opt/etcd" in path]
     assert set(drive.folder(lab3.state)) - local_files == {str(lab3.state / "inventory.journal.jsonl")}
     drive.deploy(lab3)
@@ -130,7 +130,7 @@ def interrupt_at_question(lab: Lab) -> None:
         pressed = time.monotonic()
         return "\x03"
 
-    done = terminal.run(lab, "deploy", answers=[(r"\[y/N\]", ctrl_c)], program=drive.FIRST)
+    done = terminal.run(lab, "deploy", answers=[(r"\[y/N\]", ctrl_c)], program=drive.HIGH_PRIORITY)
     took = time.monotonic() - pressed
     execute(lab.nodes[1], "pkill -CONT sshd")
     assert (done.code, took < 1) == (130, True), (took, done)
@@ -181,7 +181,7 @@ def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> Non
     )
     interrupt_at_question(lab3)
     for number, (event, text) in enumerate(moments, 1):
-        process = drive.start(lab3, "deploy", "-y", program=drive.FIRST)
+        process = drive.start(lab3, "deploy", "-y", program=drive.HIGH_PRIORITY)
         drive.await_event(lab3, process, event, text, runs=number)
         done = drive.interrupt(process)
         assert done.code == 130, (event, text, done)

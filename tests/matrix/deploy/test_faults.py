@@ -37,7 +37,7 @@ def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, 
     _install_foreign_etcd(foreign_host, release(NEWEST))
     execute(foreign_host, "systemctl enable --now etcd && /srv/etcd/etcdctl put theirs kept")
     with drive.untouched(lab3, but=f"n3:{DATA}/"):
-        done = drive.fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")
     drive.assert_line(done, "n2:", DATA, "not etcd's")
     drive.assert_line(
         done, "n3:", f"etcd {NEWEST} from another installation is running here and has data", "/srv/etcd/etcd"
@@ -45,7 +45,7 @@ def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, 
     assert "kept" in execute(foreign_host, "/srv/etcd/etcdctl get theirs")
     execute(foreign_host, "systemctl disable --now etcd 2>/dev/null")
     with drive.untouched(lab3):
-        done = drive.fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")
     drive.assert_line(done, "n3:", DATA, "from another installation is stopped here and has data")
     assert list(drive.lines_with(drive.run(lab3, "check").out, " owner ", " fail ", "n3", DATA)), (
         "check tells the same"
@@ -71,18 +71,20 @@ def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Pa
     sums = tmp_path / "SHA256SUMS"
     digest = hashlib.sha256(content).hexdigest()
     with drive.untouched(lab3):
-        drive.fails(lab3, 2, f"{archive}: there is no such archive", "release.archive")
+        drive.assert_fails(lab3, 2, f"{archive}: there is no such archive", "release.archive")
         checked = drive.run(lab3, "check", "-o", "json")
         (failure,) = (row for row in checked.json()["result"] if row["result"] == "fail")
         assert (checked.code, failure["node"], failure["check"]) == (1, "laptop", "release")
         assert f"{archive}: there is no such archive" in failure["message"]
         archive.write_bytes(content)
-        drive.fails(lab3, 2, f"{archive}: no checksum", "SHA256SUMS")
+        drive.assert_fails(lab3, 2, f"{archive}: no checksum", "SHA256SUMS")
         sums.write_text(f"{'0' * 64}  {good.name}\n")
-        drive.fails(lab3, 1, f"expected {'0' * 64}", str(sums), f"seen     {digest}")
+        drive.assert_fails(lab3, 1, f"expected {'0' * 64}", str(sums), f"seen     {digest}")
         archive.write_bytes(content[: len(content) // 2])
         sums.write_text(f"{digest}  {good.name}\n")
-        drive.fails(lab3, 1, f"expected {digest}", f"({len(content) // 2} bytes)", "damaged or incomplete")
+        drive.assert_fails(
+            lab3, 1, f"expected {digest}", f"({len(content) // 2} bytes)", "damaged or incomplete"
+        )
     assert not (lab3.state / "certs").exists()
 
 
@@ -98,7 +100,7 @@ def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
     ):
         wrong.write_bytes(content)
         (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(content).hexdigest()}  {good.name}\n")
-        done = drive.fails(lab3, 1, "unpack", good.name, expected)
+        done = drive.assert_fails(lab3, 1, "unpack", good.name, expected)
         for node in lab3.nodes:
             drive.assert_line(done, f"{node.name}:")
             assert execute(node, "find /opt/etcd -mindepth 1 -type d") == ""
@@ -128,7 +130,7 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
     with _port_taken(node, 2380):
         pid = execute(node, "systemctl show -P MainPID thief").strip()
         with drive.untouched(lab3):
-            done = drive.fails(lab3, 4, "nothing was changed")
+            done = drive.assert_fails(lab3, 4, "nothing was changed")
     drive.assert_line(done, "port 2380", f"pid {pid}", "systemd-socket")
     drive.assert_line(
         done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", "→ fix it under `service`"
@@ -141,7 +143,7 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
 def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
     node = lab3.node("n2")
     with _port_taken(node, 2380, when="[ -e /opt/etcd/v* ]"):
-        done = drive.fails(lab3, 1, "Start all members together", "ss -ltnp")
+        done = drive.assert_fails(lab3, 1, "Start all members together", "ss -ltnp")
         address = f"{node.address}:2380"
         drive.assert_line(done, f"listen tcp {address}: bind: address already in use")
         drive.assert_line(done, "n2:", f"another process listens on {address}")
@@ -153,7 +155,7 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
     """The operator's own TimeoutStartSec is too short: etcd is ready only once a leader is elected."""
     lab = lab_factory(1)
     drive.edit(lab, service="{TimeoutStartSec: 30ms}")
-    done = drive.fails(lab, 1, "Start all members together")
+    done = drive.assert_fails(lab, 1, "Start all members together")
     drive.assert_line(done, "n1:", "systemd stopped etcd before it was ready")
     drive.assert_line(done, "Failed with result 'timeout'")
     drive.assert_line(done, "remove TimeoutStartSec from `service`")
@@ -190,7 +192,7 @@ def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> Non
     faults.fill(small_disks.node("n2"), "/opt", leave_kb=40 << 10)
     faults.fill(small_disks.node("n3"), "/mnt/disk", leave_kb=40 << 10)
     with drive.untouched(small_disks):
-        done = drive.fails(small_disks, 4, "nothing was changed")
+        done = drive.assert_fails(small_disks, 4, "nothing was changed")
     opt = "only 40 MiB free on /opt"
     data = "only 40 MiB free on /mnt/disk"
     drive.assert_line(done, "n2:", opt, "256 MiB are needed to install etcd")
@@ -202,7 +204,7 @@ def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_di
     second = small_disks.node("n2")
     third = small_disks.node("n3")
     with _disk_filled(second, "/opt", when="id etcd"):
-        done = drive.fails(small_disks, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
+        done = drive.assert_fails(small_disks, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
     assert "n2" in done.err
     assert execute(second, "find /opt/etcd -mindepth 1 -type d") == "", done
     assert [path for path in drive.leftovers(small_disks) if path.startswith("n2:")] == []
@@ -210,7 +212,7 @@ def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_di
         "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
     )
     write_drop_in(third, f"[Service]\nExecStartPre=-+/bin/sh -c '{fill_once}'\n")
-    done = drive.fails(
+    done = drive.assert_fails(
         small_disks, 1, "n3: the disk /mnt/disk on n3 is full", "free some space, then run `start`"
     )
     execute(third, "rm /etc/systemd/system/etcd.service.d/odd.conf")
@@ -249,11 +251,11 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     write_drop_in(bad_flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
     write_drop_in(bad_user, "[Service]\nUser=nobody\n")
     write_drop_in(bad_key, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
-    done = drive.fails(lab3, 4, "Install on all hosts failed on 2 hosts")  # tried before any start
+    done = drive.assert_fails(lab3, 4, "Install on all hosts failed on 2 hosts")  # tried before any start
     drive.assert_line(done, "n2:", "the user nobody cannot write to /var/lib/etcd", "nothing was started")
     drive.assert_line(done, "n3:", "private key does not match public key", "nothing was started")
     each([bad_user, bad_key], lambda node: execute(node, "rm /etc/systemd/system/etcd.service.d/odd.conf"))
-    done = drive.fails(lab3, 1, "Start all members together")
+    done = drive.assert_fails(lab3, 1, "Start all members together")
     drive.assert_line(done, "n1:", "does not support the flag --no-such-flag")
     drive.assert_line(done, "flag provided but not defined: -no-such-flag")
     drive.assert_line(done, "→", "remove `no-such-flag` from")
@@ -269,7 +271,7 @@ def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) 
     first, second, third = lab3.nodes
     faults.cut(first, second)
     with drive.untouched(lab3):
-        done = drive.fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")
     for target, source in ((first, second), (second, first)):
         words = (f"port 2380 of {target.name} ({target.address})", f"from {source.name} ({source.address})")
         drive.assert_line(done, *words)

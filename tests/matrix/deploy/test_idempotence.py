@@ -70,7 +70,7 @@ def test_read_only_tasks_change_nothing_on_a_running_cluster(lab3: Lab) -> None:
     before_test_writes = drive.all_files(lab3)
     drive.must(lab3, "status")
     drive.must(lab3, "health")
-    written = drive.changed(before_test_writes, drive.all_files(lab3))
+    written = drive.changed_paths(before_test_writes, drive.all_files(lab3))
     assert [path for path in written if not path.endswith((".wal", "/member/snap/db"))] == []
     assert execute(lab3.nodes[0], REVISION) == revision
     assert not drive.differences(without_data(node_files), without_data(drive.all_files(lab3)))
@@ -90,7 +90,7 @@ def files_at_rest(lab: Lab) -> dict[str, str]:
     deadline = time.monotonic() + 60
     before = {"": ""}
     current = drive.all_files(lab)
-    while drive.changed(before, current):
+    while drive.changed_paths(before, current):
         assert time.monotonic() < deadline, drive.differences(before, current)
         time.sleep(0.5)
         before = current
@@ -114,7 +114,7 @@ def test_a_second_deploy_changes_nothing(lab3: Lab) -> None:
     assert again.json()["changes"] == 0
     assert "nothing to do" in drive.must(lab3, "deploy", "-y", program=drive.INVOKE).out
     assert not drive.differences(node_files, without_data(drive.all_files(lab3)))
-    assert drive.changed(local_files, drive.folder(lab3.state)) == {
+    assert drive.changed_paths(local_files, drive.folder(lab3.state)) == {
         str(lab3.state / "inventory.journal.jsonl")
     }
     assert drive.pids(lab3) == pids
@@ -140,7 +140,7 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     assert not [step for _, step in steps if "start" in step]
     drive.deploy(lab3)
     records = {f"{node.name}:/var/lib/etcdctl-remote/last-change" for node in lab3.nodes}
-    assert drive.changed(_without_times(drive.all_files(lab3)), _without_times(before)) == records
+    assert drive.changed_paths(_without_times(drive.all_files(lab3)), _without_times(before)) == records
     assert drive.pids(lab3) == pids
     drive.assert_converged(lab3)
 

@@ -10,7 +10,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive
-from tests.cluster.killing import Cut, at_each, converges, killed_at, points
+from tests.cluster.killing import Cut, assert_converges, check_each, kill_deploy_at, points
 from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
@@ -39,10 +39,10 @@ def write_if_serving(lab: Lab) -> bool:
 def kill_and_finish_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
     """Kill a first deploy at this point. The next run must do the rest, and restart no member that serves."""
     reset_lab(lab, installed=installed)
-    killed_at(lab, cut)
+    kill_deploy_at(lab, cut)
     served = write_if_serving(lab)
     pids = drive.pids(lab)
-    converges(lab)
+    assert_converges(lab)
     if served:
         assert drive.get(lab.nodes[2], "early") == "kept"
         running = {name: pid for name, pid in pids.items() if pid}
@@ -62,4 +62,4 @@ def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> No
     assert len(slow) == 2
     assert {cut.host for cut in quick if cut.when == "after"} == {node.name for node in lab3.nodes}
     assert len(slow) + len(quick) == len(all_points)
-    at_each([*slow, *quick], lambda cut: kill_and_finish_deploy(lab3, cut, installed=cut not in slow))
+    check_each([*slow, *quick], lambda cut: kill_and_finish_deploy(lab3, cut, installed=cut not in slow))

@@ -8,7 +8,14 @@ import pytest
 
 from etcdctl_remote.lab.model import Lab
 from tests.cluster import drive
-from tests.cluster.killing import CUT, KILLED, converges, killed_once_all_did, last_plan, restarts_in
+from tests.cluster.killing import (
+    CUT,
+    KILLED,
+    assert_converges,
+    kill_deploy_when_all_did,
+    last_plan,
+    restarts_in,
+)
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -21,33 +28,33 @@ def test_killed_deploy_is_finished_by_the_next_run(lab3: Lab) -> None:
 
 def kill_first_start(lab: Lab) -> None:
     """The next run does not restart a member that already serves."""
-    killed_once_all_did(lab, "start etcd")
-    converges(lab)
-    assert set(drive.started(lab).values()) == {1}
+    kill_deploy_when_all_did(lab, "start etcd")
+    assert_converges(lab)
+    assert set(drive.start_counts(lab).values()) == {1}
 
 
 def kill_rolling_change(lab: Lab) -> None:
     """A member that has restarted already is not restarted again."""
     drive.edit(lab, settings="{heartbeat-interval: 150}")
-    before = drive.started(lab)
+    before = drive.start_counts(lab)
     first = restarts_in(drive.run(lab, "plan", "-o", "json").json()["stages"])[0]
     done = drive.run(lab, first, "2", "after", "deploy", "-y", program=CUT)
     assert done.code == KILLED, done
-    assert drive.started(lab)[first] == before[first] + 1
-    converges(lab)
+    assert drive.start_counts(lab)[first] == before[first] + 1
+    assert_converges(lab)
     assert first not in restarts_in(last_plan(lab))
-    assert drive.started(lab) == {name: count + 1 for name, count in before.items()}
+    assert drive.start_counts(lab) == {name: count + 1 for name, count in before.items()}
 
 
 def deploy_while_locked(lab: Lab) -> None:
     """The second operator is told who holds the lock. Then the first one presses Ctrl-C."""
     drive.edit(lab, settings="{heartbeat-interval: 160}")
     runs = len(drive.document(lab, "audit")["runs"])
-    process = drive.start(lab, "deploy", "-y", program=drive.FIRST)
+    process = drive.start(lab, "deploy", "-y", program=drive.HIGH_PRIORITY)
     drive.await_event(lab, process, "step", "restart etcd", runs=runs)
     drive.suspend(process)  # otherwise it might finish first
-    drive.fails(lab, 4, "the cluster is locked", "has been running deploy since")
+    drive.assert_fails(lab, 4, "the cluster is locked", "has been running deploy since")
     process.send_signal(signal.SIGCONT)
     done = drive.interrupt(process)
     assert done.code == 130, done
-    converges(lab)
+    assert_converges(lab)

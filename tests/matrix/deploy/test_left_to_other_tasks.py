@@ -25,7 +25,7 @@ def list_only(lab: Lab, *names: str) -> None:
 def assert_refused(lab: Lab, *fragments: str) -> None:
     """Assert that plan and deploy name host, difference and task."""
     for task in ("plan", "deploy"):
-        drive.assert_line(drive.fails(lab, 4, "nothing was changed", task=task), *fragments)
+        drive.assert_line(drive.assert_fails(lab, 4, "nothing was changed", task=task), *fragments)
 
 
 def test_deploy_leaves_membership_and_version_changes_to_other_tasks(

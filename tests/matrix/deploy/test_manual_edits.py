@@ -61,7 +61,7 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
     execute(node, "systemctl restart etcd")
     pids = drive.pids(lab)
     for task in ("deploy", "plan"):
-        done = drive.fails(lab, 4, "nothing was changed", task=task)
+        done = drive.assert_fails(lab, 4, "nothing was changed", task=task)
         drive.assert_line(
             done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.18", f"set version {NEWER} in the inventory"
         )
@@ -76,14 +76,14 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
     _check_missing_programs_and_keys(lab)
     execute(node, CLEAR_START_POST)
     for task in ("deploy", "plan"):
-        done = drive.fails(lab, 4, "nothing was changed", task=task)
+        done = drive.assert_fails(lab, 4, "nothing was changed", task=task)
         drive.assert_line(done, "n1:", "my own.conf:ExecStartPost=")
     execute(node, "rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload")
 
     execute(node, "systemctl stop etcd; rm /etc/systemd/system/etcd.service; systemctl mask etcd 2>&1")
     for task in ("deploy", "start"):
         drive.assert_line(
-            drive.fails(lab, 4, task=task), "n1:", "etcd.service is masked", "systemctl unmask etcd"
+            drive.assert_fails(lab, 4, task=task), "n1:", "etcd.service is masked", "systemctl unmask etcd"
         )
     execute(node, "systemctl unmask etcd 2>&1")
     drive.deploy(lab)
@@ -118,7 +118,7 @@ def _check_manual_restore(lab: Lab) -> None:
     (node,) = lab.nodes
     execute(node, RESTORE, NEWER)
     drive.must(lab, "start", "-y")
-    done = drive.fails(lab, 4, "nothing was changed")
+    done = drive.assert_fails(lab, 4, "nothing was changed")
     advised = re.search(r"`(sudo sed -i s/\w+/\w+/\s+/etc/etcd/identity)`", done.err)
     assert advised, done
     execute(node, advised[1].removeprefix("sudo "))

@@ -39,7 +39,7 @@ def test_json_exit_codes_and_backups_of_a_released_version_still_work(
 
     compatibility.deploy_without_restart(lab3, former, tmp_path)
     compatibility.assert_fields_remain(lab3, documents)
-    compatibility.assert_same_ends(lab3, former)
+    compatibility.assert_same_exits(lab3, former)
 
     drive.put(lab3.nodes[0], "before", "overwritten")
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
@@ -82,7 +82,7 @@ def test_cluster_adopted_by_a_released_version_needs_no_restart_and_can_be_given
     installer = INSTALLERS["kubespray"]
     program = compatibility.program(former)
     with installed(lab3, installer, tmp_path):
-        assert adopting.look(lab3, program=program).code == 0
+        assert adopting.inspect_hosts(lab3, program=program).code == 0
         before = adopting.files(lab3)
         drive.must(lab3, "adopt", "-y", program=program)
         documents = compatibility.documents(lab3, former)
@@ -111,7 +111,7 @@ def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_g
         drive.must(lab3, "backup", program=program)
         colleague = folders.copy(lab3, tmp_path / "colleague")
         installers.etcdctl(lab3.nodes[0], installer, "put", "precious", "later")
-        folders.confirmed(lab3, "restore", "--from", "latest", program=program)
+        folders.run_with_confirm(lab3, "restore", "--from", "latest", program=program)
         assert values() == {"kept"}
         tasks = [task for task in compatibility.READING if task != "plan"]
         compatibility.assert_fields_remain(lab3, compatibility.documents(lab3, former, tasks))
@@ -119,9 +119,9 @@ def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_g
         # Only the hosts' record of the restore leads from the colleague's cluster ID to the new one.
         assert colleague.inventory.read_text() != lab3.inventory.read_text()
         attached.await_healthy(colleague)
-        folders.confirmed(lab3, "restore", "--undo")
+        folders.run_with_confirm(lab3, "restore", "--undo")
         assert values() == {"later"}
-        folders.confirmed(lab3, "restore", "--from", "latest")
+        folders.run_with_confirm(lab3, "restore", "--from", "latest")
         assert values() == {"kept"}
         attached.await_healthy(lab3)
 
@@ -134,19 +134,19 @@ def test_store_shared_by_a_released_version_is_fetched_and_changed_from_a_new_la
     lab = lab_factory(1, version=compatibility.ETCD)
     program = compatibility.program(former)
     compatibility.share_store(lab, tmp_path)
-    folders.confirmed(lab, "deploy", program=program)
+    folders.run_with_confirm(lab, "deploy", program=program)
     drive.put(lab.nodes[0], "before", "kept")
     drive.must(lab, "backup", program=program)
     last_change = compatibility.documents(lab, former, ["status"])["status"]["last_change"]
 
     laptop = folders.copy(lab, tmp_path / "laptop", "certs", "*.jsonl")
     assert drive.document(laptop, "status")["last_change"] == last_change
-    folders.confirmed(laptop, "deploy")
+    folders.run_with_confirm(laptop, "deploy")
     drive.must(laptop, "rotate-certs", "--force", "-y")
     drive.assert_converged(lab)
 
     drive.put(lab.nodes[0], "before", "overwritten")
-    folders.confirmed(laptop, "restore", "--from", "latest")
+    folders.run_with_confirm(laptop, "restore", "--from", "latest")
     assert drive.get(lab.nodes[0], "before") == "kept"
 
 
@@ -176,7 +176,7 @@ def test_member_remembered_by_a_released_version_is_saved_after_its_unit_is_gone
             node, 'mv /srv/unit "$2"; systemctl daemon-reload; systemctl enable "$1"', installer.unit, unit
         )
         execute(node, 'rm -r "$1/member"', installer.data)
-        folders.confirmed(lab, "restore", "--from", backup)
+        folders.run_with_confirm(lab, "restore", "--from", backup)
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "later"]
         attached.await_healthy(lab)
 
@@ -197,7 +197,7 @@ def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_
         listed = compatibility.listed_backups(lab)[empty["name"]]
         assert (listed["fell_from"], listed["doubt"]) == (good["content"]["revision"], None)
         assert compatibility.advice_codes(lab) == ["revision-fell"]
-        folders.confirmed(lab, "restore", "--from", "latest")
+        folders.run_with_confirm(lab, "restore", "--from", "latest")
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
         attached.await_healthy(lab)
 
@@ -229,15 +229,15 @@ def test_start_ends_a_released_versions_killed_restore_and_turns_auth_on_again(l
     lab = lab_factory(1)
     (node,) = lab.nodes
     program = compatibility.program(former)
-    folders.confirmed(lab, "deploy", program=program)
+    folders.run_with_confirm(lab, "deploy", program=program)
     drive.must(lab, "backup", program=program)
     clients.declare(lab, True, app={"hosts": ["n1"], "prefix": "/app/"})
-    folders.confirmed(lab, "deploy", program=program)
+    folders.run_with_confirm(lab, "deploy", program=program)
     kill_before_ending(lab, former, "record * that the data is in place")
     drive.put(node, "/app/since", "kept")
     assert clients.users(node) == []
 
-    folders.confirmed(lab, "start")
+    folders.run_with_confirm(lab, "start")
     assert clients.ask(lab, node, "app", "get", "/app/since") == "kept"
     assert "permission denied" in clients.ask(lab, node, "app", "get", "/other")
     assert "restore-unfinished" not in compatibility.advice_codes(lab)
@@ -252,7 +252,7 @@ def test_start_ends_a_released_versions_killed_restore_when_attached(lab_factory
         attached.run(lab, "start -y")
         assert etcdctl("get", "precious") == "kept"
         assert "restore-unfinished" not in compatibility.advice_codes(lab)
-        folders.confirmed(lab, "restore", "--undo")
+        folders.run_with_confirm(lab, "restore", "--undo")
         assert etcdctl("get", "precious") == "later"
 
 
@@ -268,7 +268,7 @@ def test_backup_by_the_timer_of_a_released_version_is_restored(lab_factory, form
     lab = lab_factory(1)
     (node,) = lab.nodes
     program = compatibility.program(former)
-    folders.confirmed(lab, "deploy", program=program)
+    folders.run_with_confirm(lab, "deploy", program=program)
     drive.put(node, "precious", "kept")
     drive.must(lab, "backup.schedule", "--every", "1d", "-y", program=program)
     drive.must(lab, "backup.schedule", "--show")
@@ -278,8 +278,8 @@ def test_backup_by_the_timer_of_a_released_version_is_restored(lab_factory, form
     (backup,) = tmp_path.glob("*.db")
     assert json.loads(Path(f"{backup}.json").read_text())["format"] == 4
     drive.put(node, "precious", "later")
-    folders.confirmed(lab, "deploy")
-    folders.confirmed(lab, "restore", "--from", str(backup))
+    folders.run_with_confirm(lab, "deploy")
+    folders.run_with_confirm(lab, "restore", "--from", str(backup))
     compatibility.assert_finished(lab, "kept")
 
 

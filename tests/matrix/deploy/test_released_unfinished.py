@@ -65,7 +65,7 @@ def test_killed_restore_blocks_a_deploy_until_it_is_ended(deployed, former, step
     kill(deployed, former, step, RESTORE)
     assert "restore-unfinished" in advice_codes(deployed)
     with drive.untouched(deployed):
-        drive.fails(deployed, 4)
+        drive.assert_fails(deployed, 4)
     finish(deployed, command)
     assert_finished(deployed, precious)
 
@@ -86,7 +86,7 @@ def test_repeated_restore_keeps_the_writes_since_the_kill_and_can_be_undone(depl
 @pytest.mark.parametrize(("version", "step"), [(NEWEST, MOVED_ASIDE), ("3.4.23", PUT_BACK)])
 def test_killed_undo_is_finished(deployed, former, step):
     """etcd 3.4.23 cannot raise revisions, so its undo renames the old data back. That has another record."""
-    folders.confirmed(deployed, *RESTORE.split(), program=compatibility.program(former))
+    folders.run_with_confirm(deployed, *RESTORE.split(), program=compatibility.program(former))
     kill(deployed, former, step, UNDO)
     assert "restore-unfinished" in advice_codes(deployed)
     finish(deployed, UNDO)
@@ -109,7 +109,7 @@ def test_replacement_killed_without_the_old_member_is_finished(deployed, former)
     kill(deployed, former, MEMBER_REMOVED, REPLACE)
     assert "member-change-unfinished" in advice_codes(deployed)
     finish(deployed, REPLACE)
-    assert drive.changed(before, compatibility.member_ids(deployed)) == {"n3"}
+    assert drive.changed_paths(before, compatibility.member_ids(deployed)) == {"n3"}
     assert_finished(deployed, "later")
 
 
@@ -121,7 +121,7 @@ def test_replacement_killed_after_the_promotion_keeps_the_new_member_once(deploy
     finish(deployed, REPLACE)
     assert compatibility.member_ids(deployed) == promoted
     finish(deployed, REPLACE)
-    assert drive.changed(promoted, compatibility.member_ids(deployed)) == {"n3"}
+    assert drive.changed_paths(promoted, compatibility.member_ids(deployed)) == {"n3"}
     assert_finished(deployed, "later")
 
 
@@ -173,7 +173,7 @@ def test_killed_restore_of_an_attached_cluster_is_ended(lab3, former, tmp_path, 
     with attached_by_released_version(lab3, former, tmp_path):
         kill(lab3, former, MOVED_ASIDE, RESTORE)
         assert "restore-unfinished" in advice_codes(lab3)
-        folders.refused(lab3, "restore-unfinished", "defrag", "-y")
+        folders.assert_refused(lab3, "restore-unfinished", "defrag", "-y")
         finish(lab3, command)
         assert attached_values(lab3) == {precious}
 
@@ -184,5 +184,5 @@ def test_killed_replacement_in_an_attached_cluster_is_finished(lab3, former, tmp
         kill(lab3, former, MOVED_ASIDE, REPLACE)
         assert "member-change-unfinished" in advice_codes(lab3)
         finish(lab3, REPLACE)
-        assert drive.changed(before, compatibility.member_ids(lab3)) == {"n3"}
+        assert drive.changed_paths(before, compatibility.member_ids(lab3)) == {"n3"}
         assert attached_values(lab3) == {"later"}

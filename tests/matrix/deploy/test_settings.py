@@ -57,7 +57,7 @@ def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab)
 
 def assert_refused(lab: Lab, *fragments: str) -> None:
     """Assert that the deploy is refused for every node, no etcd runs, and nothing of the trial is left."""
-    done = drive.fails(lab, 4, *fragments)
+    done = drive.assert_fails(lab, 4, *fragments)
     for node in lab.nodes:
         assert f"{node.name}: etcd" in done.err, done
         assert execute(node, LIST_LEFTOVERS) == ""
@@ -69,17 +69,17 @@ def check_trials_beside_members(lab: Lab) -> None:
     first = lab.nodes[0]
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")
-        drive.fails(
+        drive.assert_fails(
             lab, 4, "no member could connect", "no cipher suite supported by both", "nothing was stopped"
         )
         drive.edit(lab, settings="{snapshot-count: 7777}", service="{SystemCallFilter: '~fdatasync'}")
-        drive.fails(lab, 4, "would not start", "nothing was stopped")
+        drive.assert_fails(lab, 4, "would not start", "nothing was stopped")
     drive.edit(lab, settings="{tls-max-version: TLS1.2}", service="{}")
     execute(
         first, DROPIN, "ExecStartPre=/bin/sh -c 'echo started >>/tmp/hook'\nInaccessiblePaths=/etc/etcd/pki"
     )
     with drive.untouched(lab, "/var/lib/etcd"):
-        drive.fails(lab, 4, "n1: etcd 3.6.18 would not start", "nothing was stopped")
+        drive.assert_fails(lab, 4, "n1: etcd 3.6.18 would not start", "nothing was stopped")
         assert execute(first, "ls /alarmed 2>/dev/null || :") == ""
     execute(first, DROPIN, "ExecStartPre=+/bin/sh -c 'echo started >>/hook'")
     drive.deploy(lab)
@@ -87,4 +87,6 @@ def check_trials_beside_members(lab: Lab) -> None:
     drive.assert_converged(lab)
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings="{tls-min-version: TLS1.3}")
-        drive.fails(lab, 4, "could not talk to the running members", "protocol version", "deploy twice")
+        drive.assert_fails(
+            lab, 4, "could not talk to the running members", "protocol version", "deploy twice"
+        )

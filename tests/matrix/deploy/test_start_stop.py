@@ -53,7 +53,7 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     assert all(e["error"] for e in unhealthy.json()["endpoints"])
     down = drive.document(lab3, "status")
     assert (down["tolerates"], down["leader"]) == (-1, None)
-    done = drive.fails(lab3, 4, "has lost its quorum; nothing was changed", "→ run `start`")
+    done = drive.assert_fails(lab3, 4, "has lost its quorum; nothing was changed", "→ run `start`")
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:", "inactive")
     assert unit_states(lab3) == ["inactive"] * 3
@@ -115,7 +115,7 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
 
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     after = drive.all_files(lab3)
-    added = {path.partition(":")[2] for path in drive.changed(fresh, after) if path in after}
+    added = {path.partition(":")[2] for path in drive.changed_paths(fresh, after) if path in after}
     aside = {path for path in added if re.match(r"/var/lib/etcd\.\d{8}T\d{6}(/|$)", path)}
     assert len({path.split("/")[3] for path in aside}) == 1
     accounts = {f"/etc/{name}{end}" for name in ("passwd", "group", "shadow", "gshadow") for end in ("", "-")}
@@ -125,7 +125,9 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
     record = {"/var/lib/etcdctl-remote", "/var/lib/etcdctl-remote/last-change"}
     assert added - aside - accounts - folders == {drop_in, drop_in.rpartition("/")[0], *record}
     assert not {path for path in after if "/opt/etcd/" in path or "/etc/etcd/" in path}
-    assert not drive.changed(fresh, after) - after.keys(), "something was removed that deploy did not bring"
+    assert not drive.changed_paths(fresh, after) - after.keys(), (
+        "something was removed that deploy did not bring"
+    )
     for node in lab3.nodes:
         assert execute(node, "systemctl show -P LoadState etcd.service").strip() == "not-found"
         assert execute(node, "pgrep -x etcd || true") == ""

@@ -11,7 +11,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, saved_cluster
-from tests.cluster.killing import killed_once_all_did, last_run
+from tests.cluster.killing import kill_deploy_when_all_did, last_run
 from tests.lab import faults
 from tests.lab.fixture_types import LabFactory
 
@@ -44,9 +44,13 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     drive.put(first, "precious", "kept")
     execute(second, f"rm {DATA}/member/wal/*.wal")
     with drive.untouched(lab3, f"n[123]:{DATA}/"):
-        done = drive.fails(lab3, 4, "n2 would not start again after a stop; nothing was changed", task="stop")
+        done = drive.assert_fails(
+            lab3, 4, "n2 would not start again after a stop; nothing was changed", task="stop"
+        )
         drive.assert_line(done, "n2: is running, but", DATA)
-        drive.assert_line(drive.fails(lab3, 4), "n2: is running, but", "Do not restart it", "replace it now")
+        drive.assert_line(
+            drive.assert_fails(lab3, 4), "n2: is running, but", "Do not restart it", "replace it now"
+        )
     _wipe(second)
     _assert_manual_start_fails(second)
     execute(second, "rm /etc/etcd/identity")
@@ -54,9 +58,9 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     faults.reboot(second)
     assert _unit_state(second) in ("inactive", "failed")
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
-        done = drive.fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")
         drive.assert_line(done, "n2:", DATA, "empty", "replace-node")
-        done = drive.fails(lab3, 1, task="start")
+        done = drive.assert_fails(lab3, 1, task="start")
         assert "nothing was started; left out: n2" in done.out
         drive.assert_line(done, "n2 is not started:", f"{DATA} is empty", "replaced, never started")
     assert [drive.get(node, "precious") for node in (first, third)] == ["kept", "kept"]
@@ -64,9 +68,9 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
 
     _wipe(third)
     with drive.untouched(lab3, f"n1:{DATA}/"):
-        done = drive.fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")
         drive.assert_line(done, "n3:", "was member", DATA, "`recover`")
-        done = drive.fails(lab3, 4, "only 1 of 3 members", "which is not a quorum", task="start")
+        done = drive.assert_fails(lab3, 4, "only 1 of 3 members", "which is not a quorum", task="start")
         for name in ("n2", "n3"):
             drive.assert_line(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
     for node in (second, third):
@@ -74,7 +78,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
 
     each([second, third], lambda node: execute(node, REINSTALL))
     with drive.untouched(lab3, f"n1:{DATA}/"):
-        drive.fails(lab3, 4, "lost its quorum", "nothing was changed")
+        drive.assert_fails(lab3, 4, "lost its quorum", "nothing was changed")
     assert drive.document(lab3, "status")["tolerates"] == -1
     assert "member" in execute(first, 'ls "$1"', DATA)
 
@@ -87,7 +91,7 @@ def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -
     drive.put(first, "precious", "kept")
     execute(second, REINSTALL)
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
-        done = drive.fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")
         drive.assert_line(done, "n2:", "replace-node")
     assert drive.get(third, "precious") == "kept"
 
@@ -102,7 +106,7 @@ def test_wiped_member_does_not_start_even_if_the_first_deploy_was_killed(lab3: L
     _wipe(second)
     _assert_manual_start_fails(second)
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
-        done = drive.fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")
         drive.assert_line(done, "n2:", "was member", "replace-node")
     drive.put(lab3.node("n1"), "still", "served")
 
@@ -129,7 +133,9 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     for task in ("deploy", "plan"):
         store_files = drive.folder(lab3.state / "certs")
         with drive.untouched(lab3):
-            done = drive.fails(lab3, 4, f"cluster {first}, seen running on", "nothing was changed", task=task)
+            done = drive.assert_fails(
+                lab3, 4, f"cluster {first}, seen running on", "nothing was changed", task=task
+            )
         for word in ("n1:", "n2:", "n3:"):
             drive.assert_line(done, word, f"{DATA} does not exist")
         drive.assert_line(done, "mount", "restore", "`destroy`")
@@ -164,13 +170,13 @@ def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> No
                 done, f"certs/{lab3.name}", first.address, str(other), second.address, third.address
             )
             drive.assert_line(done, "another `cluster:` name")
-    assert not drive.changed(store_files, drive.folder(lab3.state / "certs"))
+    assert not drive.changed_paths(store_files, drive.folder(lab3.state / "certs"))
     drive.assert_converged(lab3)
 
 
 def _kill_deploy_after_start(lab: Lab) -> None:
     """Kill a deploy once it has started all members. They become ready without it."""
-    killed_once_all_did(lab, "start etcd")
+    kill_deploy_when_all_did(lab, "start etcd")
     events = [entry["event"] for entry in last_run(lab)]
     assert "end" not in events, "killed too late to prove anything"
     assert not (lab.state / "certs" / lab.name / "formed").exists(), "the tool has seen it serve"

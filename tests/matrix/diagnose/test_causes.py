@@ -38,7 +38,7 @@ LOGGED_CAUSES = (
 def filled_cluster(lab_for_module, tmp_path_factory):
     lab = lab_for_module(Shape(3), NEWEST)
     drive.deploy(lab)
-    context = database_load.trusted(lab.nodes[0], tmp_path_factory.mktemp("client"))
+    context = database_load.tls_context(lab.nodes[0], tmp_path_factory.mktemp("client"))
     slowness.fill(client := database_load.GatewayClient(lab.nodes[0], context))
     client.close()
     return lab, context

@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import declared_clients, drive, saved_cluster, slowness
-from tests.cluster.database_load import GatewayClient, text, trusted
+from tests.cluster.database_load import GatewayClient, tls_context, to_base64
 from tests.lab import faults
 from tests.waiting import until
 
@@ -77,9 +77,9 @@ def test_large_log_is_found_and_shrinks_as_advised(lab, tmp_path):
     n1 = lab.node("n1")
 
     def write(count, size):
-        with closing(GatewayClient(n1, trusted(n1, tmp_path))) as client:
+        with closing(GatewayClient(n1, tls_context(n1, tmp_path))) as client:
             for _ in range(count):
-                reply = client("/v3/kv/put", {"key": text(b"key"), "value": text(os.urandom(size))})
+                reply = client("/v3/kv/put", {"key": to_base64(b"key"), "value": to_base64(os.urandom(size))})
         return reply["header"]["revision"]
 
     def wal_bytes():

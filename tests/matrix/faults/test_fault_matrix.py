@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.lab.model import Lab, Shape
 from tests.cluster import drive, matrix
 from tests.cluster.matrix import Fault
-from tests.cluster.matrix_tasks import VERSION, Task, only_base
+from tests.cluster.matrix_tasks import VERSION, Task, list_only_base
 from tests.lab.fixture_types import Release
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -28,7 +28,7 @@ class SharedCluster:
         """Return the cluster, and deploy it first if needed."""
         if self.lab is None:
             lab = self.make(Shape(4), VERSION)
-            only_base(lab)
+            list_only_base(lab)
             drive.shorten_connect_timeout(lab)
             drive.deploy(lab)
             self.lab = lab
@@ -36,7 +36,7 @@ class SharedCluster:
 
     def discard(self, lab: Lab) -> None:
         """Discard the cluster, so that the next cell gets a fresh one."""
-        matrix.forget(lab)
+        matrix.clean_up(lab)
         self.lab = None
 
 
@@ -62,9 +62,9 @@ def test_task_under_a_fault_completes_or_stops_safely(
     lab = shared_cluster.ready()
     try:
         if fault.each:
-            outcome = matrix.everywhere(lab, task, fault, tmp_path).text
+            outcome = matrix.run_with_fault_after_each_step(lab, task, fault, tmp_path).text
         else:
-            outcome = matrix.cell(lab, task, fault, tmp_path).text
+            outcome = matrix.run_cell(lab, task, fault, tmp_path).text
     finally:
         if outcome == FAILED:
             shared_cluster.discard(lab)

@@ -64,7 +64,7 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
     drive.must(lab3, "rotate-certs", "--force", "-y")
     drive.must(lab3, "rotate-certs", "--passwords", "-y")
     run_all(lab3, old, refused=REFUSED, working=UPKEEP)
-    folders.confirmed(lab3, "rotate-certs", "--ca")
+    folders.run_with_confirm(lab3, "rotate-certs", "--ca")
     run_all(lab3, old, refused=UPKEEP, working=WORKING)
     status = drive.document(old, "status")
     assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated"])
@@ -72,13 +72,13 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
 
 
 def run_all(lab, old, *, refused, working):
-    before = folders.installed(lab), declared_clients.auth_state(lab.nodes[0])
+    before = folders.installed_hashes(lab), declared_clients.auth_state(lab.nodes[0])
     for words in parse_commands(working):
         drive.must(old, *with_consent(old, words))
     for words in parse_commands(refused):
         assert (
             "with rotate-certs on 20"
-            in folders.refused(old, "store-outdated", *with_consent(old, words))["error"]
+            in folders.assert_refused(old, "store-outdated", *with_consent(old, words))["error"]
         )
-    assert (folders.installed(lab), declared_clients.auth_state(lab.nodes[0])) == before
+    assert (folders.installed_hashes(lab), declared_clients.auth_state(lab.nodes[0])) == before
     drive.assert_converged(lab)

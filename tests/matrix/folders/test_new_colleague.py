@@ -24,12 +24,14 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
     shutil.copy(first.inventory, second.inventory)
 
     drive.assert_line(drive.must(second, "rotate-certs", "--force", "-y"), "took the newer certificate store")
-    renewed = folders.installed(lab3)
+    renewed = folders.installed_hashes(lab3)
     cron = drive.must(first, "rotate-certs", "--if-needed", "-y")
-    assert (cron.out + cron.err, folders.installed(lab3)) == ("", renewed)
+    assert (cron.out + cron.err, folders.installed_hashes(lab3)) == ("", renewed)
     status = drive.document(first, "status")
     assert (status["last_change"]["task"], status["advice"]) == ("rotate-certs", [])
-    folders.refused(lab3, "store-outdated", "rotate-certs", "--if-needed", "-y")  # it knows no `pki.shared`
+    folders.assert_refused(
+        lab3, "store-outdated", "rotate-certs", "--if-needed", "-y"
+    )  # it knows no `pki.shared`
 
     script = "git init -q . && git add -A && git ls-files"
     staged = subprocess.check_output(["sh", "-c", script], cwd=tmp_path, text=True).split()

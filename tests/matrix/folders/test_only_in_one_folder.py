@@ -13,7 +13,7 @@ import pytest
 
 from tests.cluster import declared_clients, drive, folders, saved_cluster, secrets
 from tests.cluster.client_access import members_accept
-from tests.cluster.folders import confirmed
+from tests.cluster.folders import run_with_confirm
 from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(600)]
@@ -47,15 +47,15 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
     share_store(lab, tmp_path, [folders.new_identity(tmp_path)])
     drive.deploy(lab)
     other = folders.copy(lab, tmp_path / "other")
-    confirmed(other, "destroy")
-    confirmed(lab, "destroy", "--undo")
+    run_with_confirm(other, "destroy")
+    run_with_confirm(lab, "destroy", "--undo")
     results = {"plan after the undo": drive.run(other, "plan").code}
 
     (tmp_path / "disk").rename(tmp_path / "unmounted")
-    before = folders.installed(lab)
+    before = folders.installed_hashes(lab)
     results["new CA"] = run_confirmed(lab, "rotate-certs --ca").code
     results["deploy without a change"] = run_confirmed(lab, "deploy").code
-    results["hosts unchanged"] = folders.installed(lab) == before
+    results["hosts unchanged"] = folders.installed_hashes(lab) == before
     results["issue"] = drive.run(lab, "certs.issue", "--name", "app").code
     repair = run_confirmed(lab, "rotate-certs --ca --unshared")
     results["repair"] = (repair.code, "done; left out: the shared store" in repair.out)
@@ -80,24 +80,24 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     drive.deploy(lab)
     colleague = folders.copy(lab, tmp_path / "colleague")
     cron = folders.copy(lab, tmp_path / "cron")
-    confirmed(colleague, "rotate-certs", "--ca", "--pause-before-drop")
+    run_with_confirm(colleague, "rotate-certs", "--ca", "--pause-before-drop")
     drive.must(colleague, "certs.issue", "--name", "root", "--out", str(tmp_path / "root"))
 
     share_store(lab, tmp_path, [own_recipient])
-    confirmed(lab, "deploy")
+    run_with_confirm(lab, "deploy")
     (lab.state / "certs" / lab.name / "backups.key").unlink()
     assert can_write(tmp_path / "root", "root")
     finished = run_confirmed(lab, "rotate-certs --ca")
     if finished.code:
         drive.assert_line(finished, "STILL HAS ACCESS", "`rotate-certs --ca`")
-        confirmed(lab, "rotate-certs", "--ca")
-    confirmed(lab, "rotate-certs", "--passwords")
+        run_with_confirm(lab, "rotate-certs", "--ca")
+    run_with_confirm(lab, "rotate-certs", "--passwords")
     results = {"finish": finished.code, "root writes": can_write(tmp_path / "root", "root")}
     results["backup"] = drive.run(cron, "backup", "--no-drill", "-o", "json").json()["problem_codes"]
     (snapshot,) = cron.state.glob("backups/**/*.age")
     results["readers"] = snapshot.read_bytes().count(b"-> X25519 ")
 
-    secrets.opened_by(pyrage.x25519.Identity.from_str((tmp_path / "identity").read_text()))
+    secrets.register_opener(pyrage.x25519.Identity.from_str((tmp_path / "identity").read_text()))
     protection = {"protect": "age", "recipients": [own_recipient], "identity": f"{tmp_path}/identity"}
     share_store(lab, tmp_path, [own_recipient], ca_key=protection)
     drive.must(lab, "certs.init")
@@ -117,14 +117,14 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
     drive.must(lab, "certs.issue", "--name", "billing")
     other = folders.copy(lab, tmp_path / "other")
     drive.must(lab, "certs.issue", "--name", "billing", "--out", str(tmp_path / "second"))
-    revoked = confirmed(other, "certs.revoke", "--name", "billing")
+    revoked = run_with_confirm(other, "certs.revoke", "--name", "billing")
     results = {"limit is said": "another folder has issued" in revoked.err}
     copy = str(tmp_path / "store.age")
     drive.must(other, "certs.backup", "--out", copy, "--recipient", folders.new_identity(tmp_path))
     restored = drive.must(lab, "certs.restore", "--from", copy, "--identity", str(tmp_path / "identity"))
     results["advised"] = "`certs.revoke --serial" in restored.out
     assert can_write(tmp_path / "second", "billing")
-    confirmed(lab, "certs.revoke", "--name", "billing")
+    run_with_confirm(lab, "certs.revoke", "--name", "billing")
     results["second writes"] = can_write(tmp_path / "second", "billing")
 
     shutil.rmtree(other.state / "certs")
@@ -141,7 +141,7 @@ def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path)
     old = folders.copy(lab3, tmp_path / "old")
     drive.name_only(old, "n1", "n2")
     runs = [run_confirmed(old, "destroy --dry-run"), run_confirmed(old, "stop")]
-    confirmed(lab3, "stop")
+    run_with_confirm(lab3, "stop")
     runs += [
         run_confirmed(old, "stop"),
         run_confirmed(old, "destroy"),

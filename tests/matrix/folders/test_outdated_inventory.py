@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, declared_clients, drive, folders, saved_cluster
-from tests.cluster.folders import confirmed, refused
+from tests.cluster.folders import assert_refused, run_with_confirm
 from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
@@ -39,20 +39,20 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_fa
     drive.must(lab, "deploy", "-y")
     shutil.copytree(lab.state / "certs", old.state / "certs", symlinks=True)
 
-    drive.fails(old, 2, "REVERTS", "`clients.app`")
-    refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
+    drive.assert_fails(old, 2, "REVERTS", "`clients.app`")
+    assert_refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
-    confirmed(old, "deploy")
+    run_with_confirm(old, "deploy")
     assert "app" not in declared_clients.users(lab.nodes[0])
-    drive.fails(lab, 2, "`clients.app` was removed")
+    drive.assert_fails(lab, 2, "`clients.app` was removed")
 
 
 def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
     lab = lab_factory(1, version="3.5.37")
     drive.deploy(lab)
     old = folders.copy(lab, tmp_path / "old", "*.jsonl")
-    confirmed(lab, "upgrade", "--to", "3.6.18")
-    error = refused(old, "inventory-outdated", "deploy", "-y")
+    run_with_confirm(lab, "upgrade", "--to", "3.6.18")
+    error = assert_refused(old, "inventory-outdated", "deploy", "-y")
     assert ('`version: "3.6.18"`' in error["hint"], "downgrade" in str(error)) == (True, False)
     drive.edit(old, version='"3.6.18"')
     assert "REVERTS" not in drive.must(old, "plan").out
@@ -61,12 +61,12 @@ def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
 def test_a_restore_does_not_bring_plain_http_back(lab_factory, tmp_path):
     lab = lab_factory(1)
     with installed(lab, INSTALLERS["percona"], tmp_path):
-        adopting.written(lab)
-        confirmed(lab, "adopt")
+        adopting.write_inventory(lab)
+        run_with_confirm(lab, "adopt")
         old = folders.copy(lab, tmp_path / "old")
         adopting.edit(lab, tls={"clients": "on", "peers": "on"})
-        confirmed(lab, "deploy")
+        run_with_confirm(lab, "deploy")
         restore = ("restore", "--from", "latest", "--confirm", lab.name)
-        assert "`tls.clients` was set to on" in refused(old, "inventory-outdated", *restore)["error"]
+        assert "`tls.clients` was set to on" in assert_refused(old, "inventory-outdated", *restore)["error"]
         execute(lab.nodes[0], "rm /var/lib/etcdctl-remote/last-change; systemctl stop etcd")
-        assert refused(old, "refused", *restore)["host_codes"] == {"n1": "tls-differs"}
+        assert assert_refused(old, "refused", *restore)["host_codes"] == {"n1": "tls-differs"}

@@ -9,7 +9,7 @@ import pytest
 from tests import released
 from tests.cluster import compatibility, declared_clients, drive, folders
 from tests.cluster.client_access import members_accept
-from tests.cluster.folders import confirmed, refused
+from tests.cluster.folders import assert_refused, run_with_confirm
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST
 
@@ -33,7 +33,7 @@ def client_accepted(lab, programs, tmp_path):
 
 
 def assert_restore_refused(lab):
-    return refused(lab, "store-outdated", *RESTORE, "--confirm", lab.name)
+    return assert_refused(lab, "store-outdated", *RESTORE, "--confirm", lab.name)
 
 
 def copy_then_revoke(lab, tmp_path):
@@ -42,7 +42,7 @@ def copy_then_revoke(lab, tmp_path):
     drive.must(lab, "certs.issue", "--name", "client", "--out", str(tmp_path))
     drive.must(lab, "backup")
     old = folders.copy(lab, tmp_path / "old")
-    confirmed(lab, "certs.revoke", "--name", "client")
+    run_with_confirm(lab, "certs.revoke", "--name", "client")
     return old
 
 
@@ -52,21 +52,23 @@ def test_a_revoked_certificate_comes_back_only_with_outdated_and_confirm(lab, tm
     assert ("revocations were changed by" in error["error"], "--outdated" in error["hint"]) == (True, True)
     assert client_accepted() == {False}
     assert drive.run(old, *RESTORE, "--outdated", "-y").code == 2
-    drive.assert_line(confirmed(old, *RESTORE, "--outdated"), "the revoked certificate of client works again")
+    drive.assert_line(
+        run_with_confirm(old, *RESTORE, "--outdated"), "the revoked certificate of client works again"
+    )
     assert client_accepted() == {True}
     drive.assert_converged(old)
-    refused(lab, "store-outdated", "plan")
+    assert_refused(lab, "store-outdated", "plan")
 
 
 def test_outdated_store_is_detected_on_destroyed_hosts_and_on_blank_ones(lab, tmp_path, client_accepted):
     old = copy_then_revoke(lab, tmp_path)
     drive.must(old, "backup")
-    confirmed(lab, "destroy")
-    refused(old, "store-outdated", "destroy", "--undo", "--confirm", lab.name)
+    run_with_confirm(lab, "destroy")
+    assert_refused(old, "store-outdated", "destroy", "--undo", "--confirm", lab.name)
     drive.must(lab, "destroy", "--undo", "-y")
     faults.reset(lab)
     assert "--from-hosts" not in assert_restore_refused(old)["hint"]
-    confirmed(lab, *RESTORE)
+    run_with_confirm(lab, *RESTORE)
     assert client_accepted() == {False}
     assert_restore_refused(old)
 
@@ -94,17 +96,20 @@ def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(
 
 def test_hosts_that_a_released_version_changed_are_judged_by_their_certificates(lab, tmp_path):
     former = compatibility.program(released.install("0.3.0", tmp_path / "released"))
-    confirmed(lab, "deploy", program=former)
+    run_with_confirm(lab, "deploy", program=former)
     old = folders.copy(lab, tmp_path / "old")
     drive.must(lab, "rotate-certs", "--force", "-y", program=former)
-    assert "left no record" in refused(old, "store-outdated", "rotate-certs", "--if-needed", "-y")["error"]
+    assert (
+        "left no record"
+        in assert_refused(old, "store-outdated", "rotate-certs", "--if-needed", "-y")["error"]
+    )
 
     drive.must(lab, "rotate-certs", "--back", "-y")
     assert (lab.state / "certs" / lab.name / ".gitignore").read_text() == "*\n"
     drive.assert_converged(old)
-    confirmed(old, "rotate-certs", "--ca", "--pause-before-drop", program=former)
-    assert "the CAs, node certificates were" in refused(lab, "store-outdated", "deploy", "-y")["error"]
-    confirmed(old, "rotate-certs", "--ca")
+    run_with_confirm(old, "rotate-certs", "--ca", "--pause-before-drop", program=former)
+    assert "the CAs, node certificates were" in assert_refused(lab, "store-outdated", "deploy", "-y")["error"]
+    run_with_confirm(old, "rotate-certs", "--ca")
 
 
 def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
@@ -117,10 +122,10 @@ def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
     faults.reset(lab)
 
     new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
-    advised = refused(new, "refused", *RESTORE, "--confirm", lab.name)["hint"].split("`")[1]
+    advised = assert_refused(new, "refused", *RESTORE, "--confirm", lab.name)["hint"].split("`")[1]
     drive.must(new, *advised.split())
     drive.must(new, *RESTORE, "--dry-run")
-    drive.assert_line(confirmed(old, *RESTORE), "took the newer certificate store")
+    drive.assert_line(run_with_confirm(old, *RESTORE), "took the newer certificate store")
     assert client_accepted() == {False}
 
 
@@ -137,4 +142,4 @@ def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab,
             declared_clients.ask(lab, lab.nodes[0], name, "put", "/a", "1") for name in ("app", "pg")
         ] == ["OK", "OK"]
     drive.assert_converged(new)
-    refused(lab, "store-outdated", "plan")
+    assert_refused(lab, "store-outdated", "plan")

@@ -54,4 +54,4 @@ def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_coll
 
     done = drive.run(cron, "backup", "--with-pki", "-o", "json")
     assert (done.code, done.json()["pki"], done.json()["problem_codes"]) == (1, "", ["inventory-outdated"])
-    drive.fails(cron, 2, "ALL FUTURE SECRETS")
+    drive.assert_fails(cron, 2, "ALL FUTURE SECRETS")

@@ -45,7 +45,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     execute(first, f"{INSTALL} && systemctl disable -q --now etcd && mv /var/lib/etcd /srv/others")
 
     execute(third, INSTALL)
-    drive.fails(
+    drive.assert_fails(
         lab3,
         4,
         "n3: etcd",
@@ -59,7 +59,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     assert findings["package"].keys() == {"n1"}
     assert findings["sudo log"].keys() == {"n1", "n2", "n3"}
     with drive.untouched(lab3):
-        drive.fails(lab3, 4, "private keys", "NOLOG_INPUT")
+        drive.assert_fails(lab3, 4, "private keys", "NOLOG_INPUT")
     for node in lab3.nodes:
         _obey(node, findings["sudo log"][node.name])
     drive.deploy(lab3)

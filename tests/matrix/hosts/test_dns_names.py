@@ -93,7 +93,7 @@ def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(nam
     _set_resolver(named_lab, n1, {"n1": []})
     _set_resolver(named_lab, n2, {"n2": ["192.0.2.9"]})
     with drive.untouched(named_lab):
-        done = drive.fails(named_lab, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
+        done = drive.assert_fails(named_lab, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
     drive.assert_line(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")
 
 

@@ -163,7 +163,9 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
         lab3.nodes[2], "dd if=/dev/zero of=$(echo /var/lib/etcd/member/wal/*.wal) bs=256 count=1 conv=notrunc"
     )
     execute(lab3.nodes[2], "cd /var/lib/etcd; mkdir -p default/member/wal; chown -R --reference=. default")
-    done = drive.fails(lab3, 4, "n3: the cluster has a member on this host", "`replace-node --name n3`")
+    done = drive.assert_fails(
+        lab3, 4, "n3: the cluster has a member on this host", "`replace-node --name n3`"
+    )
     (aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
     execute(lab3.nodes[2], aside)
     done = drive.run(lab3, "replace-node", "--name", "n3", "-y")

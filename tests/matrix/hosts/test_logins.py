@@ -85,7 +85,7 @@ def test_certificates_are_renewed_without_forwarding_in_any_shell(lab3: Lab) -> 
     each(lab3.nodes, lambda node: execute(node, forbid))
     before = drive.certificates(lab3)
     drive.must(lab3, "rotate-certs", "--force", "-y")
-    assert drive.changed(before, drive.certificates(lab3)) == before.keys()
+    assert drive.changed_paths(before, drive.certificates(lab3)) == before.keys()
     drive.must(lab3, "restart", "--node", "n1", "-y")
 
 
@@ -116,14 +116,14 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
 
 
 def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:
-    key = terminal.encrypted(lab3)
+    key = terminal.encrypted_key(lab3)
     terminal.login(lab3, "root", key)
-    done = drive.fails(lab3, 3, "passphrase", "ssh-add")
+    done = drive.assert_fails(lab3, 3, "passphrase", "ssh-add")
     assert str(key) in done.err
     with _agent(key, tmp_path) as socket:
         done = drive.finish(drive.start(lab3, "deploy", "-y", env={"SSH_AUTH_SOCK": socket}))
         assert done.code == 0, str(done)
-    assert drive.started(lab3) == {"n1": 1, "n2": 1, "n3": 1}
+    assert drive.start_counts(lab3) == {"n1": 1, "n2": 1, "n3": 1}
     for node in lab3.nodes:
         assert execute(node, f"{JOURNAL} _COMM=sudo || true") == "", "root needs no sudo"
 

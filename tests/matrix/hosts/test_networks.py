@@ -54,7 +54,7 @@ def test_certificates_rotate_with_a_second_peer_listener_on_another_port(lab3: L
 def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None:
     for node in lab3.nodes:
         drive.edit_node(lab3, node.name, f"{{host: {node.address}, interface: wg0}}")
-    done = drive.fails(lab3, 2, "the interface wg0 does not exist")
+    done = drive.assert_fails(lab3, 2, "the interface wg0 does not exist")
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:")
     with _overlay(lab3):
@@ -150,7 +150,7 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
     each(lab.nodes, lambda node: execute(node, ALLOW_ONLY_JUMP, jump.address))
     execute(jump, NEW_KEYS)
     try:
-        done = drive.fails(lab, 3, "has changed", jump.address, "ssh-keygen -R")
+        done = drive.assert_fails(lab, 3, "has changed", jump.address, "ssh-keygen -R")
         assert done.err.count("SHA256:") >= 2, str(done)
         assert all(
             "ssh" not in execute(node, "journalctl --sync; journalctl -q -u ssh -g Accepted || true")
@@ -180,8 +180,8 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
     _deploy_and_verify(lab3)
     assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
     for node in lab3.nodes:
-        client = drive.served(node, 12379)
-        peer = drive.served(node, 12380)
+        client = drive.served_certificate(node, 12379)
+        peer = drive.served_certificate(node, 12380)
         assert client.issuer == peer.issuer
         assert _key_type(client) == _key_type(peer) == "secp384r1"
         owners = execute(
@@ -206,7 +206,7 @@ def _unmount_and_remount_wal(lab: Lab, node: LabNode) -> None:
     execute(node, "systemctl stop etcd && mv /mnt/kv/wal /mnt/kv/unmounted && systemctl start etcd; true")
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.untouched(lab, "/srv/kv/"):
-        done = drive.fails(lab, 4, "nothing was changed")
+        done = drive.assert_fails(lab, 4, "nothing was changed")
         drive.assert_line(done, "n2:", "/mnt/kv/wal does not exist", "mount it")
     execute(node, "mv /mnt/kv/unmounted /mnt/kv/wal")
     drive.deploy(lab)
@@ -224,7 +224,7 @@ def test_deploy_works_with_rsa_keys(lab_factory: LabFactory) -> None:
     lab = lab_factory(1)
     drive.edit(lab, pki="{key: rsa-2048}")
     _deploy_and_verify(lab)
-    assert _key_type(drive.served(lab.nodes[0], 2379)) == "rsa 2048"
+    assert _key_type(drive.served_certificate(lab.nodes[0], 2379)) == "rsa 2048"
     for authority in lab.state.glob("certs/*/ca/*/*.crt"):
         assert _key_type(x509.load_pem_x509_certificate(authority.read_bytes())) == "rsa 2048"
 

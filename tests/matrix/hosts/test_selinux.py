@@ -63,7 +63,7 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     wait_until(lambda: execute(third, "systemctl show -P SubState etcd").strip() in ("failed", "dead"))
     assert execute(third, f"ls {DATA}") == ""
     assert "`replace-node --name n3`" in status_advice(lab)
-    drive.assert_line(drive.fails(lab, 4, "nothing was changed"), "n3:", DATA, "replace-node")
+    drive.assert_line(drive.assert_fails(lab, 4, "nothing was changed"), "n3:", DATA, "replace-node")
     drive.must(lab, "replace-node", "--name", "n3", "-y")
     drive.assert_converged(lab)
     assert drive.get(third, "precious") == "kept"

@@ -18,7 +18,7 @@ from etcdctl_remote.observed.state import AllLinks
 from etcdctl_remote.plan.steps import snapshot
 from etcdctl_remote.tasks.runner.open_session import open_session
 from tests.cluster import drive, saved_cluster
-from tests.cluster.database_load import GatewayClient, fill_with_text, trusted
+from tests.cluster.database_load import GatewayClient, fill_with_text, tls_context
 from tests.cluster.slow_line import slow_line
 from tests.lab.downloads import lend, mirror_of
 from tests.lab.fixture_types import LabFactory
@@ -103,7 +103,7 @@ def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: P
     saved_cluster.restore(lab3)
     size = 12_000_000
     first = lab3.nodes[0]
-    with closing(GatewayClient(first, trusted(first, tmp_path))) as client:
+    with closing(GatewayClient(first, tls_context(first, tmp_path))) as client:
         fill_with_text(client, size)
     before = drive.get(first, "text/00003/007")
     with slow_line(lab3, round_trip=0.02, down=20e6, up=40e6) as line:

@@ -91,7 +91,7 @@ def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Rel
     first, second, gone = (
         lab.node(row["node"]) for row in drive.document(lab, "members")["members"] if row["node"]
     )
-    client = database_load.GatewayClient(first, database_load.trusted(first, tmp_path))
+    client = database_load.GatewayClient(first, database_load.tls_context(first, tmp_path))
     faults.power_off(gone)
     full_database.overfill(client, "again", 1)
     refused = drive.run(lab, "alarms.resolve", "-y")

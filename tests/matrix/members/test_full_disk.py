@@ -9,8 +9,8 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive
-from tests.cluster.database_load import GatewayClient, fill, trusted
-from tests.cluster.matrix_tasks import named, only_base
+from tests.cluster.database_load import GatewayClient, fill, tls_context
+from tests.cluster.matrix_tasks import add_to_inventory, list_only_base
 from tests.cluster.slow_learner import LOG_MADE, deploy_with_short_log, without_snapshot
 from tests.cluster.status_queries import DATA
 from tests.lab import faults
@@ -22,9 +22,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(lab_factory):
     lab = lab_factory(4, disks={DATA: 600})
     fourth = lab.node("n4")
-    only_base(lab)
+    list_only_base(lab)
     deploy_with_short_log(lab)
-    named(lab, "n4")
+    add_to_inventory(lab, "n4")
 
     adding = drive.start(lab, "add-node", "-y")
     until(lambda: '"title": "Install on n4"' in beside(lab.inventory).read_text("utf-8"))
@@ -46,12 +46,12 @@ def test_a_host_without_room_for_the_database_is_not_added(lab_factory, tmp_path
     lab = lab_factory(4, disks={disk: 600})
     first = lab.node("n1")
     fourth = lab.node("n4")
-    only_base(lab)
+    list_only_base(lab)
     drive.edit(lab, paths=f"{{data: {disk}/etcd}}")
     drive.deploy(lab)
-    with closing(GatewayClient(first, trusted(first, tmp_path))) as client:
+    with closing(GatewayClient(first, tls_context(first, tmp_path))) as client:
         fill(client, 60)
-    named(lab, "n4")
+    add_to_inventory(lab, "n4")
     faults.fill(fourth, disk, leave_kb=280 << 10)
 
     for words in ("add-node", "replace-node --name n3 --with n4"):

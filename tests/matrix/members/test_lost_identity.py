@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive
 from tests.cluster.killing import CUT, KILLED
-from tests.cluster.matrix_tasks import named, only_base
+from tests.cluster.matrix_tasks import add_to_inventory, list_only_base
 from tests.cluster.slow_learner import LOG_MADE, deploy_with_short_log, without_snapshot
 from tests.waiting import until
 
@@ -23,7 +23,7 @@ IDENTITY = "/etc/etcd/identity"
 def _add_without_identity(lab, *words) -> str:
     """Kill the task after `member add`, and delete the identity file, as a reboot would. Return its content."""
     fourth = lab.node("n4")
-    named(lab, "n4")
+    add_to_inventory(lab, "n4")
     step = f"add n4 (https://{fourth.address}:2380) to the member list as a learner"
     assert drive.run(lab, "all", step, "after", *words, program=CUT).code == KILLED
     return execute(fourth, f"cat {IDENTITY}; rm {IDENTITY}")
@@ -34,7 +34,7 @@ def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_f
     lab = lab_factory(4)
     fourth = lab.node("n4")
     words = (*task.split(), "-y")
-    only_base(lab)
+    list_only_base(lab)
     drive.deploy(lab)
     recorded = _add_without_identity(lab, *words)
     execute(fourth, "systemctl start etcd")
@@ -47,7 +47,7 @@ def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_f
 def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_factory):
     lab = lab_factory(4)
     fourth = lab.node("n4")
-    only_base(lab)
+    list_only_base(lab)
     deploy_with_short_log(lab)
     recorded = _add_without_identity(lab, "add-node", "-y")
     with without_snapshot(fourth):

@@ -115,7 +115,7 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     first = drive.pids(lab)["n1"]
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
         write_inventory(lab, "n1", "n2", "n3")
-        drive.assert_line(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
+        drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")
         drive.must(lab, "add-node", "-y")
         write_inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
@@ -194,7 +194,7 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
         row["fix"]
         == "n4 is in the member list but never started: run `add-node --name n4` to finish adding it"
     )
-    drive.assert_line(drive.fails(lab, 4), "n4:", "`add-node --name n4`")
+    drive.assert_line(drive.assert_fails(lab, 4), "n4:", "`add-node --name n4`")
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
     drive.must(lab, "add-node", "-y")
@@ -237,7 +237,7 @@ def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
     assert_members(lab, "n1", "n2", "n3")
     faults.power_on(lab.node("n5"))
     write_inventory(lab, "n1", "n2", "n3", "n5")
-    drive.assert_line(drive.fails(lab, 4), "n5:", "`replace-node --name n5`")
+    drive.assert_line(drive.assert_fails(lab, 4), "n5:", "`replace-node --name n5`")
     drive.must(lab, "replace-node", "-y", "--name", "n5")
     assert_members(lab, "n1", "n2", "n3", "n5")
 
@@ -278,7 +278,7 @@ def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path
     clients.equip(lab, tmp_path, "n5")
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
         execute(lab.node("n3"), WIPE)
-        drive.assert_line(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
+        drive.assert_line(drive.assert_fails(lab, 4), "n3:", "`replace-node --name n3`")
         former = invariants.member_list(lab.node("n2"))
         drive.must(lab, *replace_node, "n3")
         assert invariants.member_list(lab.node("n2")) == former

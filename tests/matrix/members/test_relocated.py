@@ -49,7 +49,7 @@ def write_inventory(lab: Lab, nodes: Mapping[str, str]) -> None:
 
 def advised_command(lab: Lab, task: str) -> tuple[str, ...]:
     """Run a task that is refused, and return the first command that it names."""
-    done = drive.fails(lab, 4, task=task)
+    done = drive.assert_fails(lab, 4, task=task)
     match = re.search(r"`([^`]+)`", done.err)
     assert match, done
     return (*match[1].split(), "-y")

@@ -109,7 +109,7 @@ class HandMade:
 
     def wipe(self):
         each(self.whole_lab.nodes, lambda node: execute(node, WIPE))
-        attached.forget(self.lab)
+        attached.remove_local_files(self.lab)
 
     def _install_release(self, version):
         if version != self._version:

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, attached, drive, slowness
-from tests.cluster.follow_advice import answered
+from tests.cluster.follow_advice import run_and_confirm
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes import oracle
 from tests.matrix.mistakes.certificates import CLIENT, PAST, Certificate
@@ -121,7 +121,7 @@ def test_status_and_certs_name_a_new_ca_with_the_old_name(rebuilt):
 
 def test_replace_node_refuses_a_host_with_a_new_ca_before_it_changes_the_members(rebuilt):
     before = oracle.etcdctl(rebuilt, "member", "list")
-    done = answered(rebuilt.lab, "replace-node", "--name", "n3")
+    done = run_and_confirm(rebuilt.lab, "replace-node", "--name", "n3")
     assert oracle.etcdctl(rebuilt, "member", "list") == before, str(done)
     assert done.code == 4, str(done)
     assert_named([done.err], CA)
@@ -190,7 +190,7 @@ def test_restart_takes_up_an_edited_unit_without_a_quorum_and_without_a_reload(c
     cluster.edit(cluster.working)
     assert execute(cluster.lab.node("n1"), "systemctl show -P NeedDaemonReload etcd").strip() == "yes"
 
-    attached.obey(cluster.lab, "restart")
+    attached.run_advised(cluster.lab, "restart")
     assert oracle.ask(cluster, seconds=10).unusable == {}
     assert attached.status(cluster.lab)["state"] == "healthy"
 

@@ -37,13 +37,13 @@ def _outcome(cluster, case):
     changed = case.applied(cluster.working)
     if case.later:
         cluster.create_working(case.version, case.style)
-        attach = adopting.look(cluster.lab, task="attach")
+        attach = adopting.inspect_hosts(cluster.lab, task="attach")
         cluster.restart(changed)
         truth = oracle.await_settled(cluster)
     else:
         cluster.create(case.version, case.style, changed)
         truth = oracle.await_settled(cluster)
-        attach = adopting.look(cluster.lab, task="attach")
+        attach = adopting.inspect_hosts(cluster.lab, task="attach")
     if attach.code:
         return Outcome(case, truth, Verdict(Kind.NO_ANSWER, ("`attach` refuses",)), str(attach))
     hosts = _hosts(cluster, changed)

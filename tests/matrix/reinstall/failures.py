@@ -119,5 +119,5 @@ def follow_status(lab):
         if not on_hosts:
             command = next_command(status["advice"], lab)
             assert command, status["advice"]
-            attached.obey(lab, command.text)
+            attached.run_advised(lab, command.text)
     attached.await_healthy(lab)

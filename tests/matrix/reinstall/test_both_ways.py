@@ -52,7 +52,7 @@ def test_the_installation_is_mended(cluster, name):
 def test_the_installation_is_replaced(cluster, name, first_task):
     lab = cluster.lab
     install_wrongly(cluster, FAILURES[name])
-    done = adopting.look(lab, task=first_task)
+    done = adopting.inspect_hosts(lab, task=first_task)
     printed_command(done, "status")
     start_again(lab, done)
     assert_deployed(lab)
@@ -67,7 +67,7 @@ def debian_lab(lab_factory):
     lab = lab_factory(3)
 
     def install(node):
-        debian_packages.offer(node, debian_packages.fetched(lab.os))
+        debian_packages.offer(node, debian_packages.download(lab.os))
         execute(node, "apt-get update -qq && apt-get install -qq -y etcd-server etcd-client >/dev/null 2>&1")
 
     each(lab.nodes, install)

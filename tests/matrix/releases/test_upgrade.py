@@ -37,9 +37,9 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     clients.equip(lab, folder)
     since = time.time()
     with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
-        drive.must(lab, "upgrade", "--to", "3.7.5", "-y", program=drive.FIRST)
-    invariants.nothing_lost(lab, writes)
-    invariants.same_everywhere(lab)
+        drive.must(lab, "upgrade", "--to", "3.7.5", "-y", program=drive.HIGH_PRIORITY)
+    invariants.assert_nothing_lost(lab, writes)
+    invariants.assert_same_everywhere(lab)
     assert set(invariants.running_releases(lab).values()) == {"3.7.5"}
     stops = invariants.stops(lab, since)
     assert len(stops) == 9, "each member restarts once a release"
@@ -50,7 +50,7 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     assert f"settings: {SETTINGS}" in text
     assert "--corrupt-check-time=5m" in execute(lab.nodes[0], "cat /etc/systemd/system/etcd.service")
     drive.assert_converged(lab)
-    invariants.settled_on(lab, "3.7")
+    invariants.assert_settled_on(lab, "3.7")
     downgrade_to_3_5(lab, folder, record_property)
 
 
@@ -63,8 +63,8 @@ def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) ->
         drive.must(lab, "downgrade", "--to", "3.6.18", "-y")
         kill_after_step(lab, "enable the downgrade to 3.5", "downgrade", "--to", "3.5")
         drive.must(lab, "downgrade", "--to", "3.5", "-y")
-    invariants.nothing_lost(lab, writes)
-    invariants.same_everywhere(lab)
+    invariants.assert_nothing_lost(lab, writes)
+    invariants.assert_same_everywhere(lab)
     assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
     record_property(SUMMARY_LINE, f"downgrade: {clients.summary(writes)}")
     text = lab.inventory.read_text(encoding="utf-8")
@@ -118,7 +118,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
         kill_after_step(lab, "restart etcd", *words)
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
-        drive.fails(lab, 4, "upgrade --to", task="deploy")
+        drive.assert_fails(lab, 4, "upgrade --to", task="deploy")
         execute(lab.nodes[1], FAIL_AT_ONCE)
         assert_refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
         execute(lab.nodes[1], f"{REPAIR}; {FAIL_ON_REAL_DATA}")
@@ -131,8 +131,8 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
         execute(lab.nodes[1], REPAIR)
         drive.must(lab, *words, "-y")
-    invariants.nothing_lost(lab, writes)
-    invariants.same_everywhere(lab)
+    invariants.assert_nothing_lost(lab, writes)
+    invariants.assert_same_everywhere(lab)
     assert [invariants.member_list(node) for node in lab.nodes] == [voters] * 3
     assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
     drive.assert_converged(lab)
@@ -172,8 +172,8 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
         execute(node, REPAIR.replace("3.6.18", "3.5.37"))
         drive.must(lab, *down, "-y")
         assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
-    invariants.nothing_lost(lab, writes)
-    invariants.same_everywhere(lab)
+    invariants.assert_nothing_lost(lab, writes)
+    invariants.assert_same_everywhere(lab)
     drive.assert_converged(lab)
 
 

@@ -90,7 +90,7 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     assert all(" n2 | " in line for line in n2_lines)
     assert drive.run(lab3, "logs", "--node", "n9").code == 2
 
-    follow = drive.start(lab3, "logs", "--follow", "--lines", "1", program=drive.FIRST)
+    follow = drive.start(lab3, "logs", "--follow", "--lines", "1", program=drive.HIGH_PRIORITY)
     assert follow.stdout
     followed: set[str] = set()
     while followed != {"n1", "n2", "n3"}:

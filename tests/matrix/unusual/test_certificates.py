@@ -159,7 +159,7 @@ def test_one_ca_for_servers_and_another_for_clients(cluster):
 
     cluster.application = replace(cluster.application, issuer=clients_ca)
     attach_working(cluster, split)
-    attached.forget(cluster.lab)
+    attached.remove_local_files(cluster.lab)
     attaching = adopting.attach(cluster.lab)
     assert "not serving" not in attaching.out
     assert "`attach.cert`" in attaching.out

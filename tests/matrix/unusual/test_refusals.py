@@ -62,7 +62,7 @@ def test_adopt_refuses_members_that_could_not_reconnect(cluster):
     same_ca = {CA: File(cluster.ca.pem())}
     setups = {name: setup.with_files(same_ca) for name, setup in cluster.working.items()}
     cluster.create_working(NEWEST, "variables", setups)
-    adopting.written(cluster.lab)
+    adopting.write_inventory(cluster.lab)
     execute(cluster.lab.node("n3"), "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT")
     done = drive.run(cluster.lab, "adopt", "--dry-run")
     assert (done.code, "cannot be reached from n3" in " ".join(done.err.split())) == (4, True), done

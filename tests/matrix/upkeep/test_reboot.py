@@ -28,7 +28,7 @@ def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(l
     before = boot_times(lab3)
     earlier_runs = len(drive.document(lab3, "audit")["runs"])
     command = "echo etcd is $(systemctl is-active etcd) # hunter2"
-    with clients.writing_on(lab3, tmp_path) as writes:
+    with clients.writing_patiently(lab3, tmp_path) as writes:
         process = drive.start(lab3, "reboot", "--run", command, "-y", "-o", "json")
         drive.await_event(lab3, process, "done", "start etcd", earlier_runs)
         (first,) = rebooted_hosts(lab3, before)
@@ -40,7 +40,7 @@ def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(l
     canary = done.json()["canary"]
     assert canary["lost"] == 0
     assert all(stop > 1 for stop in canary["stops"].values()), canary
-    assert clients.lost(lab3, writes) == []
+    assert clients.lost_writes(lab3, writes) == []
     assert "hunter2" not in beside(lab3.inventory).read_text()
     drive.assert_converged(lab3)
 
@@ -103,7 +103,7 @@ def test_after_an_interrupt_the_member_starts_by_itself_when_the_command_has_end
     process = drive.start(lab3, "reboot", "--node", "n2", "--run", wait, "-y")
     until(lambda: execute(node, "ls /run").count("etcd-begun"))
     drive.assert_line(drive.interrupt(process), "starts by itself")
-    drive.fails(lab3, 1, "run `start` again when that has ended", task="start")
+    drive.assert_fails(lab3, 1, "run `start` again when that has ended", task="start")
     execute(node, "touch /run/etcd-go")
     until(lambda: drive.run(lab3, "health").code == 0)
 

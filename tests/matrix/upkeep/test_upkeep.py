@@ -61,7 +61,7 @@ def upkeep(
     check = CORRUPTION_CHECK_FLAGS.get(request.param[:3], "compact-hash-check-time")
     drive.edit(lab, settings=f"{{quota-backend-bytes: {full_database.QUOTA * MB}, {check}: 1s}}")
     drive.deploy(lab)
-    return UpkeepCluster(lab, database_load.trusted(lab.nodes[0], tmp_path_factory.mktemp("client")))
+    return UpkeepCluster(lab, database_load.tls_context(lab.nodes[0], tmp_path_factory.mktemp("client")))
 
 
 def revision(lab: Lab) -> int:
@@ -100,7 +100,7 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
     limits = ("--size", "20", "--free", "30")
     done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=CUT)
     assert done.code == KILLED, done
-    with database_load.silences(lab, upkeep.context) as silences:
+    with database_load.measuring_waits(lab, upkeep.context) as silences:
         done = drive.must(lab, "defrag", "-y", "-o", "json", *limits)
     record_property(
         SUMMARY_LINE,
@@ -120,7 +120,7 @@ def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> No
 
 
 def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
-    full_database.takes_writes_again(upkeep.lab, upkeep.ask())
+    full_database.resolve_both_causes(upkeep.lab, upkeep.ask())
     invariants.assert_consistent(upkeep.lab.nodes)
 
 
@@ -182,11 +182,11 @@ def test_defrag_downtime_of_a_big_database_stays_within_the_estimate(
 ) -> None:
     lab = lab_factory(version=version)
     drive.deploy(lab)
-    context = database_load.trusted(lab.nodes[0], tmp_path)
+    context = database_load.tls_context(lab.nodes[0], tmp_path)
     fragment_databases(lab, GatewayClient(lab.nodes[0], context), 400, 200)
     copies = execute(lab.nodes[1], KILL_DURING_DEFRAG).strip()
     assert copies == ("1" if version.startswith("3.7") else "0"), "3.7 leaves its copy for ever"
-    with database_load.silences(lab, context) as silences:
+    with database_load.measuring_waits(lab, context) as silences:
         drive.must(lab, "defrag", "-y")
     record_property(
         SUMMARY_LINE,

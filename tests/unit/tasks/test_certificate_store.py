@@ -87,14 +87,16 @@ def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
 def test_a_passphrase_is_typed_once_a_run(folder: Path) -> None:
     inventory = folder / "inventory.yaml"
     inventory.write_text(HEAD + "pki: {ca_key: {protect: passphrase}}\n")
-    secrets.opened_by("a long one")
+    secrets.register_opener("a long one")
     typed = [("New passphrase", "a long one"), ("Repeat the new passphrase", "a long one")]
-    made = terminal.on(inventory, "certs.init", answers=typed, program=LOADED)
+    made = terminal.run_with_inventory(inventory, "certs.init", answers=typed, program=LOADED)
     assert made.code == 0, made
     assert {path.name for path in folder.glob("certs/demo/ca/*/*key*")} == {"ca.key.age", "peer-ca.key.age"}
     inventory.write_text(HEAD + "pki: {ca_key: {protect: none}}\n")
-    opened = terminal.on(inventory, "certs.init", answers=[("Passphrase of", "a long one")], program=LOADED)
+    opened = terminal.run_with_inventory(
+        inventory, "certs.init", answers=[("Passphrase of", "a long one")], program=LOADED
+    )
     assert opened.code == 0, opened
     assert {path.name for path in folder.glob("certs/demo/ca/*/*key*")} == {"ca.key", "peer-ca.key"}
     assert "a long one" not in made.out + opened.out
-    assert terminal.on(inventory, "certs.init").out.strip() == "nothing to do"
+    assert terminal.run_with_inventory(inventory, "certs.init").out.strip() == "nothing to do"

@@ -27,7 +27,7 @@ from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.recovery.from_survivor import Choice, loss_note
 from etcdctl_remote.operations.recovery.lost_quorum import refuse_startable
 from etcdctl_remote.plan.steps.node import CreateUser
-from tests.cluster.drive import unfolded
+from tests.cluster.drive import unfold_blocks
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.memory_folders import in_memory
@@ -67,7 +67,7 @@ def state_with(*hosts):
 
 
 def status_text(state):
-    return unfolded(status_table(status(cluster_spec(), state, {})).text(plain))
+    return unfold_blocks(status_table(status(cluster_spec(), state, {})).text(plain))
 
 
 OBSTACLES = {
