@@ -61,7 +61,7 @@ def is_attached(seed):
     return seed % 3 == 2
 
 
-def chosen(seed, length):
+def script_for_seed(seed, length):
     """Return the script of a seed."""
     covered = set()
     for earlier in range(seed - seed % SERIES, seed):

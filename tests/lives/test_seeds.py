@@ -7,7 +7,7 @@ import os
 import pytest
 
 from tests.lives.run import live
-from tests.lives.script import Script, chosen
+from tests.lives.script import Script, script_for_seed
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(4 * 3600)]
 
@@ -17,7 +17,7 @@ def scripts():
         return [pytest.param(Script.parse(replay), id="replay")]
     length = int(os.environ.get("STEPS", "30"))
     return [
-        pytest.param(chosen(int(seed), length), id=f"seed-{seed}")
+        pytest.param(script_for_seed(int(seed), length), id=f"seed-{seed}")
         for seed in os.environ.get("SEED", "").split()
     ]
 
