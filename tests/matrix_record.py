@@ -55,7 +55,7 @@ def stalest_first(record, history):
     return sorted(record, key=lambda piece: (-ages.get(record[piece].commit, len(history)), piece))
 
 
-def within(minutes, pieces, record, workers):
+def pieces_within(minutes, pieces, record, workers):
     """Take pieces in their order until the time is used up. The first always fits, or a long one would never run."""
     chosen = []
     for piece in pieces:
@@ -127,7 +127,7 @@ class Scheduler:
         record = others | {piece: recorded.get(piece, Result()) for piece in collected}
         due = [piece for piece in stalest_first(record, history) if record[piece].commit != history[0]]
         minutes = (self.until - self.config.getoption("began")) / 60
-        return within(minutes, due, record, int(os.environ.get("WORKERS", "1")))
+        return pieces_within(minutes, due, record, int(os.environ.get("WORKERS", "1")))
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item):

@@ -34,7 +34,7 @@ class Installed:
     """The command for its Python, which imports nothing from this checkout."""
 
 
-def sources(version: str, folder: Path) -> Path:
+def unpack_sources(version: str, folder: Path) -> Path:
     """Unpack a released version into a folder."""
     archive = subprocess.run(["git", "-C", ROOT, "archive", COMMITS[version]], capture_output=True)
     if archive.returncode:
@@ -56,7 +56,7 @@ def install(version: str, folder: Path) -> Installed:
     environment = folder / version / "environment"
     python = str(environment / "bin/python")
     if not environment.exists():
-        lock = sources(version, source) / "requirements.lock"
+        lock = unpack_sources(version, source) / "requirements.lock"
         dependencies = folder / hashlib.sha256(lock.read_bytes()).hexdigest()
         if _pins(lock) <= _pins(ROOT / "requirements.lock"):
             # Its .pth files, which name this checkout, are not read.

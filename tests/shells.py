@@ -49,7 +49,7 @@ def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) 
         script_log.write(f"{script}\0")
     command = [f"{folder}/real/sh", "-c", f"PATH={folder}:$PATH\n{text}", "sh", *map(str, args)]
     if sync_order.applies_to(script) and (folder / "real/sh").readlink().name == "dash":
-        return sync_order.traced(command, folder / f"{uuid.uuid4()}.trace")
+        return sync_order.with_strace(command, folder / f"{uuid.uuid4()}.trace")
     return command
 
 

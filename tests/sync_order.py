@@ -40,7 +40,7 @@ def applies_to(script: str) -> bool:
     return "sync_paths()" in script and script not in map(scripts.load, TRIALS)
 
 
-def traced(command: list[str], trace: Path) -> list[str]:
+def with_strace(command: list[str], trace: Path) -> list[str]:
     """Put strace before a command. The command keeps its process id, and stops only at the calls that are traced."""
     strace = shutil.which("strace")
     assert strace, "there is no strace: scripts/setup installs it"

@@ -22,6 +22,6 @@ def until(
         time.sleep(pause)
 
 
-def blocked(pid: int) -> bool:
+def is_blocked(pid: int) -> bool:
     """Whether a process's main thread is sleeping in the kernel."""
     return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "S"

@@ -15,9 +15,9 @@ from tests.matrix_record import (
     NEVER,
     RECORD,
     Result,
+    pieces_within,
     read_record,
     stalest_first,
-    within,
     write_record,
 )
 
@@ -34,7 +34,7 @@ def test_failed_pieces_come_first_then_new_ones_then_the_oldest():
 @pytest.mark.parametrize(("minutes", "count"), [(1, 1), (14, 1), (15, 2), (20, 3)])
 def test_only_pieces_that_share_the_machine_take_half_the_time(minutes, count):
     record = {piece: Result(NEVER, 10) for piece in (("nodes", "a"), ("alone", "b"), ("faults", "c"))}
-    assert within(minutes, list(record), record, workers=2) == list(record)[:count]
+    assert pieces_within(minutes, list(record), record, workers=2) == list(record)[:count]
 
 
 def test_the_record_names_only_modules_that_exist():

@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.tasks.runner.flags import ENVIRONMENT
 from tests.simulation.member_files import MemberData
 from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment, finish, run, start
-from tests.waiting import blocked, until
+from tests.waiting import is_blocked, until
 
 LISTED = (
     "init", "check", "plan", "deploy", "health", "status", "etcdctl", "logs", "start", "stop", "destroy",
@@ -220,7 +220,7 @@ def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
     os.mkfifo(pipe)
     process = start("plan", "-o", output, folder=tmp_path)
     until(lambda: has_reader(pipe), "it never opened the inventory")
-    until(lambda: blocked(process.pid))
+    until(lambda: is_blocked(process.pid))
     process.send_signal(signal.SIGINT)
     ended = finish(process)
     assert ended.returncode == 130, ended.stderr

@@ -111,7 +111,7 @@ def test_strace_shows_a_sync_that_is_missing_or_late(tmp_path, commands, fault):
     (tmp_path / "systemctl").symlink_to("/bin/true")
     trace = tmp_path / "trace"
     subprocess.run(
-        sync_order.traced(["sh", "-c", commands], trace), cwd=tmp_path, capture_output=True, check=True
+        sync_order.with_strace(["sh", "-c", commands], trace), cwd=tmp_path, capture_output=True, check=True
     )
     assert sync_order.find_faults(trace)[0].replace(f"{tmp_path}/", "") == fault
 

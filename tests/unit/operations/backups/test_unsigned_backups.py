@@ -69,7 +69,7 @@ def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> 
 @pytest.fixture(scope="module")
 def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The sources of the last release whose backups are not signed."""
-    return released.sources("0.1.0", tmp_path_factory.mktemp("former"))
+    return released.unpack_sources("0.1.0", tmp_path_factory.mktemp("former"))
 
 
 @pytest.mark.slow
