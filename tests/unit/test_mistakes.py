@@ -6,14 +6,14 @@ import re
 
 import pytest
 
-from tests.matrix.mistakes.cases import MEMBERS, Case, derived, drawn, example
+from tests.matrix.mistakes.cases import MEMBERS, Case, all_mistakes, draw_cases, example_setups
 from tests.matrix.mistakes.oracle import Truth
 from tests.matrix.mistakes.scores import passes
 from tests.matrix.mistakes.styles import all_files
 from tests.matrix.mistakes.verdicts import Hosts, Kind, Verdict, judge, names_thing
 
-SETUPS = example()
-MISTAKES = {f"{mistake.thing}: {mistake.way}": mistake for mistake in derived(SETUPS)}
+SETUPS = example_setups()
+MISTAKES = {f"{mistake.thing}: {mistake.way}": mistake for mistake in all_mistakes(SETUPS)}
 N2_CHANGED = Hosts(frozenset({"n2"}), frozenset({"192.0.2.12"}), frozenset({"n1", "n3"}))
 BROKEN = Truth({"n2": "timed out"})
 CLIENTS = Truth({"n2": "refused"}, clients_only=True)
@@ -31,10 +31,10 @@ def verdict_kind(mistake_case, truth, state, *lines):
 
 
 def test_a_seed_draws_the_same_cases_again_and_covers_each_version_in_each_style():
-    first, again, other = ([f"{case} {case.other}" for case in drawn(seed)] for seed in (5, 5, 6))
+    first, again, other = ([f"{case} {case.other}" for case in draw_cases(seed)] for seed in (5, 5, 6))
     assert first == again != other
-    assert len({(case.mistake.thing, case.mistake.way) for case in drawn(5)}) == 40
-    assert len({(case.version, case.style) for case in drawn(5)}) == 12
+    assert len({(case.mistake.thing, case.mistake.way) for case in draw_cases(5)}) == 40
+    assert len({(case.version, case.style) for case in draw_cases(5)}) == 12
 
 
 def test_every_mistake_changes_its_host_and_names_no_address_outside_the_lab():

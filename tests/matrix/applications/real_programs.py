@@ -13,7 +13,7 @@ from tests.cluster import drive
 from tests.cluster.applications import KUBECTL
 from tests.matrix.mistakes import oracle
 from tests.matrix.mistakes.certificates import CLIENT, Certificate, key_pem, new_key
-from tests.matrix.mistakes.hand_made import UNPACK, packed
+from tests.matrix.mistakes.hand_made import UNPACK, pack_files
 from tests.matrix.mistakes.setups import File
 
 USER = "postgres"
@@ -61,7 +61,7 @@ class Application:
         unit = (
             f"[Service]\nUser={USER}\nRuntimeDirectory=application\n{environment}ExecStart={self.command}\n"
         )
-        execute(node, UNPACK, packed({**self.files, **self.own_files(name), UNIT: File(unit.encode())}))
+        execute(node, UNPACK, pack_files({**self.files, **self.own_files(name), UNIT: File(unit.encode())}))
         execute(node, "systemctl daemon-reload; systemctl start application")
         deadline = time.monotonic() + self.patience
         while (

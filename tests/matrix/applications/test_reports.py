@@ -103,7 +103,7 @@ def test_an_api_server_without_certificates(cluster):
 
 def test_a_client_that_shares_no_tls_version_with_etcd(cluster):
     attach_working(cluster, tls_min_version="TLS1.3")
-    url = f"{oracle.advertised(cluster, 'n1')}/version"
+    url = f"{oracle.advertised_url(cluster, 'n1')}/version"
     for _ in range(3):
         assert "version 1.3," in attached.run(cluster.lab, "check").out
         assert check_from(cluster).code == 0
@@ -141,14 +141,14 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
 
         assert not ApiServer.working(cluster).start(cluster)
         assert_check_fails(cluster, 'common name "application" is no user of etcd')
-        write = oracle.etcdctl_words(oracle.advertised(cluster, "n1"), 2)
+        write = oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), 2)
         plant(cluster.client, "sh", "-c", REPEAT, "sh", *write, "put", "a", "b")
         await_warning(cluster, 'the user "application"', "permission denied")
 
 
 def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
     attach_working(cluster, "3.4.23", "file")
-    request = (*CURL, "-d", '{"key": "YQ=="}', f"{oracle.advertised(cluster, 'n1')}/v3/kv/range")
+    request = (*CURL, "-d", '{"key": "YQ=="}', f"{oracle.advertised_url(cluster, 'n1')}/v3/kv/range")
     assert "404" in execute(cluster.client, '"$@"', *request)
 
     done = attached.run(cluster.lab, "check")

@@ -43,22 +43,22 @@ class Case:
         return f"{self.number:2} {self.version} {self.style}, on {where}, {when}: {mistake}"
 
 
-def example():
+def example_setups():
     """Return the setups of an imaginary working cluster. Its mistakes apply to any cluster of the same form."""
     hosts = [Host(name, f"192.0.2.{number}") for number, name in enumerate(MEMBERS, 11)]
     return working_setups(hosts, Host("n4", "192.0.2.14"), Certificate(CA_NAME))
 
 
-def derived(setups):
+def all_mistakes(setups):
     first, second, *_ = setups.values()
     sources = (wrong_settings, wrong_files, wrong_hosts, wrong_units, wrong_syntax, wrong_owners)
     return [mistake for source in sources for mistake in source.mistakes(first, second)]
 
 
-def drawn(seed):
+def draw_cases(seed):
     """Return the cases of a seed. No mistake comes twice, and each version comes in each style."""
     rng = random.Random(seed)  # noqa: S311 (test data)
-    mistakes = derived(example())
+    mistakes = all_mistakes(example_setups())
     way_count = Counter(mistake.thing for mistake in mistakes)
     versions_and_styles = list(itertools.product(sorted(FOR_TESTS), STYLES))
     rng.shuffle(versions_and_styles)

@@ -86,7 +86,7 @@ class HandMade:
             before = all_files(self.setups[name], self.style) if name in self.setups else {}
             after = all_files(changed[name], self.style)
             new = {path: file for path, file in after.items() if before.get(path) != file}
-            execute(self.lab.node(name), UNPACK, packed(new), *(before.keys() - after.keys()))
+            execute(self.lab.node(name), UNPACK, pack_files(new), *(before.keys() - after.keys()))
 
         each(list(changed), write)
         self.setups |= changed
@@ -105,7 +105,7 @@ class HandMade:
             path: File(certificate.pem()),
             key_of(path): File(key_pem(certificate.key), 0o600),
         }
-        execute(self.client, UNPACK, packed(files))
+        execute(self.client, UNPACK, pack_files(files))
 
     def wipe(self):
         each(self.whole_lab.nodes, lambda node: execute(node, WIPE))
@@ -159,7 +159,7 @@ def _occupy_port(node, port):
     until(lambda: execute(node, 'ss -Hltn "sport = :$1"', port), f"a listener on {port}", pause=0.05)
 
 
-def packed(files):
+def pack_files(files):
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
         for path, file in files.items():

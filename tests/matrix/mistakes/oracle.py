@@ -83,14 +83,14 @@ def etcdctl_words(url, seconds, certificate=CERTIFICATE):
 
 def etcdctl(cluster, *words):
     """Run a command that has to succeed, through the first member."""
-    return execute(cluster.client, '"$@"', *etcdctl_words(advertised(cluster, "n1"), 20), *words)
+    return execute(cluster.client, '"$@"', *etcdctl_words(advertised_url(cluster, "n1"), 20), *words)
 
 
 def write_key(cluster):
     etcdctl(cluster, "put", KEY, "kept")
 
 
-def advertised(cluster, name):
+def advertised_url(cluster, name):
     return cluster.setups[name].settings.get("advertise-client-urls", DEFAULT_URL)
 
 
@@ -104,7 +104,7 @@ def _unit_state(node):
 
 def _read(cluster, name, seconds):
     """Return the answer to a linearizable read, or the error as a text."""
-    url = advertised(cluster, name)
+    url = advertised_url(cluster, name)
     output = execute(cluster.client, '"$@" 2>&1; :', *etcdctl_words(url, seconds), "get", KEY, "-w", "json")
     last = output.strip().rpartition("\n")[2]
     if last.startswith('{"header"'):

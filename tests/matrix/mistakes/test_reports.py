@@ -90,7 +90,7 @@ def test_members_behind_a_closed_peer_port_get_the_commands_that_open_it(cluster
 def test_leaked_connections_fail_health_and_status_names_the_limit_and_their_source(cluster):
     limited = {name: replace(setup, limits={"LimitNOFILE": 1024}) for name, setup in cluster.working.items()}
     attach_working(cluster, OLDEST, changed=limited)  # newer versions close a connection without a handshake
-    url = oracle.advertised(cluster, "n2")
+    url = oracle.advertised_url(cluster, "n2")
     plant(cluster.client, "perl", "-MIO::Socket::INET", "-e", LEAK_CONNECTIONS, url.removeprefix("https://"))
     until(lambda: list(oracle.ask(cluster).unusable) == ["n2"], "n2 without room for a connection")
 
@@ -132,7 +132,7 @@ def test_an_application_with_an_expired_certificate_is_named_by_its_address(clus
     attach_working(cluster)
     path = f"{PKI}/expired.pem"
     cluster.give_client(path, Certificate("billing", cluster.ca, usages=(CLIENT,), days=PAST))
-    read = [*oracle.etcdctl_words(oracle.advertised(cluster, "n2"), 1, path), "get", oracle.KEY]
+    read = [*oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), 1, path), "get", oracle.KEY]
     plant(cluster.client, "sh", "-c", REPEAT, "sh", *read)
     await_logged(cluster.lab.node("n2"), "certificate has expired", times=10)
 
@@ -151,7 +151,7 @@ def test_a_flag_that_is_also_a_variable_is_named_on_3_4(cluster):
 def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
     attach_working(cluster, OLDEST, "flags")
     node = cluster.lab.node("n3")
-    write = [*oracle.etcdctl_words(oracle.advertised(cluster, "n1"), 2), "put", "load", "x" * 2000]
+    write = [*oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), 2), "put", "load", "x" * 2000]
     plant(cluster.client, "sh", "-c", REPEAT, "sh", *write)
     with slowness.stalling_disk(cluster.lab, node):
         time.sleep(30)

@@ -32,7 +32,7 @@ def transcript(tmp_path, capfd):
 
 @pytest.mark.parametrize("seed", SEEDS, ids="seed-{}".format)
 def test_status_names_the_mistakes(transcript, cluster, seed, record_property):
-    by_number = {case.number: case for case in cases.drawn(seed)}
+    by_number = {case.number: case for case in cases.draw_cases(seed)}
     outcomes = []
     for number in NUMBERS or by_number:
         outcomes.append(trials.run(cluster, by_number[number]))
