@@ -84,7 +84,7 @@ def script(command: Command) -> bytes:
 def stream_script(command: Command) -> bytes:
     """The script for a command that may run for ever. It stops the command when we close the channel's input.
 
-    The command's own input is sent in pieces that `piece` encodes, and ends with `NO_MORE`. The command is not
+    The command's own input is sent in pieces that `piece` encodes, and ends with `END_OF_INPUT`. The command is not
     stopped if it never reads its input and was given more than a pipe holds (64 KiB).
     """
     inner_script = script(command).decode("utf-8", "surrogateescape")

@@ -15,20 +15,32 @@ from dataclasses import dataclass
 
 from tests.unit.syntax import find_all, name_of, tree_of
 
-FIELDS = {"title", "message", "what", "hint", "notes", "advice", "news", "issued", "unreachable", "details"}
+FIELDS = {
+    "title",
+    "fix",
+    "message",
+    "what",
+    "hint",
+    "notes",
+    "advice",
+    "news",
+    "issued",
+    "unreachable",
+    "details",
+}
 COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
 """The fields that hold several texts. Slicing them or looking up a key does not depend on any wording."""
-NAMES = {"title", "hint", "note", "advice", "reason", "why"}
+NAMES = {"title", "fix", "hint", "note", "advice", "reason", "why"}
 PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
 """The names of objects whose `str()` is one of our texts."""
 KEYS = {"title", "step", "message"}
 FUNCTIONS = {
     "message_without_host",
-    "in_full",
+    "error_text",
     "name_unhealthy",
     "why_unhealthy",
     "describe_unhealthy",
-    "not_shown",
+    "why_not_shown",
     "gate",
 }
 METHODS = {

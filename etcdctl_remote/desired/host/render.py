@@ -174,7 +174,7 @@ def _jinja_environment() -> jinja2.Environment:
     return jinja2.Environment(
         loader=jinja2.FileSystemLoader(templates()),
         undefined=jinja2.StrictUndefined,
-        autoescape=False,  # no HTML here; `systemd` escapes the arguments
+        autoescape=False,  # no HTML here; `escape_argument` escapes the arguments
         trim_blocks=True,
         lstrip_blocks=True,
         keep_trailing_newline=True,

@@ -112,7 +112,7 @@ def not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
 
 
 def describe_not_shown(reasons: Mapping[str, str]) -> str:
-    """Join the results of `not_shown` for several members; empty if there are none."""
+    """Join the results of `why_not_shown` for several members; empty if there are none."""
     return "; ".join(f"{name}: {why}" for name, why in reasons.items())
 
 
