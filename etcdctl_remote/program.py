@@ -67,7 +67,7 @@ class EtcdctlRemote(Program):
     def execute(self) -> None:
         """Run the tasks. The check of the whole line is loaded only for several tasks, or for words after `--`."""
         if self.debug_before_task or self.args.debug.value or os.environ.get("INVOKE_DEBUG"):
-            from .command_line.debug import show_debug_log
+            from .tasks.runner.debug import show_debug_log
 
             show_debug_log(self.tasks)
         if len(self.tasks) > 1 or self.core.remainder:

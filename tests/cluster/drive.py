@@ -32,7 +32,7 @@ from tests.waiting import PATIENCE
 from . import secrets
 from .fork_server import ForkedProcess
 
-Observation = TypeVar("Seen")
+Observation = TypeVar("Observation")
 
 ROOT = Path(__file__).parents[2]
 PROGRAM = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")

@@ -98,7 +98,7 @@ def _execute(program: Program) -> None:
         program.executor_class = WholeLineExecutor
     has_our_task = any(isinstance(program.collection[task.name], ShortFlagTask) for task in program.tasks)
     if has_our_task and (program.args.debug.value or os.environ.get("INVOKE_DEBUG")):
-        from .debug import show_debug_log
+        from ..runner.debug import show_debug_log
 
         show_debug_log(program.tasks)
     _EXECUTE(program)

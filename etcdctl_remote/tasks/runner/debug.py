@@ -15,9 +15,9 @@ from collections.abc import Iterable
 import invoke.util
 from invoke.parser.context import ParserContext
 
-from .. import __version__
-from ..console.terminal.output import SIGN_OF_LIFE
-from ..local.debug_log import HERE, LOG, log
+from ... import __version__
+from ...console.terminal.output import SIGN_OF_LIFE
+from ...local.debug_log import HERE, LOG, log
 
 
 class _TerminalHandler(logging.StreamHandler):  # type: ignore[type-arg]
