@@ -18,8 +18,8 @@ from etcdctl_remote.operations.adoption.running_etcd import read_process, requir
 SHOW = "MainPID=7\nFragmentPath=/etc/systemd/system/etcd.service\nExecStart={ path=/usr/bin/etcd }\n"
 
 
-def output(**changed):
-    """What `attach/find.sh` and `adoption/describe.sh` print for one plain member."""
+def script_output(**changed):
+    """Return what `attach/find.sh` and `adoption/describe.sh` print for one plain member."""
     facts = {
         "program": "/usr/bin/etcd",
         "unit": "etcd.service",
@@ -42,7 +42,7 @@ def output(**changed):
     return "\n".join(("@@process 7", *encoded, f"@@unit {facts['unit']}", *encoded, ""))
 
 
-def read(text):
+def read_installation(text):
     return read_process(require_one_running(HostScan(text)), text)
 
 
@@ -51,17 +51,17 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
     address = f"10.0.0.{number}"
     name = f"n{number}"
     member = Member(number, name, *((f"http://{advertised or address}:{port}",) for port in (2380, 2379)))
-    given = {
+    all_flags = {
         "name": name,
         "data-dir": "/var/lib/etcd",
         "listen-peer-urls": f"http://{address}:2380",
         "listen-client-urls": f"http://127.0.0.1:2379,http://{address}:2379",
     } | {key.replace("_", "-"): value for key, value in flags.items()}
     tools = "".join(f"/usr/bin/{tool} {tool} version: {version}\n" for tool in ("etcdctl", "etcdutl"))
-    found = read(output(version=version, tools=tools))
-    return replace(found, flags=given, member=HostState(name, members=(member,), listed_by=(9, number)))
+    etcd = read_installation(script_output(version=version, tools=tools))
+    return replace(etcd, flags=all_flags, member=HostState(name, members=(member,), listed_by=(9, number)))
 
 
-def cluster_of(*found):
-    data = merged({SshTarget(f"10.0.0.{number}"): each for number, each in enumerate(found, 1)})
+def cluster_of(*members):
+    data = merged({SshTarget(f"10.0.0.{number}"): member for number, member in enumerate(members, 1)})
     return parse_described(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))

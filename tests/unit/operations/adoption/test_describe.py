@@ -20,17 +20,17 @@ ADDED = ("initial-", "advertise-client-urls")
 
 def command_line(cluster, name="n1"):
     """The flags that our unit gives the member, with lists in any order."""
-    given = flags(cluster, cluster.node(name), Membership("token", "existing", {}))
-    return as_sets({key: value for key, value in given.items() if not key.startswith(ADDED)})
+    unit_flags = flags(cluster, cluster.node(name), Membership("token", "existing", {}))
+    return as_sets({key: value for key, value in unit_flags.items() if not key.startswith(ADDED)})
 
 
-def as_sets(given):
-    return {key: {*value.split(",")} for key, value in given.items()}
+def as_sets(flag_values):
+    return {key: {*value.split(",")} for key, value in flag_values.items()}
 
 
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.37", "3.6.18", "3.7.5"])
 @pytest.mark.parametrize(
-    "given",
+    "their_flags",
     [
         {},
         {"auto_compaction_retention": "8", "quota_backend_bytes": "0", "cors": "010"},
@@ -39,14 +39,14 @@ def as_sets(given):
         {"listen_metrics_urls": "http://10.0.0.1:2381,http://127.0.0.1:2381"},
     ],
 )
-def test_our_unit_has_the_same_flags_and_none_of_our_defaults(version, given):
-    found = installation(version=version, **given)
-    assert command_line(cluster_of(found)) == as_sets(found.flags)
+def test_our_unit_has_the_same_flags_and_none_of_our_defaults(version, their_flags):
+    member = installation(version=version, **their_flags)
+    assert command_line(cluster_of(member)) == as_sets(member.flags)
 
 
 def test_our_feature_gates_stay_off_beside_theirs():
-    found = installation(version="3.6.18", feature_gates="InitialCorruptCheck=true")
-    assert command_line(cluster_of(found))["feature-gates"] == {
+    member = installation(version="3.6.18", feature_gates="InitialCorruptCheck=true")
+    assert command_line(cluster_of(member))["feature-gates"] == {
         "InitialCorruptCheck=true",
         "CompactHashCheck=false",
     }
@@ -74,7 +74,7 @@ def test_the_advertised_name_stays(advertised, listens, node):
 
 
 @pytest.mark.parametrize(
-    ("given", "said"),
+    ("their_flags", "refusal"),
     [
         ({"name": "other"}, "another member answers"),
         ({"listen_client_urls": "http://127.0.0.1:2379"}, "does not listen on 10.0.0.1"),
@@ -82,9 +82,9 @@ def test_the_advertised_name_stays(advertised, listens, node):
         ({"listen_client_urls": "http://10.0.0.1:2379,https://10.0.0.1:2379"}, "just the scheme"),
     ],
 )
-def test_a_layout_that_an_inventory_cannot_express_is_refused(given, said):
-    with pytest.raises(ValueError, match=said):
-        describe(installation(**given))
+def test_a_layout_that_an_inventory_cannot_express_is_refused(their_flags, refusal):
+    with pytest.raises(ValueError, match=refusal):
+        describe(installation(**their_flags))
 
 
 @pytest.mark.parametrize("wal", ["/wal", "/var/lib/etcd/wal", "/var/lib/etcd-log", "/home/etcd/log"])

@@ -1,4 +1,4 @@
-"""A disaster comes before an adoption has given every host our files."""
+"""A disaster happens while an adoption has not yet installed our files on every host."""
 
 from dataclasses import replace
 
@@ -28,7 +28,7 @@ def stopped_under_old_units(deployment, **changes_on_n3):
     return replace(state, hosts=hosts)
 
 
-def test_the_repair_is_through_attach_and_an_undo_starts_no_member(deployment):
+def test_an_early_repair_is_refused_with_advice_to_attach_and_an_undo_starts_no_member(deployment):
     state = stopped_under_old_units(deployment, installed=None, old_unit="")
     with pytest.raises(Refused, match="run `attach --cluster demo "):
         refuse_early_repair(deployment.cluster, state.hosts)
@@ -43,8 +43,8 @@ def test_an_undo_starts_no_old_unit_that_has_lost_its_data(deployment):
 def plan_undo(deployment, state, monkeypatch):
     """The simulator has no old installation, so the checks of its files are left out."""
     monkeypatch.setattr(undo, "observe_adoption", lambda session: state)
-    monkeypatch.setattr(undo, "_refuse_changed", lambda *given: None)
-    monkeypatch.setattr(undo, "refuse_forced_start", lambda *given: None)
+    monkeypatch.setattr(undo, "_refuse_changed", lambda *args: None)
+    monkeypatch.setattr(undo, "refuse_forced_start", lambda *args: None)
     return undo.undo(deployment.session(), replace(unattended_consent([]), dry_run=True))
 
 

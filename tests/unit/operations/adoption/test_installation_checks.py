@@ -1,4 +1,4 @@
-"""All that prevents an adoption is found at once, and said in sentences."""
+"""All obstacles to an adoption are found in one run, and each is reported as a sentence."""
 
 from __future__ import annotations
 
@@ -13,42 +13,42 @@ from etcdctl_remote.operations.adoption.installation_checks import member_obstac
 from .installations import cluster_of, installation
 
 
-def obstacles(found):
-    return list(member_obstacles(cluster_of(installation()), found))
+def obstacles(etcd):
+    return list(member_obstacles(cluster_of(installation()), etcd))
 
 
 def test_all_obstacles_of_a_member_are_listed_without_a_line_number():
-    found = installation(force_new_cluster="true", peer_crl_file="/crl", data_dir="/var/lib")
-    said = obstacles(replace(found, unit="etcd3.service", systemd={"RequiredBy": ["patroni.service"]}))
-    wanted = (
+    etcd = installation(force_new_cluster="true", peer_crl_file="/crl", data_dir="/var/lib")
+    lines = obstacles(replace(etcd, unit="etcd3.service", systemd={"RequiredBy": ["patroni.service"]}))
+    expected = (
         "`force-new-cluster`",
         "`peer-crl-file`",
         "patroni.service requires",
         "describe it: /var/lib is a system",
     )
-    assert [words in line for words, line in zip(wanted, said, strict=True)] == [True] * 4
+    assert [words in line for words, line in zip(expected, lines, strict=True)] == [True] * 4
 
 
-def test_a_stored_peer_url_of_localhost_gets_its_command():
-    found = installation()
-    entry = replace(found.member.members[0], peer_urls=("http://localhost:2380",))
-    (said,) = obstacles(replace(found, member=replace(found.member, members=(entry,))))
-    assert "member update 1 --peer-urls=http://10.0.0.1:2380`" in said
+def test_a_stored_peer_url_of_localhost_is_reported_with_the_command_to_fix_it():
+    etcd = installation()
+    entry = replace(etcd.member.members[0], peer_urls=("http://localhost:2380",))
+    (obstacle,) = obstacles(replace(etcd, member=replace(etcd.member, members=(entry,))))
+    assert "member update 1 --peer-urls=http://10.0.0.1:2380`" in obstacle
 
 
 def test_each_difference_between_hosts_is_a_sentence():
-    found = {"a": installation(1), "b": replace(installation(2), user="root", runtime=("GOGC=50",))}
-    assert list(obstacles_between_members(found)) == [
+    members = {"a": installation(1), "b": replace(installation(2), user="root", runtime=("GOGC=50",))}
+    assert list(obstacles_between_members(members)) == [
         "the hosts differ in `service.Environment`: a has the default, b has GOGC=50",
         "the hosts differ in `user`: a has etcd, b has root",
     ]
 
 
-@pytest.mark.parametrize(("written", "differences"), [("$(nproc)", 0), ("4", 1)])
-def test_a_counted_gomaxprocs_is_left_out(written, differences):
-    unit = {"ExecStart": [f"/bin/bash -c GOMAXPROCS={written} etcd"]}
-    found = {f"n{n}": replace(installation(n), systemd=unit, runtime=(f"GOMAXPROCS={n}",)) for n in (1, 2)}
-    assert len(list(obstacles_between_members(found))) == differences
+@pytest.mark.parametrize(("gomaxprocs", "differences"), [("$(nproc)", 0), ("4", 1)])
+def test_a_gomaxprocs_computed_by_nproc_is_no_difference(gomaxprocs, differences):
+    unit = {"ExecStart": [f"/bin/bash -c GOMAXPROCS={gomaxprocs} etcd"]}
+    members = {f"n{n}": replace(installation(n), systemd=unit, runtime=(f"GOMAXPROCS={n}",)) for n in (1, 2)}
+    assert len(list(obstacles_between_members(members))) == differences
 
 
 @pytest.mark.parametrize(

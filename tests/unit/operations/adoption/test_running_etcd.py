@@ -9,12 +9,12 @@ from hypothesis import strategies as st
 from etcdctl_remote.values import untrusted
 from tests.unit import untrusted_input
 
-from .installations import SHOW, output, read
+from .installations import SHOW, read_installation, script_output
 
 
 def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
-    found = read(
-        output(
+    etcd = read_installation(
+        script_output(
             program="/usr/bin/etcd (deleted)",
             parent="6\n",
             show=SHOW.replace("=7", "=6") + "EnvironmentFiles=/etc/etcd.env (ignore_errors=no)\n",
@@ -23,35 +23,37 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
             runtime="GOMAXPROCS=2\0GOGC=$(id)\0",
         )
     )
-    assert (found.program, found.config_file, found.runtime) == (
+    assert (etcd.program, etcd.config_file, etcd.runtime) == (
         "/usr/bin/etcd",
         "/srv/etcd.yaml",
         ("GOMAXPROCS=2",),
     )
-    assert found.environment_files() == ["/etc/etcd.env"]
+    assert etcd.environment_files() == ["/etc/etcd.env"]
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "refusal"),
     [
         ("@@host\n", "no etcd is running"),
-        (output() + output().replace("process 7", "process 8"), "2 etcd processes"),
-        (output(environment="ETCDCTL_REMOTE_DIGEST=1"), "manages this etcd already"),
-        (output(contained="yes"), "restore --from FILE --foreign"),
-        (output(version="3.3.25"), "older than 3.4"),
-        (output(unit="session-4.scope"), "service of its own"),
+        (script_output() + script_output().replace("process 7", "process 8"), "2 etcd processes"),
+        (script_output(environment="ETCDCTL_REMOTE_DIGEST=1"), "manages this etcd already"),
+        (script_output(contained="yes"), "restore --from FILE --foreign"),
+        (script_output(version="3.3.25"), "older than 3.4"),
+        (script_output(unit="session-4.scope"), "service of its own"),
         (
-            output(unit="supervisor.service", parent="6", show="MainPID=6\nExecStart=/bin/supervisord"),
+            script_output(
+                unit="supervisor.service", parent="6", show="MainPID=6\nExecStart=/bin/supervisord"
+            ),
             "service of its own",
         ),
-        (output(unit="ssh.service", show=SHOW.replace("=7", "=3")), "service of its own"),
-        (output(words="etcd\0--frob\0"), "--frob is unknown"),
+        (script_output(unit="ssh.service", show=SHOW.replace("=7", "=3")), "service of its own"),
+        (script_output(words="etcd\0--frob\0"), "--frob is unknown"),
     ],
     ids=lambda value: value if "@@" not in value else "",
 )
-def test_a_host_that_cannot_be_adopted_is_refused_with_its_reason(text, said):
-    with pytest.raises(ValueError, match=said):
-        read(text)
+def test_a_host_that_cannot_be_adopted_is_refused_with_its_reason(text, refusal):
+    with pytest.raises(ValueError, match=refusal):
+        read_installation(text)
 
 
 KEYS = (
@@ -75,16 +77,16 @@ KEYS = (
 @given(st.dictionaries(st.sampled_from(KEYS), untrusted_input.TEXT, max_size=2))
 def test_any_answer_gives_printable_facts_or_a_refusal(changed):
     try:
-        found = read(output(**changed))
-        said = [
-            found.program,
-            found.unit,
-            found.user,
-            found.cwd,
-            found.build,
-            *found.tools.values(),
-            *found.flags.values(),
+        etcd = read_installation(script_output(**changed))
+        texts = [
+            etcd.program,
+            etcd.unit,
+            etcd.user,
+            etcd.cwd,
+            etcd.build,
+            *etcd.tools.values(),
+            *etcd.flags.values(),
         ]
     except ValueError as error:
-        said = [str(error)]
-    assert not any(untrusted.CONTROL.search(text) for text in said)
+        texts = [str(error)]
+    assert not any(untrusted.CONTROL.search(text) for text in texts)
