@@ -67,7 +67,7 @@ def follow(url, **options):
         "https://172.17.0.1:2379",
     ],
 )
-def test_what_may_be_a_proxy_is_reported_and_not_tried(url):
+def test_an_endpoint_that_may_be_a_proxy_is_reported_and_not_tried(url):
     fault, dialled = follow(url)
     assert (fault.problem.code, fault.basis.is_decisive, dialled) == ("foreign-endpoint", False, [])
 
@@ -82,7 +82,7 @@ def test_what_may_be_a_proxy_is_reported_and_not_tried(url):
         ("http://n1.example:2379", "etcd serves https"),
     ],
 )
-def test_what_cannot_work_is_named_without_a_connection(url, words):
+def test_an_endpoint_that_cannot_work_is_reported_without_a_connection(url, words):
     fault, dialled = follow(url)
     assert (words in fault.problem, fault.basis.is_decisive, dialled) == (True, True, [])
 

@@ -1,4 +1,4 @@
-"""Which Patroni or API server is found on a host, and what its start gives it."""
+"""Which Patroni or API server is found on a host, and with which arguments, user and files it starts."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ def section(heading, facts):
     return "\n".join((f"@@{heading}", *lines, ""))
 
 
-def unit(name, command, state="inactive", *more, files=None):
+def unit(name, command, state="inactive", *properties, files=None):
     show = (
         f"Id={name}",
         f"ActiveState={state}",
         f"ExecStart={{ argv[]={command} ; ignore_errors=no }}",
-        *more,
+        *properties,
     )
     texts = {f"file {path}": text for path, text in (files or {}).items()}
     return section(f"unit {name}", {"show": "\n".join(show), **texts})
 
 
-def process(pid, command, parent=1, **more):
+def process(pid, command, parent=1, **overrides):
     status = f"PPid:\t{parent}\nUid:\t105\t105\nGid:\t106\t106\nGroups:\t106 999 \n"
     facts = {
         "words": command.replace(" ", "\0") + "\0",
@@ -44,7 +44,7 @@ def process(pid, command, parent=1, **more):
         "environment": "",
         "service": "",
     }
-    return section(f"process {pid}", facts | more)
+    return section(f"process {pid}", facts | overrides)
 
 
 def pod(**container):
@@ -71,7 +71,7 @@ def test_a_process_has_its_arguments_user_and_groups(command):
 @pytest.mark.parametrize(
     "command", ["journalctl -u patroni", "sudo -u postgres patroni a.yml", "vi /etc/patroni"]
 )
-def test_another_program_that_names_patroni_is_none(command):
+def test_another_program_with_patroni_in_its_arguments_is_ignored(command):
     assert parse(process(7, command) + unit("other.service", command)) == []
 
 
@@ -90,7 +90,7 @@ def test_a_users_process_does_not_stand_for_a_system_unit_of_the_same_name():
     assert [each.origin for each in in_use(parse(output))] == ["sql.service", "process 9"]
 
 
-def test_a_setuid_program_and_a_patroni_that_only_prints_settings_are_none():
+def test_a_setuid_program_and_a_patroni_that_only_prints_settings_are_ignored():
     setuid = process(7, "patroni /a", status="Uid:\t1000\t0\nGid:\t1\t1\nGroups:\t\n")
     assert parse(setuid + process(8, "patroni --generate-config --dsn password=x")) == []
 
@@ -144,7 +144,7 @@ def test_a_process_in_a_container_is_read_through_its_root_and_once():
 @pytest.mark.parametrize(
     "manifest", ["", "spec: [", "spec: {containers: [7]}", "spec: {containers: [{command: [[]]}]}"]
 )
-def test_what_cannot_be_read_is_left_out(manifest):
+def test_unreadable_manifests_processes_and_units_are_left_out(manifest):
     assert (
         parse(section("pod /x", {"manifest": manifest}) + section("process x", {}) + section("unit `x`", {}))
         == []
@@ -157,9 +157,9 @@ def running_patroni(folder):
     script.write_text("import sys; print(flush=True); sys.stdin.read()")
     words = [sys.executable, script, str(folder)]
     variables = {"PATRONI_ETCD3_HOST": "n1", "OTHER": "secret"}
-    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=variables) as started:
-        started.stdout.readline()
-        yield started.pid
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=variables) as child:
+        child.stdout.readline()
+        yield child.pid
 
 
 @runs("applications/find")
@@ -176,9 +176,9 @@ def test_the_script_finds_a_process_a_unit_by_its_drop_in_and_a_manifest(tmp_pat
     (tmp_path / "api.yaml").write_text("spec: {containers: [{command: [kube-apiserver, --v=2]}]}")
     with running_patroni(tmp_path) as pid:
         _, output, _ = host.run("applications/find", tmp_path, tmp_path)
-    found = {program.origin: program for program in parse(output)}
-    patroni = found[f"process {pid}"]
+    programs = {program.origin: program for program in parse(output)}
+    patroni = programs[f"process {pid}"]
     assert (patroni.arguments, patroni.environment) == ((str(tmp_path),), {"PATRONI_ETCD3_HOST": "n1"})
     assert patroni.reader.user == str(os.getuid())
-    assert found["kube.service"].place_of("--etcd-servers") == f"{drop_in}:2"
-    assert found[f"{tmp_path}/api.yaml"].arguments == ("--v=2",)
+    assert programs["kube.service"].place_of("--etcd-servers") == f"{drop_in}:2"
+    assert programs[f"{tmp_path}/api.yaml"].arguments == ("--v=2",)

@@ -23,10 +23,10 @@ from tests.simulation.fake_hosts import LocalHost
 PASSWORD = "hunter2"
 
 
-def files_of(folder, *arguments, host=None, environment=None, **more):
-    more.setdefault("view", FileView(str(folder)))
+def files_of(folder, *arguments, host=None, environment=None, **program_fields):
+    program_fields.setdefault("view", FileView(str(folder)))
     program = FoundProgram(
-        "any", "any.service", arguments, environment or {}, reader=Reader(str(os.getuid())), **more
+        "any", "any.service", arguments, environment or {}, reader=Reader(str(os.getuid())), **program_fields
     )
     return ApplicationFiles(host or LocalHost("db1"), program)
 
@@ -190,7 +190,7 @@ def test_the_api_servers_endpoints(tmp_path, flags, expected):
 
 
 @pytest.mark.parametrize("flags", ["", "--etcd-servers=https://a", "--etcd-servers=a:1 --etcd-certfile=c"])
-def test_flags_with_which_the_api_server_ends(tmp_path, flags):
+def test_flags_that_make_the_api_server_exit_are_bad_settings(tmp_path, flags):
     with pytest.raises(BadSettings):
         api_server.read(files_of(tmp_path, *flags.split()))
 
@@ -222,16 +222,16 @@ def test_a_key_is_compared_with_its_certificate_and_never_leaves_the_host(tmp_pa
     (tmp_path / "cut.key").write_bytes(key[:150])
     host = RecordingHost("db1")
 
-    def fault(key_file, **more):
+    def fault(key_file, **program_fields):
         flags = (
             "--etcd-servers=a:1",
             "--etcd-cafile=both.pem",
             "--etcd-certfile=both.pem",
             f"--etcd-keyfile={key_file}",
         )
-        files = files_of(tmp_path, *flags, host=host, **more)
-        found = read_tls_files(files, *api_server.read(files)).fault
-        return found and found.problem
+        files = files_of(tmp_path, *flags, host=host, **program_fields)
+        tls_fault = read_tls_files(files, *api_server.read(files)).fault
+        return tls_fault and tls_fault.problem
 
     assert fault("both.pem") is None
     assert "it is not the key of both.pem" in fault("other.key")

@@ -1,4 +1,4 @@
-"""What an application meets first at a member that it reaches."""
+"""The first fault that an application would meet after it has connected to a member."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def member(served=SERVED, v2=ApiState.OFF, flags=None, **demands):
 
 
 def first_fault(*members, chain=None, trusted=CA, users=None, **changes):
-    """Judge at the first member. Without changes, the application is like an API server that works."""
+    """Return the fault at the first member. By default, the application is like a working API server."""
     named = {
         name: Setting(f"{name}:", "file:1", f"/{name}")
         for name in ("section", "endpoints", "scheme", "ca", "certificate", "key")
