@@ -31,7 +31,7 @@ ATTACHED = 'managed: false\ncluster_id: "1f"\n'
 
 
 @pytest.mark.parametrize(
-    ("more", "said"),
+    ("lines", "error"),
     [
         ("managed: false", "needs `cluster_id`"),
         ('cluster_id: "1f"', "needs `managed: false`"),
@@ -41,9 +41,9 @@ ATTACHED = 'managed: false\ncluster_id: "1f"\n'
         (ATTACHED + "attach: {endpoint: localhost}", "is not an endpoint"),
     ],
 )
-def test_mistakes_in_the_inventory_are_named(tmp_path, more, said):
-    with pytest.raises(BadInventory, match=said):
-        reader.parse(PLAIN + more, tmp_path / "k8s.yaml")
+def test_mistakes_in_the_inventory_are_named(tmp_path, lines, error):
+    with pytest.raises(BadInventory, match=error):
+        reader.parse(PLAIN + lines, tmp_path / "k8s.yaml")
 
 
 def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
@@ -61,10 +61,10 @@ def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
 
 def test_a_defragmentation_must_end_before_kubelet_gives_up():
     config = UnitConfig("", "", "", "", "", runner=StaticPod(KUBEADM_MANIFEST, patience=70))
-    now = ClusterState({"n1": HostState("n1", installed=config)})
-    refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=70)], now)
+    state = ClusterState({"n1": HostState("n1", installed=config)})
+    refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=70)], state)
     with pytest.raises(Refused, match="kubelet kills"):
-        refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=71)], now)
+        refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=71)], state)
 
 
 def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():

@@ -29,7 +29,7 @@ from tests.simulation.rebuilds import Operator, new_operator
 HOSTS = ("h1", "h2", "h3")
 URLS = tuple(f"http://10.0.0.{number}:2380" for number in (1, 2, 3))
 NAMES = ("n1", "n2", "n3")
-RIGHT = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
+ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
 
 
 def settings(names=NAMES, urls=URLS, listed=NAMES, listed_urls=URLS):
@@ -41,13 +41,13 @@ def settings(names=NAMES, urls=URLS, listed=NAMES, listed_urls=URLS):
 
 
 @pytest.fixture
-def attached(tmp_path, monkeypatch):
-    """Attach to stopped members with these settings, and these cluster IDs in their logs. No host is contacted."""
+def attach_members(tmp_path, monkeypatch):
+    """Return a function that attaches to stopped members with these flags and cluster IDs. No host is contacted."""
 
-    def run(flags, ids=(0, 0, 0), hosts=HOSTS, **found):
+    def run(flags, ids=(0, 0, 0), hosts=HOSTS, **etcd_fields):
         endpoint = urlsplit("http://127.0.0.1:2379")
         members = {
-            host: AttachedMember(FoundEtcd(Unit("etcd.service"), each, **found), endpoint, Access())
+            host: AttachedMember(FoundEtcd(Unit("etcd.service"), each, **etcd_fields), endpoint, Access())
             for host, each in zip(hosts, flags, strict=True)
         }
         markers = {
@@ -71,14 +71,14 @@ def attached(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("flags", "nodes"),
     [
-        (settings(), RIGHT),
-        (settings(names=("n1",) * 3), RIGHT),
-        (settings(names=("n2", "n2", "n3")), RIGHT),
+        (settings(), ADDRESSES),
+        (settings(names=("n1",) * 3), ADDRESSES),
+        (settings(names=("n2", "n2", "n3")), ADDRESSES),
         (settings(names=("etcd",) * 3, listed=("etcd",) * 3), {"h1": "h1", "h2": "h2", "etcd": "10.0.0.3"}),
         (settings(urls=URLS[:1] * 3), {"n1": "10.0.0.1", "n2": "h2", "n3": "h3"}),
         (settings(urls=URLS[:1] * 3, listed_urls=URLS[:1] * 3), dict(zip(NAMES, HOSTS, strict=True))),
         (settings(names=("n1",) * 3, urls=URLS[:1] * 3), dict(zip(HOSTS, HOSTS, strict=True))),
-        (settings(listed_urls=(*URLS[:2], "http://10.0.0.9:2380")), {**RIGHT, "n3": "h3"}),
+        (settings(listed_urls=(*URLS[:2], "http://10.0.0.9:2380")), {**ADDRESSES, "n3": "h3"}),
     ],
     ids=[
         "right",
@@ -91,8 +91,8 @@ def attached(tmp_path, monkeypatch):
         "wrong list",
     ],
 )
-def test_members_without_a_log_get_a_usable_inventory(attached, flags, nodes):
-    result = attached(flags)
+def test_members_without_a_log_get_a_usable_inventory(attach_members, flags, nodes):
+    result = attach_members(flags)
     cluster = reader.load(result.cluster.source)
     assert cluster.cluster_id is None
     assert {node.name: node.advertised for node in cluster.nodes} == nodes
@@ -101,26 +101,26 @@ def test_members_without_a_log_get_a_usable_inventory(attached, flags, nodes):
     assert view.document(result)["cluster_id"] is None
 
 
-def test_hosts_behind_forwarded_ports_keep_their_own_addresses(attached):
+def test_hosts_behind_forwarded_ports_keep_their_own_addresses(attach_members):
     ports = tuple(f"127.0.0.1:{port}" for port in (2201, 2202, 2203))
-    result = attached(settings(names=("etcd",) * 3, listed=("etcd",) * 3), hosts=ports)
-    assert [node.address for node in result.cluster.nodes] == list(RIGHT.values())
+    result = attach_members(settings(names=("etcd",) * 3, listed=("etcd",) * 3), hosts=ports)
+    assert [node.address for node in result.cluster.nodes] == list(ADDRESSES.values())
 
 
 @pytest.mark.parametrize(("ids", "chosen"), [((1, 2, 3), None), ((1, 2, 0), None), ((1, 2, 2), 2)])
-def test_peers_get_a_cluster_id_only_from_a_majority(attached, ids, chosen):
-    assert attached(settings(), ids).cluster.cluster_id == chosen
+def test_peers_get_a_cluster_id_only_from_a_majority(attach_members, ids, chosen):
+    assert attach_members(settings(), ids).cluster.cluster_id == chosen
 
 
-def test_hosts_of_different_clusters_are_still_refused(attached):
+def test_hosts_of_different_clusters_are_still_refused(attach_members):
     alone = ("http://localhost:2380",) * 3
     with pytest.raises(Refused, match="different clusters"):
-        attached(settings(urls=alone, listed_urls=alone), (1, 2, 3))
+        attach_members(settings(urls=alone, listed_urls=alone), (1, 2, 3))
 
 
-def test_an_empty_directory_that_no_etcd_uses_is_still_refused(attached):
+def test_an_empty_directory_that_no_etcd_uses_is_still_refused(attach_members):
     with pytest.raises(Refused, match="hold no member"):
-        attached(settings(), remembered=True)
+        attach_members(settings(), remembered=True)
 
 
 class RememberingSession(AttachedSession):
@@ -157,23 +157,23 @@ def operator(tmp_path, monkeypatch):
     return operator
 
 
-def without_logs(world, *names):
+def stop_and_delete_logs(world, *names):
     world.stop_all()
     for name in names:
         world.machines[name].log = None
 
 
 def test_start_forms_the_cluster_and_writes_its_id(operator):
-    without_logs(operator.world, *NAMES)
+    stop_and_delete_logs(operator.world, *NAMES)
     assert "starts as a new member" in " ".join(operator.start().notes)
     assert operator.world.observe().cluster_ids == {operator.cluster_id: NAMES}
-    without_logs(operator.world, *NAMES)
+    stop_and_delete_logs(operator.world, *NAMES)
     with pytest.raises(Refused):
         operator.start()
 
 
 def test_no_member_starts_empty_beside_a_log_that_had_a_leader(operator):
-    without_logs(operator.world, "n1", "n2")
+    stop_and_delete_logs(operator.world, "n1", "n2")
     with pytest.raises(Refused):
         operator.start()
 
@@ -181,7 +181,7 @@ def test_no_member_starts_empty_beside_a_log_that_had_a_leader(operator):
 def test_no_member_starts_empty_in_another_directory(operator):
     source = operator.deployment.cluster.source
     source.write_text(source.read_text().replace("/var/lib/etcd", "/srv/etcd"))
-    without_logs(operator.world, *NAMES)
+    stop_and_delete_logs(operator.world, *NAMES)
     with pytest.raises(Refused):
         operator.start()
 
