@@ -16,9 +16,9 @@ from etcdctl_remote.remote.fleet import Fleet
 def test_risky_inventory_settings_are_warnings_not_failures(tmp_path: Path) -> None:
     text = "cluster: demo\nversion: 3.5.0\nnodes: {n1: 10.0.0.1}\n"
     cluster = reader.parse(text, tmp_path / "i.yaml")
-    lost = {"n1": Unreachable("n1: no route to host")}
-    found = check(Session(cluster, Fleet({}), None, UserInterface(lambda line: None), lost))
-    findings = [each for each in found if each.check == "inventory"]
+    unreachable = {"n1": Unreachable("n1: no route to host")}
+    all_findings = check(Session(cluster, Fleet({}), None, UserInterface(lambda line: None), unreachable))
+    findings = [each for each in all_findings if each.check == "inventory"]
     assert "data can become inconsistent in a crash" in findings[0].message
     assert {(each.node, each.result) for each in findings} == {("laptop", Grade.WARN)}
-    assert [each.check for each in found if each.result is Grade.FAIL] == ["ssh"]
+    assert [each.check for each in all_findings if each.result is Grade.FAIL] == ["ssh"]

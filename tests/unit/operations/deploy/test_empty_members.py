@@ -38,7 +38,7 @@ def test_a_crashing_attached_member_is_refused(task, has_log, tmp_path, monkeypa
 
 def test_deploy_refuses_a_host_that_has_lost_its_marker_too(tmp_path, monkeypatch):
     rescuer = two_restored("ours", tmp_path, monkeypatch)
-    monkeypatch.setattr(deploy, "package_warnings", lambda *given: ())
+    monkeypatch.setattr(deploy, "package_warnings", lambda *args: ())
     del rescuer.world.machines["n3"].paths[MARKER]
     with pytest.raises(Refused, match=REFUSAL):
         deploy.deploy(rescuer.session(), unattended_consent([], dry_run=True))

@@ -19,55 +19,56 @@ from tests.simulation.builders import deployed_world, desired_cluster
 def change(tmp_path):
     """Return a function that gives the desired state with one `tls`, and a cluster that runs with another."""
     base = desired_cluster(tmp_path)
-    now = deployed_world(base).observe()
+    state = deployed_world(base).observe()
 
-    def having(tls):
+    def with_tls(tls):
         return replace(base, cluster=replace(base.cluster, tls=tls))
 
-    def change(runs, wanted):
-        cluster = having(runs).cluster
+    def change(running_tls, desired_tls):
+        cluster = with_tls(running_tls).cluster
         members = tuple(
-            replace(each, peer_urls=(cluster.peer_url(cluster.node(each.name)),)) for each in now.members
+            replace(each, peer_urls=(cluster.peer_url(cluster.node(each.name)),)) for each in state.members
         )
-        listed = ClusterState({name: replace(host, members=members) for name, host in now.hosts.items()})
-        return having(wanted), as_deployed(having(runs), listed)
+        listed = ClusterState({name: replace(host, members=members) for name, host in state.hosts.items()})
+        return with_tls(desired_tls), as_deployed(with_tls(running_tls), listed)
 
     return change
 
 
 def test_peers_first_get_their_files_and_stay_on_http(change):
-    want, now = change(TlsSpec("off", "off"), TlsSpec("off", "on"))
-    assert enable_tls.moves_peers(want, now)
-    first = enable_tls.with_peers_on_http(want)
-    given = first.spec(want.cluster.node("n1"), now.hosts["n1"], formed=True).flags
+    desired, state = change(TlsSpec("off", "off"), TlsSpec("off", "on"))
+    assert enable_tls.moves_peers(desired, state)
+    first = enable_tls.with_peers_on_http(desired)
+    flags = first.spec(desired.cluster.node("n1"), state.hosts["n1"], formed=True).flags
     assert {
         "--listen-peer-urls=http://10.0.0.1:2380",
         "--peer-cert-file=/etc/etcd/pki/current/peer.crt",
-    } <= given
+    } <= flags
 
 
 def test_a_cluster_with_tls_moves_no_peers(change):
-    want, now = change(TlsSpec(), TlsSpec())
-    assert not enable_tls.moves_peers(want, now)
+    desired, state = change(TlsSpec(), TlsSpec())
+    assert not enable_tls.moves_peers(desired, state)
 
 
-@pytest.mark.parametrize(("runs", "wanted"), [("off", "both"), ("both", "on"), ("on", "off")])
-def test_other_tasks_leave_a_change_of_tls_to_deploy(change, runs, wanted):
-    want, now = change(TlsSpec(runs), TlsSpec(wanted))
-    assert "run `deploy` first" in tls_differs(want, now)["n1"]
-    assert not any(tls_differs(replace(want, enables_tls=True), now).values())
+@pytest.mark.parametrize(("running_tls", "desired_tls"), [("off", "both"), ("both", "on"), ("on", "off")])
+def test_other_tasks_leave_a_change_of_tls_to_deploy(change, running_tls, desired_tls):
+    desired, state = change(TlsSpec(running_tls), TlsSpec(desired_tls))
+    assert "run `deploy` first" in tls_differs(desired, state)["n1"]
+    assert not any(tls_differs(replace(desired, enables_tls=True), state).values())
 
 
 def test_a_member_can_be_replaced_half_way_through_a_change(change):
-    want, now = change(TlsSpec("off"), TlsSpec("both"))
-    assert tls_differs_everywhere(want, now)
-    half = replace(now, hosts={**now.hosts, "n1": as_deployed(want, now).hosts["n1"]})
-    assert tls_differs_everywhere(want, half) == {}
+    desired, state = change(TlsSpec("off"), TlsSpec("both"))
+    assert tls_differs_everywhere(desired, state)
+    half = replace(state, hosts={**state.hosts, "n1": as_deployed(desired, state).hosts["n1"]})
+    assert tls_differs_everywhere(desired, half) == {}
 
 
 @pytest.mark.parametrize(
-    ("runs", "wanted", "codes"), [("on", "both", ["no-tls"]), ("both", "off", ["no-tls"]), ("both", "on", [])]
+    ("running_tls", "desired_tls", "codes"),
+    [("on", "both", ["no-tls"]), ("both", "off", ["no-tls"]), ("both", "on", [])],
 )
-def test_a_step_back_from_tls_needs_the_clusters_name(change, runs, wanted, codes):
-    todo = enable_tls.with_notes(Plan("deploy"), *change(TlsSpec(runs), TlsSpec(wanted)))
-    assert [danger.code for danger in todo.dangers] == codes
+def test_a_step_back_from_tls_needs_the_clusters_name(change, running_tls, desired_tls, codes):
+    plan = enable_tls.with_notes(Plan("deploy"), *change(TlsSpec(running_tls), TlsSpec(desired_tls)))
+    assert [danger.code for danger in plan.dangers] == codes

@@ -12,7 +12,7 @@ from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.deploy import init as operation
 from tests.unit.program import run
 
-WORDS = ("--cluster", "demo", "--node", "n1=10.0.0.11")
+FLAGS = ("--cluster", "demo", "--node", "n1=10.0.0.11")
 
 
 def write(path: Path) -> Path:
@@ -28,13 +28,13 @@ def test_init_does_not_overwrite_an_existing_file(tmp_path: Path) -> None:
 
 
 def test_an_inventory_that_would_be_refused_is_not_written(tmp_path: Path) -> None:
-    """Each address is right by itself. The corrected command must not find a file in its way."""
-    done = run(
+    """Each address is valid by itself. A leftover file would block the corrected command."""
+    process = run(
         "init", "--cluster", "demo", "--node", "n1=127.0.0.1", "--node", "n2=127.0.0.2", folder=tmp_path
     )
-    assert (done.returncode, list(tmp_path.iterdir())) == (2, [])
-    assert "--node n2=127.0.0.2: 127.0.0.2 is a loopback address" in done.stderr
-    assert run("init", *WORDS, folder=tmp_path).returncode == 0
+    assert (process.returncode, list(tmp_path.iterdir())) == (2, [])
+    assert "--node n2=127.0.0.2: 127.0.0.2 is a loopback address" in process.stderr
+    assert run("init", *FLAGS, folder=tmp_path).returncode == 0
 
 
 def test_inventory_with_too_many_nodes_is_not_written(tmp_path: Path) -> None:
@@ -51,19 +51,19 @@ def test_inventory_with_too_many_nodes_is_not_written(tmp_path: Path) -> None:
 def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The next `init` would mistake a leftover file for an existing inventory."""
 
-    def full(*given, **named):
+    def fail_with_full_disk(*args, **kwargs):
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr(Path, "write_text", full)
+    monkeypatch.setattr(Path, "write_text", fail_with_full_disk)
     with pytest.raises(UsageError, match="No space left on device"):
         write(tmp_path / "inventory.yaml")
     assert list(tmp_path.iterdir()) == []
 
 
 def test_missing_folder_is_a_usage_error(tmp_path: Path) -> None:
-    done = run("init", "-i", "sub dir/b.yaml", *WORDS, folder=tmp_path)
-    assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr.splitlines() == [
+    process = run("init", "-i", "sub dir/b.yaml", *FLAGS, folder=tmp_path)
+    assert (process.returncode, process.stdout) == (2, "")
+    assert process.stderr.splitlines() == [
         "error: sub dir/b.yaml cannot be written: No such file or directory",
         "  → choose another path with --inventory, in a folder that exists and is writable",
     ]

@@ -1,4 +1,4 @@
-"""Which data counts as that of a destroy."""
+"""Which moved-aside data counts as left by a `destroy`."""
 
 from __future__ import annotations
 

@@ -22,206 +22,213 @@ from tests.unit.operations.plan_steps import plan_restart, restart_order
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
 def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: int) -> None:
-    want = desired_cluster(tmp_path, size)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path, size)
+    world = deployed_world(desired)
     world.forget()
     before = {name: machine.starts for name, machine in world.machines.items()}
     leader = world.leader
-    todo = plan_restart(want, world.observe(), ())
-    run(todo, world)
-    assert restart_order(todo)[-1] == leader
+    plan = plan_restart(desired, world.observe(), ())
+    run(plan, world)
+    assert restart_order(plan)[-1] == leader
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1)
     assert world.lowest_alive == (size - 1 if size > 2 else 0)
     assert world.machines["n1"].log == world.acknowledged
 
 
 def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     before = {name: machine.starts for name, machine in world.machines.items()}
     world.clings = True
     with pytest.raises(CommandFailed, match="context deadline exceeded"):
-        run(plan_restart(want, world.observe(), ()), world)
+        run(plan_restart(desired, world.observe(), ()), world)
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == {"n1": 0, "n2": 1, "n3": 1}
     assert world.leader == "n1"
 
 
 def test_only_the_named_members_restart(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path, 5)
-    assert restart_order(plan_restart(want, deployed_world(want).observe(), ("n4", "n2"))) == ["n2", "n4"]
+    desired = desired_cluster(tmp_path, 5)
+    assert restart_order(plan_restart(desired, deployed_world(desired).observe(), ("n4", "n2"))) == [
+        "n2",
+        "n4",
+    ]
 
 
 @pytest.mark.parametrize(
-    ("size", "found"), [(1, (Risk.OUTAGE,)), (2, (Risk.OUTAGE,)), (3, (Risk.SPARE,)), (5, ())]
+    ("size", "expected_risks"), [(1, (Risk.OUTAGE,)), (2, (Risk.OUTAGE,)), (3, (Risk.SPARE,)), (5, ())]
 )
-def test_restart_risks_depend_on_the_cluster_size(tmp_path: Path, size: int, found: tuple[Risk, ...]) -> None:
-    want = desired_cluster(tmp_path, size)
-    assert risks(plan_restart(want, deployed_world(want).observe(), ())) == found
+def test_restart_risks_depend_on_the_cluster_size(
+    tmp_path: Path, size: int, expected_risks: tuple[Risk, ...]
+) -> None:
+    desired = desired_cluster(tmp_path, size)
+    assert risks(plan_restart(desired, deployed_world(desired).observe(), ())) == expected_risks
 
 
-def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
-    return replace(now, hosts={**now.hosts, node: replace(now.hosts[node], **what)})
+def with_host_fields(state: ClusterState, node: str, **host_fields: Any) -> ClusterState:
+    return replace(state, hosts={**state.hosts, node: replace(state.hosts[node], **host_fields)})
 
 
 @pytest.mark.parametrize(
-    ("what", "said"),
+    ("host_fields", "refusal"),
     [
         ({"data": Data.EMPTY}, "is empty, so it would not start again"),
         ({"missing": ("/usr/local/bin/etcd",)}, "/usr/local/bin/etcd is missing; run `deploy`"),
     ],
 )
 def test_restart_refuses_members_that_would_not_start_again(
-    tmp_path: Path, what: dict[str, Any], said: str
+    tmp_path: Path, host_fields: dict[str, Any], refusal: str
 ) -> None:
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
     for node in ("n1", "n3"):
-        now = changed(now, node, **what)
+        state = with_host_fields(state, node, **host_fields)
     with pytest.raises(Refused) as caught:
-        plan_restart(want, now, ())
+        plan_restart(desired, state, ())
     assert set(caught.value.hosts) == {"n1", "n3"}
-    assert said in caught.value.hosts["n1"]
+    assert refusal in caught.value.hosts["n1"]
 
 
 def test_restart_refuses_a_stopped_member_and_advises_start(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     world.machines["n2"].running = False
     with pytest.raises(Refused) as caught:
-        plan_restart(want, world.observe(), ())
+        plan_restart(desired, world.observe(), ())
     assert "`start`" in caught.value.hosts["n2"]
 
 
 def test_restart_is_refused_when_stopped_members_prevent_a_quorum(tmp_path: Path) -> None:
     """The task would wait for a quorum in vain. A hanging member is restarted if enough others run, as that may help."""
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     world.machines["n2"].running = world.machines["n3"].running = False
     world.settle()
     with pytest.raises(Refused, match="has no quorum while etcd is stopped on n2, n3") as caught:
-        plan_restart(want, world.observe(), ("n1",))
+        plan_restart(desired, world.observe(), ("n1",))
     assert "`start`" in (caught.value.hint or "")
-    now = deployed_world(want).observe()
-    for name in now.hosts:
-        now = changed(now, name, endpoint=None, members=None)
-    assert restart_order(plan_restart(want, now, ("n1",))) == ["n1"]
+    state = deployed_world(desired).observe()
+    for name in state.hosts:
+        state = with_host_fields(state, name, endpoint=None, members=None)
+    assert restart_order(plan_restart(desired, state, ("n1",))) == ["n1"]
 
 
 def test_restart_stops_when_another_member_goes_down_after_planning(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
-    todo = plan_restart(want, world.observe(), ())
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
+    plan = plan_restart(desired, world.observe(), ())
     before = {name: machine.starts for name, machine in world.machines.items()}
     world.machines["n3"].running = False
     world.settle()
     with pytest.raises(
         Refused, match=f"only 1 of 3 voters would be available, but a quorum needs {quorum(3)}"
     ):
-        run(todo, world)
+        run(plan, world)
     assert {name: machine.starts for name, machine in world.machines.items()} == before
 
 
-def test_killed_after_each_step_the_next_run_begins_again(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    for cut in range(plan_restart(want, deployed_world(want).observe(), ()).changes):
-        world = deployed_world(want)
+def test_a_rerun_after_a_kill_at_any_step_restarts_every_member_again(tmp_path: Path) -> None:
+    desired = desired_cluster(tmp_path)
+    for cut in range(plan_restart(desired, deployed_world(desired).observe(), ()).changes):
+        world = deployed_world(desired)
         world.forget(budget=cut)
         with pytest.raises(Crash):
-            run(plan_restart(want, world.observe(), ()), world)
+            run(plan_restart(desired, world.observe(), ()), world)
         world.budget = None
         before = {name: machine.starts for name, machine in world.machines.items()}
-        run(plan_restart(want, world.observe(), ()), world)
+        run(plan_restart(desired, world.observe(), ()), world)
         assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1), cut
         assert world.lowest_alive == 2
 
 
 def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
     """A killed run may just have restarted it. No serving member may stop while it is down."""
-    want = desired_cluster(tmp_path)
-    now = changed(deployed_world(want).observe(), "n3", endpoint=None, members=None)
-    assert restart_order(plan_restart(want, now, ())) == ["n3", "n2", "n1"]
+    desired = desired_cluster(tmp_path)
+    state = with_host_fields(deployed_world(desired).observe(), "n3", endpoint=None, members=None)
+    assert restart_order(plan_restart(desired, state, ())) == ["n3", "n2", "n1"]
 
 
 def without_quorum(world, active):
-    """Observe members that never answer until all of them have restarted, as with a wrong setting on each."""
+    """Return an `observe` in which no member answers until all have restarted, as with a wrong setting on each."""
     before = {name: machine.starts for name, machine in world.machines.items()}
 
     def observe(dials=()):
-        now = world.observe({}, dials)
+        state = world.observe({}, dials)
         if all(machine.starts > before[name] for name, machine in world.machines.items()):
-            return now
-        for name, host in now.hosts.items():
-            now = changed(now, name, endpoint=None, members=None, unit=replace(host.unit, active=active))
-        return now
+            return state
+        for name, host in state.hosts.items():
+            state = with_host_fields(
+                state, name, endpoint=None, members=None, unit=replace(host.unit, active=active)
+            )
+        return state
 
     return observe
 
 
-@pytest.mark.parametrize(("active", "found"), [("activating", ()), ("active", (Risk.OUTAGE,))])
-def test_members_without_a_quorum_restart_together(tmp_path, active, found):
-    """If systemd calls them ready, they may serve without answering us."""
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+@pytest.mark.parametrize(("active", "expected_risks"), [("activating", ()), ("active", (Risk.OUTAGE,))])
+def test_members_without_a_quorum_restart_together(tmp_path, active, expected_risks):
+    """If systemd reports them as active, they may serve clients although they do not answer us."""
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     observe = without_quorum(world, active)
-    todo = plan_restart(want, observe(), ())
-    assert risks(todo) == found
-    run(todo, world, observe=observe)
+    plan = plan_restart(desired, observe(), ())
+    assert risks(plan) == expected_risks
+    run(plan, world, observe=observe)
     assert observe().serving.keys() == world.machines.keys()
 
 
 def test_some_members_that_cannot_be_asked_do_not_restart_together(tmp_path):
-    want = desired_cluster(tmp_path)
+    desired = desired_cluster(tmp_path)
     with pytest.raises(Refused, match="does not report whether it has a quorum"):
-        plan_restart(want, without_quorum(deployed_world(want), "active")(), ("n1", "n2"))
+        plan_restart(desired, without_quorum(deployed_world(desired), "active")(), ("n1", "n2"))
 
 
 def test_the_members_of_a_split_cluster_do_not_restart_together(tmp_path):
-    want = desired_cluster(tmp_path)
+    desired = desired_cluster(tmp_path)
     with pytest.raises(Refused, match="the cluster is split") as refused:
-        plan_restart(want, without_answers(deployed_world(want).observe()), ())
+        plan_restart(desired, without_answers(deployed_world(desired).observe()), ())
     assert refused.value.code == "several-clusters"
 
 
 @pytest.mark.parametrize(
-    "why",
+    "host_fields",
     [{"unasked": True}, {"wire": Wire(Served(b"its certificate"), Served())}],
     ids=["no key", "rejected"],
 )
-def test_members_do_not_restart_together_if_one_could_not_be_asked(tmp_path, why):
-    want = desired_cluster(tmp_path)
-    now = changed(without_quorum(deployed_world(want), "active")(), "n2", **why)
+def test_members_do_not_restart_together_if_one_could_not_be_asked(tmp_path, host_fields):
+    desired = desired_cluster(tmp_path)
+    state = with_host_fields(without_quorum(deployed_world(desired), "active")(), "n2", **host_fields)
     with pytest.raises(Refused, match="could not be asked") as refused:
-        plan_restart(want, now, ())
+        plan_restart(desired, state, ())
     assert list(refused.value.hosts) == ["n2"]
 
 
 def test_members_that_deny_our_login_do_not_restart_together(tmp_path):
-    want = desired_cluster(tmp_path)
-    now = without_quorum(deployed_world(want), "active")()
-    now = changed(now, "n1", members_error="etcdserver: permission denied")
+    desired = desired_cluster(tmp_path)
+    state = without_quorum(deployed_world(desired), "active")()
+    state = with_host_fields(state, "n1", members_error="etcdserver: permission denied")
     with pytest.raises(Refused):
-        refuse_closed_gates(plan_restart(want, now, ()))
+        refuse_closed_gates(plan_restart(desired, state, ()))
 
 
 @pytest.mark.parametrize("active", ["activating", "active"])
 def test_a_quorum_that_has_come_back_is_not_interrupted(tmp_path, active):
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
-    todo = plan_restart(want, without_quorum(world, active)(), ())
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
+    plan = plan_restart(desired, without_quorum(world, active)(), ())
     world.forget()
     with pytest.raises(Refused, match="have elected a leader"):
-        run(todo, world)
+        run(plan, world)
     assert world.lowest_alive == 3
 
 
 @pytest.mark.parametrize("crashing", [("n2",), ("n2", "n3"), ("n1", "n2", "n3")])
 def test_members_between_two_crashes_are_restarted(tmp_path, crashing):
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     for name in crashing:
         world.stop(name)
         world.machines[name].looping = True
-    run(plan_restart(want, world.observe(), crashing), world)
+    run(plan_restart(desired, world.observe(), crashing), world)
     assert world.observe().serving.keys() == world.machines.keys()
 
 
