@@ -16,7 +16,7 @@ from tests.unit.observed.host_states import (
 )
 
 
-def found(*slow, **changed):
+def findings(*slow, **changed):
     hosts = {**healthy_hosts(), **changed}
     return [
         (each.rule.code, each.node) for each in with_outages(cluster_spec(*hosts), ClusterState(hosts), slow)
@@ -24,9 +24,9 @@ def found(*slow, **changed):
 
 
 def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
-    lasts = FoundCause(CauseKind("slow-disk", ""), "n3", Sign("", ""))
+    ongoing = FoundCause(CauseKind("slow-disk", ""), "n3", Sign("", ""))
     ended = FoundCause(CauseKind("paused", ""), "n1", Sign("", "", 5.0))
-    assert found(lasts, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
+    assert findings(ongoing, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
         ("stopped", "n2"),
         ("slow-disk", "n3"),
         ("no-response", "n3"),
@@ -35,16 +35,16 @@ def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
 
 
 def test_node_that_has_not_joined_yet_is_no_finding():
-    assert found(n4=HostState("n4")) == []
+    assert findings(n4=HostState("n4")) == []
 
 
 def test_member_between_two_crashes_is_found_but_old_crashes_are_not():
     host = serving_host("n3")
-    assert found(n3=replace(host, unit=replace(host.unit, crashes=4, age=2))) == [("crashing", "n3")]
-    assert found(n3=replace(host, unit=replace(host.unit, crashes=4, age=900))) == []
+    assert findings(n3=replace(host, unit=replace(host.unit, crashes=4, age=2))) == [("crashing", "n3")]
+    assert findings(n3=replace(host, unit=replace(host.unit, crashes=4, age=900))) == []
 
 
 def test_alarm_is_a_finding():
     host = serving_host("n3")
     endpoint = replace(host.endpoint, errors=(f"memberID:{host.member_id} alarm:NOSPACE ",))
-    assert found(n3=replace(host, endpoint=endpoint)) == [("alarm", "n3")]
+    assert findings(n3=replace(host, endpoint=endpoint)) == [("alarm", "n3")]

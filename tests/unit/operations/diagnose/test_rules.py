@@ -1,4 +1,4 @@
-"""What the rules conclude where the lab cannot plant the cause, or two causes look alike."""
+"""What the rules conclude about causes that the lab cannot produce, or that look alike."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from tests.simulation.fake_hosts import cluster_spec
 NOW = 1000.0
 
 
-def rising(**counters):
-    """Counters that began at 0 one second ago."""
+def samples(**counters):
+    """Return samples of counters that were 0 one second ago."""
     return Samples({}, {"uptime": 1, **counters})
 
 
-def logged(*events):
+def log_of(*events):
     return Log(tuple(LogEvent(at, kind, "", dict(*fields)) for at, kind, *fields in events))
 
 
@@ -28,13 +28,13 @@ def evidence(**nodes):
     return Evidence(cluster_spec(), tuple(members), 0.0, NOW)
 
 
-def found(**nodes):
+def cause_codes(**nodes):
     return [(cause.rule.code, cause.node) for cause in causes(evidence(**nodes))]
 
 
-SLOW_SYNCS = rising(syncs=5, sync_seconds=1)
+SLOW_SYNCS = samples(syncs=5, sync_seconds=1)
 QUOTA = {"cpu.cfs_quota_us": 1000, "cpu.cfs_period_us": 100_000}
-MISSES_N1 = logged(
+MISSES_N1 = log_of(
     (105, EventKind.PEER_LOST, {"peer-id": "a1", "error": "i/o timeout"}),
     (120, EventKind.PEER_BACK, {"peer-id": "a1"}),
 )
@@ -43,57 +43,59 @@ MISSES_N1 = logged(
 @pytest.mark.parametrize(
     ("host", "code"),
     [
-        (rising(steal=30, ticks=100), "busy-neighbour"),
-        (rising(faults=500, **{"MemTotal:": 1000, "MemAvailable:": 10}), "memory-limit"),
+        (samples(steal=30, ticks=100), "busy-neighbour"),
+        (samples(faults=500, **{"MemTotal:": 1000, "MemAvailable:": 10}), "memory-limit"),
         (
-            rising(**{"memory.high": 100, "memory.current": 99, "pressure:memory.pressure": 5e5}),
+            samples(**{"memory.high": 100, "memory.current": 99, "pressure:memory.pressure": 5e5}),
             "memory-limit",
         ),
-        (rising(nr_throttled=9, nr_periods=10, **QUOTA), "cpu-limit"),
+        (samples(nr_throttled=9, nr_periods=10, **QUOTA), "cpu-limit"),
     ],
 )
 def test_a_starved_member_is_not_blamed_on_its_disk(host, code):
-    assert found(n2={"host": host, "metrics": SLOW_SYNCS}) == [(code, "n2")]
+    assert cause_codes(n2={"host": host, "metrics": SLOW_SYNCS}) == [(code, "n2")]
 
 
 @pytest.mark.parametrize(
     "member",
     [
-        {"host": rising(**{"memory.max": 100, "memory.current": 100})},
-        {"host": rising(nr_throttled=1, nr_periods=40, **QUOTA)},
-        {"host": rising(**{"ticks:make": 400})},
-        {"log": logged(*((at, EventKind.LATE_HEARTBEAT, {"exceeded-duration": "90ms"}) for at in range(88)))},
+        {"host": samples(**{"memory.max": 100, "memory.current": 100})},
+        {"host": samples(nr_throttled=1, nr_periods=40, **QUOTA)},
+        {"host": samples(**{"ticks:make": 400})},
+        {"log": log_of(*((at, EventKind.LATE_HEARTBEAT, {"exceeded-duration": "90ms"}) for at in range(88)))},
     ],
     ids=["cache fills the limit", "unreached quota", "harmless neighbour", "only a symptom"],
 )
-def test_nothing_is_guessed(member):
-    assert found(n1=member) == []
+def test_weak_evidence_gives_no_cause(member):
+    assert cause_codes(n1=member) == []
 
 
 def test_an_idle_member_that_was_throttled_while_it_was_slow_is_found_afterwards():
     counters = {"nr_throttled": 450, "nr_periods": 900, **QUOTA}
     host = Samples(counters, {**counters, "uptime": 1})
-    assert found(n1={"host": host, "log": logged((5, EventKind.LATE_HEARTBEAT))}) == [("cpu-limit", "n1")]
-    assert found(n1={"host": host}) == []
+    assert cause_codes(n1={"host": host, "log": log_of((5, EventKind.LATE_HEARTBEAT))}) == [
+        ("cpu-limit", "n1")
+    ]
+    assert cause_codes(n1={"host": host}) == []
 
 
 def test_a_kill_for_memory_is_found_afterwards():
-    assert found(n3={"log": logged((5, EventKind.OUT_OF_MEMORY))}) == [("memory-limit", "n3")]
+    assert cause_codes(n3={"log": log_of((5, EventKind.OUT_OF_MEMORY))}) == [("memory-limit", "n3")]
 
 
 @pytest.mark.parametrize(
     ("own", "codes"),
     [
-        (logged((120, EventKind.PEER_LOST)), [("paused", "n1")]),
-        (logged((102, EventKind.CAMPAIGN)), [("bad-link", "n1")]),
-        (logged((119.5, EventKind.STARTING)), []),
+        (log_of((120, EventKind.PEER_LOST)), [("paused", "n1")]),
+        (log_of((102, EventKind.CAMPAIGN)), [("bad-link", "n1")]),
+        (log_of((119.5, EventKind.STARTING)), []),
         (Log(complete_since=500), []),
         (Log(complete_since=float("inf")), []),
     ],
     ids=["silent", "campaigning", "lost power", "log cut short", "log unread"],
 )
 def test_an_absence_is_explained_by_the_members_own_log(own, codes):
-    assert found(n1={"log": own}, n2={"log": MISSES_N1}, n3={"log": MISSES_N1}) == codes
+    assert cause_codes(n1={"log": own}, n2={"log": MISSES_N1}, n3={"log": MISSES_N1}) == codes
 
 
 def test_a_stalled_sync_is_no_pause_and_an_earlier_one_is_not_hidden():
@@ -101,29 +103,29 @@ def test_a_stalled_sync_is_no_pause_and_an_earlier_one_is_not_hidden():
         (50, EventKind.SLOW_SYNC, {"took": "3s"}),
         (50, EventKind.LATE_HEARTBEAT, {"exceeded-duration": "3s"}),
     ]
-    assert found(n1={"log": logged(*stall)}) == [("slow-disk", "n1")]
+    assert cause_codes(n1={"log": log_of(*stall)}) == [("slow-disk", "n1")]
     pause = (900, EventKind.LATE_HEARTBEAT, {"exceeded-duration": "1m3s"})
-    assert found(n1={"log": logged(*stall, pause)}) == [("paused", "n1"), ("slow-disk", "n1")]
+    assert cause_codes(n1={"log": log_of(*stall, pause)}) == [("paused", "n1"), ("slow-disk", "n1")]
 
 
-def lossy(*to):
+def lossy_links(*to):
     ends = [f"10.0.0.9:1,10.0.0.{n}:2380" for n in to]
     counters = {"rtt": 1, "minrtt": 1, "data_segs_out": 100, "retrans": 20}
     return {
-        "host": rising(**{f"peer.{name}:{end}": value for end in ends for name, value in counters.items()})
+        "host": samples(**{f"peer.{name}:{end}": value for end in ends for name, value in counters.items()})
     }
 
 
 def test_the_node_that_all_bad_links_share_is_named_and_a_single_link_once():
-    assert found(n1=lossy(3), n2=lossy(3)) == [("bad-link", "n3")]
-    assert found(n2=lossy(3), n3=lossy(2)) == [("bad-link", "n3")]
+    assert cause_codes(n1=lossy_links(3), n2=lossy_links(3)) == [("bad-link", "n3")]
+    assert cause_codes(n2=lossy_links(3), n3=lossy_links(2)) == [("bad-link", "n3")]
 
 
-def test_each_election_is_told_once_and_slow_work_in_periods():
+def test_the_timeline_has_each_election_once_and_groups_slow_requests_into_periods():
     elected = [
         LogEvent(at, EventKind.ELECTED, "raft.node: a1 elected leader a2 at term 3") for at in (10, 11)
     ]
-    slow = logged(*((at, EventKind.SLOW_APPLY, {"took": "200ms"}) for at in (20, 30, 40, 500)))
+    slow = log_of(*((at, EventKind.SLOW_APPLY, {"took": "200ms"}) for at in (20, 30, 40, 500)))
     moments = timeline(evidence(n1={"log": Log((*elected, *slow.events))}))
     assert [(each.node, each.what) for each in moments] == [
         ("n2", "is elected leader (term 3)"),
@@ -144,9 +146,9 @@ def test_each_election_is_told_once_and_slow_work_in_periods():
     ids=["just filled", "never deleted", "old cluster", "new cluster", "large database", "database not seen"],
 )
 def test_only_an_unusual_log_is_a_finding(files, age, database, large):
-    member = {"wal": WalSize(files * FILE, age), "metrics": rising(database=database)}
-    assert found(n1=member) == ([("large-log", "n1")] if large else [])
+    member = {"wal": WalSize(files * FILE, age), "metrics": samples(database=database)}
+    assert cause_codes(n1=member) == ([("large-log", "n1")] if large else [])
 
 
 def test_ordinary_logins_and_watches_are_no_finding():
-    assert found(n1={"metrics": rising(logins=1, watches=900, streams=300)}) == []
+    assert cause_codes(n1={"metrics": samples(logins=1, watches=900, streams=300)}) == []
