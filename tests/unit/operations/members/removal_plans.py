@@ -16,12 +16,12 @@ from etcdctl_remote.plan.step import Plan
 AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
-def leaving_member(want: DesiredState, now: ClusterState, name: str) -> Leaver:
-    return Leaver(want.cluster, want.generation, find(want.cluster, now, name), AT)
+def leaving_member(desired: DesiredState, state: ClusterState, name: str) -> Leaver:
+    return Leaver(desired.cluster, desired.generation, find(desired.cluster, state, name), AT)
 
 
-def plan_removal(want: DesiredState, now: ClusterState, name: str) -> Plan:
-    return plan(leaving_member(want, now, name), now)
+def plan_removal(desired: DesiredState, state: ClusterState, name: str) -> Plan:
+    return plan(leaving_member(desired, state, name), state)
 
 
 def without_node(cluster: ClusterSpec, name: str) -> ClusterSpec:

@@ -15,11 +15,13 @@ from tests.unit.operations.members.removal_plans import leaving_member
 
 def with_ending(operation, session, consent, *arguments) -> Plan:
     """Run a member change, and then the part that deletes its note."""
-    return ChangeRun(session, consent, [MemberNotesPart()]).run(lambda *given: operation(*given, *arguments))
+    return ChangeRun(session, consent, [MemberNotesPart()]).run(lambda *args: operation(*args, *arguments))
 
 
-def plan_replacement(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:
-    hosts = OurHosts(want)
-    change = identify(hosts.is_joining, now, leaving_member(want, now, name), want.cluster.node(by or name))
-    refuse(hosts, now, change)
-    return plan(hosts, now, change)
+def plan_replacement(desired: DesiredState, state: ClusterState, name: str, by: str) -> Plan:
+    hosts = OurHosts(desired)
+    change = identify(
+        hosts.is_joining, state, leaving_member(desired, state, name), desired.cluster.node(by or name)
+    )
+    refuse(hosts, state, change)
+    return plan(hosts, state, change)

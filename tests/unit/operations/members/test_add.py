@@ -24,30 +24,30 @@ from tests.simulation.membership import MemberEntry, MembershipWorld, growing_cl
 from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
-def add(want: DesiredState, world: MembershipWorld) -> None:
-    """Add all that are missing, as one run does."""
-    now = world.observe()
-    refuse_unfit_hosts(want, now, missing(want, now))
-    run(plan(want, now, missing(want, now)), world)
+def add_missing_nodes(desired: DesiredState, world: MembershipWorld) -> None:
+    """Add all nodes that are not members yet, as one run of `add-node` does."""
+    state = world.observe()
+    refuse_unfit_hosts(desired, state, missing(desired, state))
+    run(plan(desired, state, missing(desired, state)), world)
 
 
-def settled(want: DesiredState, world: MembershipWorld) -> None:
-    """Assert that nothing is left to do: all vote and serve, and a deploy finds everything as wanted."""
-    now = world.observe()
-    assert not plan(want, now, missing(want, now))
-    assert not planner.plan(want, now)
-    assert len(world.voters()) == len(want.cluster.nodes) == len(world.roster)
+def assert_converged(desired: DesiredState, world: MembershipWorld) -> None:
+    """Assert that all nodes are voters with all data, and that neither `add-node` nor `deploy` has anything to do."""
+    state = world.observe()
+    assert not plan(desired, state, missing(desired, state))
+    assert not planner.plan(desired, state)
+    assert len(world.voters()) == len(desired.cluster.nodes) == len(world.roster)
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
 @pytest.mark.parametrize(("start", "end"), [(1, 2), (1, 3), (3, 5), (2, 3)])
 def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, end: int) -> None:
-    want, world = growing_cluster(tmp_path, start, end)
+    desired, world = growing_cluster(tmp_path, start, end)
     before = {name: machine.starts for name, machine in world.machines.items() if machine.running}
-    todo = plan(want, world.observe(), [f"n{i}" for i in range(start + 1, end + 1)])
-    assert not any(isinstance(s, RestartEtcd | StopEtcd) for stage in todo.stages for s in stage.steps)
-    run(todo, world)
-    settled(want, world)
+    addition = plan(desired, world.observe(), [f"n{i}" for i in range(start + 1, end + 1)])
+    assert not any(isinstance(s, RestartEtcd | StopEtcd) for stage in addition.stages for s in stage.steps)
+    run(addition, world)
+    assert_converged(desired, world)
     assert world.most_learners == 1
     assert {name: world.machines[name].starts for name in before} == before
 
@@ -55,106 +55,110 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
 @pytest.mark.long
 @pytest.mark.parametrize(("start", "end"), [(1, 3), (3, 5)])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
-    want, world = growing_cluster(tmp_path, start, end)
-    total = plan(want, world.observe(), missing(want, world.observe())).changes
+    desired, world = growing_cluster(tmp_path, start, end)
+    total = plan(desired, world.observe(), missing(desired, world.observe())).changes
     for cut in range(total):
-        world = membership_world(desired_cluster(tmp_path, start), [want])
+        world = membership_world(desired_cluster(tmp_path, start), [desired])
         world.budget = cut
         with pytest.raises(Crash):
-            add(want, world)
+            add_missing_nodes(desired, world)
         world.budget = None
         world.write("between")
-        add(want, world)
-        settled(want, world)
+        add_missing_nodes(desired, world)
+        assert_converged(desired, world)
 
 
 @pytest.mark.parametrize("running", [False, True], ids=["between two tries", "in a try"])
 def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Path, running: bool) -> None:
     """Its unit is enabled, so systemd keeps starting etcd, which exits because it is no member yet."""
-    want, world = growing_cluster(tmp_path, 3, 4)
-    todo = plan(want, world.observe(), ["n4"])
-    run(replace(todo, stages=todo.stages[:1]), world)
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    addition = plan(desired, world.observe(), ["n4"])
+    run(replace(addition, stages=addition.stages[:1]), world)
     machine = world.machines["n4"]
     machine.stuck = True
     machine.looping = True
     machine.running = running
-    add(want, world)
-    settled(want, world)
+    add_missing_nodes(desired, world)
+    assert_converged(desired, world)
 
 
 def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
     """Without `--learner` it is a voter at once, so no promotion is needed."""
-    want, world = growing_cluster(tmp_path, 3, 4)
-    world.roster[0x77] = MemberEntry(0x77, "", want.cluster.peer_url(want.cluster.node("n4")), started=False)
-    todo = plan(want, world.observe(), ["n4"])
-    assert not any(stage.title.startswith(("Add", "Promote")) for stage in todo.stages)
-    run(todo, world)
-    settled(want, world)
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    world.roster[0x77] = MemberEntry(
+        0x77, "", desired.cluster.peer_url(desired.cluster.node("n4")), started=False
+    )
+    addition = plan(desired, world.observe(), ["n4"])
+    assert not any(stage.title.startswith(("Add", "Promote")) for stage in addition.stages)
+    run(addition, world)
+    assert_converged(desired, world)
 
 
 def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
-    want, world = growing_cluster(tmp_path, 3, 4)
-    todo = plan(want, world.observe(), ["n4"])
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    addition = plan(desired, world.observe(), ["n4"])
     run(
-        replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith(("Promote", "Write")))),
+        replace(
+            addition, stages=tuple(s for s in addition.stages if not s.title.startswith(("Promote", "Write")))
+        ),
         world,
     )
     former = world.who["n4"]
     world.stop("n4")
     world.machines["n4"].log = None
     with pytest.raises(Refused) as caught:
-        add(want, world)
+        add_missing_nodes(desired, world)
     assert "`replace-node --name n4`" in caught.value.hosts["n4"]
-    run(plan_replacement(want, world.observe(), "n4", ""), world)
-    settled(want, world)
+    run(plan_replacement(desired, world.observe(), "n4", ""), world)
+    assert_converged(desired, world)
     assert former not in world.roster
     assert world.who["n4"] != former
 
 
 def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
-    want, world = growing_cluster(tmp_path, 3, 5)
+    desired, world = growing_cluster(tmp_path, 3, 5)
     with pytest.raises(Refused) as caught:
-        planner.plan(want, world.observe())
+        planner.plan(desired, world.observe())
     assert "`add-node --name n4`" in caught.value.hosts["n4"]
-    add(want, world)
-    turned = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[::-1]))
-    assert not planner.plan(turned, world.observe())
+    add_missing_nodes(desired, world)
+    reordered = replace(desired, cluster=replace(desired.cluster, nodes=desired.cluster.nodes[::-1]))
+    assert not planner.plan(reordered, world.observe())
 
 
 def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
-    want, world = growing_cluster(tmp_path, 3, 4)
-    add(want, world)
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    add_missing_nodes(desired, world)
     del world.roster[world.who["n4"]]
     world.stop("n4")
     with pytest.raises(Refused) as caught:
-        refuse_unfit_hosts(want, world.observe(), ["n4"])
+        refuse_unfit_hosts(desired, world.observe(), ["n4"])
     assert "`replace-node --name n4`" in caught.value.hosts["n4"]
 
 
 def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
     """etcd would refuse a second member at that address, but only after the installation."""
-    want, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, 3, 4)
     id = 0x77
-    world.roster[id] = MemberEntry(id, "old", want.cluster.peer_url(want.cluster.node("n4")))
+    world.roster[id] = MemberEntry(id, "old", desired.cluster.peer_url(desired.cluster.node("n4")))
     with pytest.raises(Refused, match=r"is the address of member 77 \(old\)"):
-        refuse_unfit_nodes(want, world.observe(), ["n4"])
+        refuse_unfit_nodes(desired, world.observe(), ["n4"])
 
 
 def test_add_stops_if_data_appears_on_the_host_after_planning(tmp_path: Path) -> None:
-    want, world = growing_cluster(tmp_path, 3, 4)
-    todo = plan(want, world.observe(), ["n4"])
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    addition = plan(desired, world.observe(), ["n4"])
     world.machines["n4"].log = ["somebody's"]
     with pytest.raises(Refused, match="its data directory must be empty"):
-        run(todo, world)
+        run(addition, world)
     assert len(world.roster) == 3
 
 
 def test_add_is_refused_while_another_learner_exists(tmp_path: Path) -> None:
     """etcd allows one learner at a time."""
-    want, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, 3, 4)
     world.roster[0x99] = MemberEntry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
     with pytest.raises(Refused, match=r"99 is a learner, .*: run `remove-node --name 99` before you add n4"):
-        add(want, world)
+        add_missing_nodes(desired, world)
     assert len(world.roster) == 4
 
 
@@ -168,72 +172,77 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
 @pytest.mark.parametrize("marker", [Marker("", 0, 0, ""), None], ids=["was ready", "is starting"])
 @pytest.mark.parametrize("own_log", [True, False])
 def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path, marker, own_log) -> None:
-    want, world = growing_cluster(tmp_path, 3, 4)
-    todo = plan(want, world.observe(), ["n4"])
-    run(replace(todo, stages=todo.stages[:3]), world)
-    now = world.observe()
-    fourth = now.hosts["n4"]
-    path = want.cluster.paths.identity
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    addition = plan(desired, world.observe(), ["n4"])
+    run(replace(addition, stages=addition.stages[:3]), world)
+    state = world.observe()
+    fourth = state.hosts["n4"]
+    path = desired.cluster.paths.identity
     ids = fourth.cluster_id, fourth.member_id if own_log else 7
     others = {name: state for name, state in fourth.paths.items() if name != path}
-    now = replace(
-        now, hosts={**now.hosts, "n4": replace(fourth, marker=marker, written_by=ids, paths=others)}
+    state = replace(
+        state, hosts={**state.hosts, "n4": replace(fourth, marker=marker, written_by=ids, paths=others)}
     )
     written = [
-        file for step in plan(want, now, ["n4"]).stages[0].steps for file in getattr(step, "files", ())
+        file for step in plan(desired, state, ["n4"]).stages[0].steps for file in getattr(step, "files", ())
     ]
     identity = Identity("demo", f"{ids[0]:x}", f"{ids[1]:x}", "n4").encode()
     assert [(file.path, file.content) for file in written] == ([(path, identity)] if own_log else [])
 
 
 def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
-    want, world = growing_cluster(tmp_path, 3, 4)
-    todo = plan(want, world.observe(), ["n4"])
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    addition = plan(desired, world.observe(), ["n4"])
     run(
-        replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith(("Promote", "Write")))),
+        replace(
+            addition, stages=tuple(s for s in addition.stages if not s.title.startswith(("Promote", "Write")))
+        ),
         world,
     )
-    now = world.observe()
+    state = world.observe()
 
-    def seen(there: int, at: float) -> str | None:
-        ahead = now.hosts["n1"].endpoint
-        assert ahead
+    def progress_at_bytes(received_bytes: int, at: float) -> str | None:
+        n1_endpoint = state.hosts["n1"].endpoint
+        assert n1_endpoint
         hosts = {
-            **now.hosts,
-            "n4": replace(now.hosts["n4"], endpoint=None, received=there),
-            "n1": replace(now.hosts["n1"], endpoint=replace(ahead, db_size=400 << 20)),
+            **state.hosts,
+            "n4": replace(state.hosts["n4"], endpoint=None, received=received_bytes),
+            "n1": replace(state.hosts["n1"], endpoint=replace(n1_endpoint, db_size=400 << 20)),
         }
-        return catching(replace(now, hosts=hosts, taken_at=at))
+        return catch_up(replace(state, hosts=hosts, taken_at=at))
 
-    def applied(entries: int, at: float) -> str | None:
-        near = now.hosts["n4"].endpoint
-        assert near
-        ends = {name: host.endpoint for name, host in now.hosts.items()}
+    def progress_at_entries(entries: int, at: float) -> str | None:
+        n4_endpoint = state.hosts["n4"].endpoint
+        assert n4_endpoint
+        ends = {name: host.endpoint for name, host in state.hosts.items()}
         endpoints = {name: end and replace(end, raft_index=90000) for name, end in ends.items()}
-        endpoints["n4"] = replace(near, raft_applied=entries)
-        hosts = {name: replace(host, endpoint=endpoints[name]) for name, host in now.hosts.items()}
-        return catching(replace(now, hosts=hosts, taken_at=at))
+        endpoints["n4"] = replace(n4_endpoint, raft_applied=entries)
+        hosts = {name: replace(host, endpoint=endpoints[name]) for name, host in state.hosts.items()}
+        return catch_up(replace(state, hosts=hosts, taken_at=at))
 
-    catching = CatchUp("n4")
-    assert seen(0, 9.0) == "n4: etcd does not respond yet"
-    assert seen(20 << 20, 10.0) == "n4 has received 20 MiB of the database's 400 MiB"
-    assert seen(100 << 20, 12.0) == (
+    catch_up = CatchUp("n4")
+    assert progress_at_bytes(0, 9.0) == "n4: etcd does not respond yet"
+    assert progress_at_bytes(20 << 20, 10.0) == "n4 has received 20 MiB of the database's 400 MiB"
+    assert progress_at_bytes(100 << 20, 12.0) == (
         "n4 has received 100 MiB of the database's 400 MiB, 40 MiB per second, about 8 s left"
     )
-    assert seen(400 << 20, 20.0) == "n4 has received the database (400 MiB) and is loading it"
-    assert applied(100, 21.0) == "n4 has applied 100 of 90000 entries"
-    assert applied(40100, 23.0) == "n4 has applied 40100 of 90000 entries, 20000 per second, about 2 s left"
-    assert catching(now) is None
+    assert progress_at_bytes(400 << 20, 20.0) == "n4 has received the database (400 MiB) and is loading it"
+    assert progress_at_entries(100, 21.0) == "n4 has applied 100 of 90000 entries"
+    assert (
+        progress_at_entries(40100, 23.0)
+        == "n4 has applied 40100 of 90000 entries, 20000 per second, about 2 s left"
+    )
+    assert catch_up(state) is None
 
 
 def test_add_is_refused_while_too_few_voters_are_healthy(tmp_path: Path) -> None:
     """One of three is down, and a cluster of four needs all three. Nothing is installed, and the error gives advice."""
-    want, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, 3, 4)
     world.stop("n3")
     with pytest.raises(
         Refused, match=r"etcd adds a member only if 3 of 3 voters are healthy \(unhealthy: n3\)"
     ):
-        run(plan(want, world.observe(), ["n4"]), world)
+        run(plan(desired, world.observe(), ["n4"]), world)
     assert world.machines["n4"].releases == set()
 
 
@@ -252,38 +261,38 @@ def test_older_releases_need_every_voter_healthy_to_add_a_member(
     tmp_path: Path, version: str, refused: bool
 ) -> None:
     """One of five is down: four are a majority of six, which is enough since 3.5.30 and 3.6.11."""
-    want, world = growing_cluster(tmp_path, 5, 6)
+    desired, world = growing_cluster(tmp_path, 5, 6)
     world.stop("n5")
-    now = world.observe()
+    state = world.observe()
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, version=version)) if host.endpoint else host
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    (install, *_) = plan(want, now, ["n6"]).stages
+    (install, *_) = plan(desired, state, ["n6"]).stages
     assert install.gate
-    assert bool(install.gate(replace(now, hosts=hosts))) == refused
+    assert bool(install.gate(replace(state, hosts=hosts))) == refused
 
 
 def test_unreachable_new_node_is_reported_as_left_out(tmp_path: Path) -> None:
-    want, world = growing_cluster(tmp_path, 3, 5)
-    now = world.observe()
+    desired, world = growing_cluster(tmp_path, 3, 5)
+    state = world.observe()
     gone = {"n3": "n3: timed out", "n5": "n5: no route to host"}
-    lost = replace(now, hosts={n: h for n, h in now.hosts.items() if n not in gone}, unreachable=gone)
-    todo = with_unreachable(plan(want, lost, missing(want, lost)), want.cluster, lost)
-    assert (todo.left_out, todo.incomplete) == (("n5",), True)
-    assert "n5 is left out: n5: no route to host" in todo.notes
+    lost = replace(state, hosts={n: h for n, h in state.hosts.items() if n not in gone}, unreachable=gone)
+    addition = with_unreachable(plan(desired, lost, missing(desired, lost)), desired.cluster, lost)
+    assert (addition.left_out, addition.incomplete) == (("n5",), True)
+    assert "n5 is left out: n5: no route to host" in addition.notes
 
 
 def test_add_is_refused_while_a_member_has_no_valid_peer_url(tmp_path: Path) -> None:
     """A joining member gets all peer URLs, and etcd compares them. So the invalid member must be removed first."""
-    want, world = growing_cluster(tmp_path, 3, 4)
-    now = world.observe()
-    odd = replace(now.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)
+    desired, world = growing_cluster(tmp_path, 3, 4)
+    state = world.observe()
+    odd = replace(state.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)
     hosts = {
         name: replace(host, members=(*host.members, odd)) if host.members else host
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    first = plan(want, replace(now, hosts=hosts), ["n4"]).stages[0]
+    first = plan(desired, replace(state, hosts=hosts), ["n4"]).stages[0]
     assert first.gate
-    assert first.gate(now) is None
-    assert "`remove-node --name bad` before you add n4" in (first.gate(replace(now, hosts=hosts)) or "")
+    assert first.gate(state) is None
+    assert "`remove-node --name bad` before you add n4" in (first.gate(replace(state, hosts=hosts)) or "")

@@ -1,4 +1,4 @@
-"""Member tasks edit the inventory only if the edit is possible, confirmed, and true by then."""
+"""Member tasks edit the inventory only if the edit is possible and confirmed, and matches the cluster by then."""
 
 from __future__ import annotations
 
@@ -67,8 +67,8 @@ class HeldCertificates(LocalCertificates):
 
 
 @dataclass
-class Answers:
-    """Somebody at a terminal who says no."""
+class DecliningOperator:
+    """An operator at a terminal who answers no."""
 
     asked: list[str] = field(default_factory=list)
 
@@ -80,12 +80,12 @@ class Answers:
         raise AssertionError(cost)
 
 
-def opened(want: DesiredState, world: MembershipWorld, *lost: str) -> InventorySession:
+def open_session(desired: DesiredState, world: MembershipWorld, *lost: str) -> InventorySession:
     hosts: dict[str, Any] = {
         name: FileDeletingHost(name, world) for name in world.machines if name not in lost
     }
     return InventorySession(
-        want.cluster, Fleet(hosts), None, UserInterface(), world=world, generation=want.generation
+        desired.cluster, Fleet(hosts), None, UserInterface(), world=world, generation=desired.generation
     )
 
 
@@ -96,55 +96,58 @@ TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [
 ]
 
 
-@pytest.mark.parametrize(("text", "task", "words"), TASKS)
+@pytest.mark.parametrize(("text", "task", "arguments"), TASKS)
 def test_an_edit_that_cannot_be_made_is_refused_first(
-    make_deployment: Callable[..., Deployment], text: str, task: Callable[..., Plan], words: tuple[str, ...]
+    make_deployment: Callable[..., Deployment],
+    text: str,
+    task: Callable[..., Plan],
+    arguments: tuple[str, ...],
 ) -> None:
     deployment = make_deployment()
     deployment.cluster.source.write_text(text)
-    done = len(deployment.world.done)
+    step_count = len(deployment.world.done)
     with pytest.raises(Refused, match=r"at the end, and cannot; nothing was changed: .*inventory\.yaml:5"):
-        task(deployment.session(), unattended_consent([], confirm="demo"), *words)
-    assert len(deployment.world.done) == done
+        task(deployment.session(), unattended_consent([], confirm="demo"), *arguments)
+    assert len(deployment.world.done) == step_count
     assert deployment.cluster.source.read_text() == text
 
 
 def test_a_node_that_is_no_member_leaves_the_inventory_only_if_agreed_to(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    want.cluster.source.write_text(THREE_NODES)
-    world = membership_world(desired_cluster(tmp_path, 2), [want])
-    asker = Answers()
+    desired = desired_cluster(tmp_path)
+    desired.cluster.source.write_text(THREE_NODES)
+    world = membership_world(desired_cluster(tmp_path, 2), [desired])
+    asker = DecliningOperator()
     with pytest.raises(Declined):
-        remove_node(opened(want, world), Consent(lambda plan: None, asker), "n3")
+        remove_node(open_session(desired, world), Consent(lambda plan: None, asker), "n3")
     assert asker.asked == ["Continue as the notes describe?"]
-    assert want.cluster.source.read_text() == THREE_NODES
-    remove_node(opened(want, world), unattended_consent([]), "n3")
-    assert [node.name for node in reader.load(want.cluster.source).nodes] == ["n1", "n2"]
+    assert desired.cluster.source.read_text() == THREE_NODES
+    remove_node(open_session(desired, world), unattended_consent([]), "n3")
+    assert [node.name for node in reader.load(desired.cluster.source).nodes] == ["n1", "n2"]
 
 
 def test_a_member_that_is_gone_leaves_the_inventory(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    want.cluster.source.write_text(THREE_NODES)
-    world = membership_world(want)
-    assert remove_node(opened(want, world), unattended_consent([], confirm="demo"), "n2")
-    assert want.cluster.source.read_text() == THREE_NODES.replace("  n2: 10.0.0.2\n", "")
+    desired = desired_cluster(tmp_path)
+    desired.cluster.source.write_text(THREE_NODES)
+    world = membership_world(desired)
+    assert remove_node(open_session(desired, world), unattended_consent([], confirm="demo"), "n2")
+    assert desired.cluster.source.read_text() == THREE_NODES.replace("  n2: 10.0.0.2\n", "")
     assert sorted(entry.name for entry in world.roster.values()) == ["n1", "n3"]
 
 
 def test_removed_nodes_certificates_are_dropped_from_the_store(
     make_deployment: Callable[..., Deployment],
 ) -> None:
-    """So they can be revoked, and a node that joins under that name later does not get them."""
+    """Then they can be revoked, and a node that later joins under that name does not get them."""
     deployment = make_deployment()
     deployment.cluster.source.write_text(THREE_NODES)
     before = deployment.session().certs.load()
-    now = deployment.session().observe()
-    stay = {name: host for name, host in now.hosts.items() if name != "n2"}
+    state = deployment.session().observe()
+    remaining = {name: host for name, host in state.hosts.items() if name != "n2"}
     left = {
         name: replace(host, members=tuple(m for m in host.members or () if m.name != "n2"))
-        for name, host in stay.items()
+        for name, host in remaining.items()
     }
-    remove_from_inventory(deployment.session(), replace(now, hosts=left), deployment.cluster.node("n2"))
+    remove_from_inventory(deployment.session(), replace(state, hosts=left), deployment.cluster.node("n2"))
     after = deployment.session().certs.load()
     assert before
     assert after
@@ -153,19 +156,19 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
 
 
 def test_remove_node_checks_peer_links_while_planning(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path, 5)
-    want.cluster.source.write_text(THREE_NODES + "  n4: 10.0.0.4\n  n5: 10.0.0.5\n")
-    world = membership_world(want)
-    session = opened(want, world)
+    desired = desired_cluster(tmp_path, 5)
+    desired.cluster.source.write_text(THREE_NODES + "  n4: 10.0.0.4\n  n5: 10.0.0.5\n")
+    world = membership_world(desired)
+    session = open_session(desired, world)
     remove_node(session, unattended_consent([], dry_run=True), "n5")
     assert session.dialled == [("n1", "n2", "n3", "n4", "n5")]
 
 
 def test_node_stays_in_the_inventory_while_a_member_has_its_name(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    want.cluster.source.write_text(THREE_NODES)
-    world = membership_world(desired_cluster(tmp_path, 2), [want])
+    desired = desired_cluster(tmp_path)
+    desired.cluster.source.write_text(THREE_NODES)
+    world = membership_world(desired_cluster(tmp_path, 2), [desired])
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Failed, match=r"n3 stays in inventory\.yaml: .*member 77 at https://10\.9\.9\.9:2380"):
-        remove_from_inventory(opened(want, world), world.observe(), want.cluster.node("n3"))
-    assert want.cluster.source.read_text() == THREE_NODES
+        remove_from_inventory(open_session(desired, world), world.observe(), desired.cluster.node("n3"))
+    assert desired.cluster.source.read_text() == THREE_NODES

@@ -25,63 +25,65 @@ from tests.unit.operations.members.removal_plans import plan_removal
 from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
-def named(cluster: ClusterSpec, who: str, **changes: str | None) -> ClusterSpec:
+def with_node_fields(cluster: ClusterSpec, name: str, **changes: str | None) -> ClusterSpec:
     nodes = tuple(
-        replace(node, **changes) if node.name == who else node  # type: ignore[arg-type]
+        replace(node, **changes) if node.name == name else node  # type: ignore[arg-type]
         for node in cluster.nodes
     )
     return replace(cluster, nodes=nodes)
 
 
-def rebuilt(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
+def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
     """n5's host is lost. The inventory has a blank host with the same name and another address."""
-    want = desired_cluster(tmp_path, 5)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path, 5)
+    world = membership_world(desired)
     world.stop("n5")
     del world.who["n5"]
     world.machines["n5"] = Machine("n5", "https://10.0.0.77:2380")
     world.settle()
-    cluster = named(want.cluster, "n5", address="10.0.0.77", host="10.0.0.77")
-    return replace(want, cluster=cluster), world
+    cluster = with_node_fields(desired.cluster, "n5", address="10.0.0.77", host="10.0.0.77")
+    return replace(desired, cluster=cluster), world
 
 
 def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
-    want, world = rebuilt(tmp_path)
-    run(plan_replacement(want, world.observe(), "n5", ""), world)
+    desired, world = cluster_with_rebuilt_host(tmp_path)
+    run(plan_replacement(desired, world.observe(), "n5", ""), world)
     assert sorted(e.name for e in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
     assert world.entry("n5") is not None
     assert {e.peer for e in world.voters()} >= {"https://10.0.0.77:2380"}
 
 
 def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
-    want, world = rebuilt(tmp_path)
-    now = world.observe()
-    node = want.cluster.node("n5")
-    reason = membership.why_unconfirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
+    desired, world = cluster_with_rebuilt_host(tmp_path)
+    state = world.observe()
+    node = desired.cluster.node("n5")
+    reason = membership.why_unconfirmed(state, partial(listed_as, desired.cluster, state, node), but="n5")
     assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
-    run(plan_removal(want, now, "n5"), world)
+    run(plan_removal(desired, state, "n5"), world)
     assert len(world.roster) == 4
-    now = world.observe()
-    assert membership.why_unconfirmed(now, partial(listed_as, want.cluster, now, node), but="n5") is None
+    state = world.observe()
+    assert (
+        membership.why_unconfirmed(state, partial(listed_as, desired.cluster, state, node), but="n5") is None
+    )
 
 
 def test_adding_a_host_rebuilt_at_a_new_address_is_refused(tmp_path: Path) -> None:
-    want, world = rebuilt(tmp_path)
-    now = world.observe()
-    assert missing(want, now) == []
+    desired, world = cluster_with_rebuilt_host(tmp_path)
+    state = world.observe()
+    assert missing(desired, state) == []
     with pytest.raises(Refused, match="n5 is member") as caught:
-        refuse_unfit_nodes(want, now, ["n5"])
+        refuse_unfit_nodes(desired, state, ["n5"])
     assert "replace-node --name n5" in (caught.value.hint or "")
 
 
 def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.stop("n3")
-    now = world.observe()
-    cluster = named(want.cluster, "n3", name="db3", address=None)
-    hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
-    dead = replace(now, hosts=hosts, unreachable={"db3": "no route to host"})
+    state = world.observe()
+    cluster = with_node_fields(desired.cluster, "n3", name="db3", address=None)
+    hosts = {name: host for name, host in state.hosts.items() if name != "n3"}
+    dead = replace(state, hosts=hosts, unreachable={"db3": "no route to host"})
     with pytest.raises(Refused, match="not certain which member db3 is; nothing was changed") as caught:
         find(cluster, dead, "db3")
     assert f"{world.who['n3']:x} (n3)" in caught.value.hosts["db3"]
@@ -89,39 +91,39 @@ def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> Non
 
 def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> None:
     """n6 is a copy of n1's disk. Neither may be removed in place of the other."""
-    want = desired_cluster(tmp_path, 5)
-    wide = desired_cluster(tmp_path, 6)
-    now = membership_world(want).observe()
-    first = now.hosts["n1"]
+    desired = desired_cluster(tmp_path, 5)
+    six_nodes = desired_cluster(tmp_path, 6)
+    state = membership_world(desired).observe()
+    first = state.hosts["n1"]
     idle = replace(first.unit, active="inactive", sub="dead", pid=0)
     copied = replace(first, node="n6", unit=idle, endpoint=None, members=None)
-    now = replace(now, hosts={**now.hosts, "n6": copied})
-    assert member_of(wide.cluster, now, wide.cluster.node("n6")) is None
-    for name, seen in (("n6", "is marked as the member n1"), ("n1", "n6 also claims to be member")):
+    state = replace(state, hosts={**state.hosts, "n6": copied})
+    assert member_of(six_nodes.cluster, state, six_nodes.cluster.node("n6")) is None
+    for name, reason in (("n6", "is marked as the member n1"), ("n1", "n6 also claims to be member")):
         with pytest.raises(Refused) as caught:
-            find(wide.cluster, now, name)
-        assert seen in caught.value.hosts[name]
+            find(six_nodes.cluster, state, name)
+        assert reason in caught.value.hosts[name]
 
 
 def test_matching_member_id_with_another_name_and_address_is_refused(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    now = membership_world(want).observe()
-    cluster = named(want.cluster, "n3", name="db3", address="10.0.0.33")
+    desired = desired_cluster(tmp_path)
+    state = membership_world(desired).observe()
+    cluster = with_node_fields(desired.cluster, "n3", name="db3", address="10.0.0.33")
     host = replace(
-        now.hosts["n3"], node="db3", marker=Marker("demo", 1, now.hosts["n3"].member_id or 0, "db3")
+        state.hosts["n3"], node="db3", marker=Marker("demo", 1, state.hosts["n3"].member_id or 0, "db3")
     )
-    hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
+    hosts = {name: host for name, host in state.hosts.items() if name != "n3"}
     with pytest.raises(Refused) as caught:
-        find(cluster, replace(now, hosts={**hosts, "db3": host}), "db3")
+        find(cluster, replace(state, hosts={**hosts, "db3": host}), "db3")
     assert "is named n3 and is at https://10.0.0.3:2380" in caught.value.hosts["db3"]
 
 
 def test_second_member_with_a_nodes_name_must_be_removed_by_id_first(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Refused) as caught:
-        plan_removal(want, world.observe(), "n3")
+        plan_removal(desired, world.observe(), "n3")
     assert "member 77 at https://10.9.9.9:2380 is also named n3" in caught.value.hosts["n3"]
     assert "`remove-node --name 77`" in caught.value.hosts["n3"]
-    assert find(want.cluster, world.observe(), "77").node is None
+    assert find(desired.cluster, world.observe(), "77").node is None

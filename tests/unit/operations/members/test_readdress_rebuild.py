@@ -26,15 +26,15 @@ from tests.simulation.machine import DATA, Machine
 def test_readdress_of_all_members_keeps_every_acknowledged_write(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found = moved_deployment(tmp_path, monkeypatch)
-    assert not found.world.has_quorum()
-    readdress(found, tmp_path)
-    assert found.world.holds() == [["first"]] * 3
-    assert found.world.has_quorum()
+    deployment = moved_deployment(tmp_path, monkeypatch)
+    assert not deployment.world.has_quorum()
+    readdress(deployment, tmp_path)
+    assert deployment.world.holds() == [["first"]] * 3
+    assert deployment.world.has_quorum()
 
 
 @pytest.mark.parametrize(
-    ("blank", "every"),
+    ("blank", "stride"),
     [
         (True, 9),
         pytest.param(True, 1, marks=pytest.mark.long),
@@ -42,55 +42,57 @@ def test_readdress_of_all_members_keeps_every_acknowledged_write(
     ],
 )
 def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blank: bool, every: int
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blank: bool, stride: int
 ) -> None:
-    found = moved_deployment(tmp_path, monkeypatch)
+    deployment = moved_deployment(tmp_path, monkeypatch)
     if blank:
-        found.world.stop("n3")
-        found.world.machines["n3"] = Machine("n3", found.world.machines["n3"].peer)
-    before = deepcopy(vars(found.world))
+        deployment.world.stop("n3")
+        deployment.world.machines["n3"] = Machine("n3", deployment.world.machines["n3"].peer)
+    before = deepcopy(vars(deployment.world))
     certs = tmp_path / "before"
-    shutil.copytree(found.store.root, certs, symlinks=True)
-    for cut in range(0, readdress(found, tmp_path, dry_run=True).changes, every):
-        vars(found.world).update(deepcopy(before))
-        shutil.rmtree(found.store.root)
-        shutil.copytree(certs, found.store.root, symlinks=True)
-        found.world.budget = cut
+    shutil.copytree(deployment.store.root, certs, symlinks=True)
+    for cut in range(0, readdress(deployment, tmp_path, dry_run=True).changes, stride):
+        vars(deployment.world).update(deepcopy(before))
+        shutil.rmtree(deployment.store.root)
+        shutil.copytree(certs, deployment.store.root, symlinks=True)
+        deployment.world.budget = cut
         with pytest.raises(Crash):
-            readdress(found, tmp_path)
-        found.world.budget = None
-        if found.world.has_quorum():
-            found.world.write("between")
-        known = list(found.world.acknowledged)
-        readdress(found, tmp_path)
-        assert found.world.holds() == [known] * 3, f"killed at step {cut}"
-        assert all(machine.ready for machine in found.world.machines.values()), f"killed at step {cut}"
+            readdress(deployment, tmp_path)
+        deployment.world.budget = None
+        if deployment.world.has_quorum():
+            deployment.world.write("between")
+        acknowledged = list(deployment.world.acknowledged)
+        readdress(deployment, tmp_path)
+        assert deployment.world.holds() == [acknowledged] * 3, f"killed at step {cut}"
+        assert all(machine.ready for machine in deployment.world.machines.values()), f"killed at step {cut}"
 
 
 def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The cluster was rebuilt without that host, at a low term. So the old log looks newer, although it has less data."""
-    found = moved_deployment(tmp_path, monkeypatch)
-    world = found.world
+    deployment = moved_deployment(tmp_path, monkeypatch)
+    world = deployment.world
     world.machines["n3"].token = "before"
     world.machines["n3"].log = ["old"]
     world.terms = {"before": 7}
     world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
     with pytest.raises(Refused, match="data of different clusters or histories") as caught:
-        readdress(found, tmp_path)
+        readdress(deployment, tmp_path)
     assert sorted(re.findall("`(.*?)`", caught.value.hint)) == ["recover --node n2", "recover --node n3"]
-    recover.recover(proven_session(found), unattended_consent(found.shown, confirm="demo"), tmp_path, "n2")
+    recover.recover(
+        proven_session(deployment), unattended_consent(deployment.shown, confirm="demo"), tmp_path, "n2"
+    )
     assert world.holds() == [["first", "second"]] * 3
-    assert not any("to keep them" in note for note in found.shown[-1].notes)
+    assert not any("to keep them" in note for note in deployment.shown[-1].notes)
 
 
 def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The host was unreachable while others joined, and two of five are no majority."""
-    found = moved_deployment(tmp_path, monkeypatch, 5)
-    world = found.world
+    deployment = moved_deployment(tmp_path, monkeypatch, 5)
+    world = deployment.world
     for name in ("n3", "n4", "n5"):
         world.stop(name)
         world.machines[name].log = None
@@ -100,7 +102,7 @@ def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
     assert short != unit.text
     world.machines["n1"].paths["/etc/systemd/system/etcd.service"] = type(unit)("file", text=short)
     with pytest.raises(Refused, match="only 2 of 5 members of demo have their data") as caught:
-        readdress(found, tmp_path)
+        readdress(deployment, tmp_path)
     assert "`recover --node n2`" in caught.value.hint
 
 
@@ -108,31 +110,31 @@ def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
 def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int
 ) -> None:
-    found = moved_deployment(tmp_path, monkeypatch)
-    readdress(found, tmp_path)
+    deployment = moved_deployment(tmp_path, monkeypatch)
+    readdress(deployment, tmp_path)
     began = datetime.now(UTC) - timedelta(hours=hours)
-    path = found.cluster.paths.restore_note
-    for machine in found.world.machines.values():
+    path = deployment.cluster.paths.restore_note
+    for machine in deployment.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp_of(began)} readdress\n")
         machine.paths[f"{DATA}/moved-aside.{stamp_of(began)}/whole"] = PathState("other")
-    starts = found.starts()
-    todo = [readdress(found, tmp_path) for _ in range(2)][-1]
-    assert "every member already has the address given in inventory.yaml" in todo.notes
-    assert found.starts() == starts
+    starts = deployment.starts()
+    plan = [readdress(deployment, tmp_path) for _ in range(2)][-1]
+    assert "every member already has the address given in inventory.yaml" in plan.notes
+    assert deployment.starts() == starts
 
 
 def test_stopped_members_are_advised_start_before_readdress(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found = moved_deployment(tmp_path, monkeypatch)
-    found.world.stop_all()
-    want = DesiredState(found.cluster, proven_session(found).certs.prepare(), {})
-    for way in ("run `start`, then `readdress` to move", "run `readdress`"):
+    deployment = moved_deployment(tmp_path, monkeypatch)
+    deployment.world.stop_all()
+    desired = DesiredState(deployment.cluster, proven_session(deployment).certs.prepare(), {})
+    for hint in ("run `start`, then `readdress` to move", "run `readdress`"):
         with pytest.raises(Refused) as caught:
-            planner.plan(want, found.world.observe())
-        assert caught.value.hint.startswith(way)
-        now = found.world.observe()
-        if way.startswith("run `start`"):
-            assert plan_start(found.cluster, now, want.generation).changes == 3
-        for name in found.world.machines:
-            found.world.start(name)
+            planner.plan(desired, deployment.world.observe())
+        assert caught.value.hint.startswith(hint)
+        state = deployment.world.observe()
+        if hint.startswith("run `start`"):
+            assert plan_start(deployment.cluster, state, desired.generation).changes == 3
+        for name in deployment.world.machines:
+            deployment.world.start(name)

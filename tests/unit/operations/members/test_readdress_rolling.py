@@ -39,19 +39,19 @@ from tests.unit.operations.plan_steps import moves_and_restarts
 NAMES = ("n1", "n2", "n3", "n4", "n5")
 
 
-def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, MembershipWorld]:
+def before_move(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, MembershipWorld]:
     """Return the desired state with these new addresses, and a cluster that serves on the old ones."""
-    want = desired_cluster(tmp_path, size)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path, size)
+    world = membership_world(desired)
     world.lowest_alive = None
-    return to(want, **addresses), world
+    return with_addresses(desired, **addresses), world
 
 
-def to(want: DesiredState, **addresses: str) -> DesiredState:
+def with_addresses(desired: DesiredState, **addresses: str) -> DesiredState:
     nodes = tuple(
-        replace(node, address=addresses.get(node.name, node.address)) for node in want.cluster.nodes
+        replace(node, address=addresses.get(node.name, node.address)) for node in desired.cluster.nodes
     )
-    return replace(want, cluster=replace(want.cluster, nodes=nodes), moving=frozenset(addresses))
+    return replace(desired, cluster=replace(desired.cluster, nodes=nodes), moving=frozenset(addresses))
 
 
 ALL = {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}
@@ -61,77 +61,80 @@ ALL = {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}
 def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
     tmp_path: Path, moving: dict[str, str]
 ) -> None:
-    want, world = begun(tmp_path, **moving)
-    todo = plan(want, world.observe())
-    turns = [host for what, host in moves_and_restarts(todo) if what == "RestartEtcd"]
+    desired, world = before_move(tmp_path, **moving)
+    move = plan(desired, world.observe())
+    turns = [host for step_name, host in moves_and_restarts(move) if step_name == "RestartEtcd"]
     assert set(turns) == set(moving)
-    assert moves_and_restarts(todo) == [
-        (what, host) for host in turns for what in ("MoveMember", "RestartEtcd")
+    assert moves_and_restarts(move) == [
+        (step_name, host) for host in turns for step_name in ("MoveMember", "RestartEtcd")
     ]
-    run(todo, world)
-    assert not plan(want, world.observe())
+    run(move, world)
+    assert not plan(desired, world.observe())
     urls = {entry.name: entry.peer for entry in world.roster.values()}
-    assert urls == {node.name: want.cluster.peer_url(node) for node in want.cluster.nodes}
+    assert urls == {node.name: desired.cluster.peer_url(node) for node in desired.cluster.nodes}
     assert (world.lowest_alive or 0) >= 2
 
 
 @pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL])
 def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving: dict[str, str]) -> None:
-    want, world = begun(tmp_path, **moving)
+    desired, world = before_move(tmp_path, **moving)
     lose_data(world, "n3", all_of_it=True)
-    world.machines["n3"].peer = want.cluster.peer_url(want.cluster.node("n3"))
-    for asked in (want, replace(want, moving=frozenset())):
+    world.machines["n3"].peer = desired.cluster.peer_url(desired.cluster.node("n3"))
+    for variant in (desired, replace(desired, moving=frozenset())):
         with pytest.raises(Refused) as caught:
-            plan(asked, world.observe())
-        found = caught.value.hosts["n3"]
-        assert found.startswith(f"was member {world.who['n3']:x}, but /var/lib/etcd does not exist")
-        assert found.split("`")[1] == "replace-node --name n3"
-    run(plan_replacement(want, world.observe(), "n3", ""), world)
-    run(plan(want, world.observe()), world)
-    assert not plan(want, world.observe())
+            plan(variant, world.observe())
+        reason = caught.value.hosts["n3"]
+        assert reason.startswith(f"was member {world.who['n3']:x}, but /var/lib/etcd does not exist")
+        assert reason.split("`")[1] == "replace-node --name n3"
+    run(plan_replacement(desired, world.observe(), "n3", ""), world)
+    run(plan(desired, world.observe()), world)
+    assert not plan(desired, world.observe())
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
 def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) -> None:
-    plain, world = begun(tmp_path, n3="10.0.0.3")
+    plain, world = before_move(tmp_path, n3="10.0.0.3")
     node = replace(plain.cluster.node("n3"), advertise="n3.example.net")
     dialled = replace(plain, cluster=replace(plain.cluster, nodes=(*plain.cluster.nodes[:2], node)))
-    for want, url in ((dialled, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
-        run(plan(want, world.observe()), world)
-        assert not plan(want, world.observe())
+    for desired, url in ((dialled, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
+        run(plan(desired, world.observe()), world)
+        assert not plan(desired, world.observe())
         assert world.roster[world.who["n3"]].peer == url
 
 
 @pytest.mark.slow
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    want, start = begun(tmp_path, **ALL)
-    for cut, world in enumerate(killed_runs(start, lambda world: plan(want, world.observe()))):
+    desired, start = before_move(tmp_path, **ALL)
+    for cut, world in enumerate(killed_runs(start, lambda world: plan(desired, world.observe()))):
         world.write("between")
-        run(plan(want, world.observe()), world)
-        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+        run(plan(desired, world.observe()), world)
+        assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
 def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
     """etcd lists no address twice, so a member whose address another takes gets a dummy URL until its own turn."""
-    want, world = begun(tmp_path, 5, n1="10.0.0.2", n2="10.0.0.1")
+    desired, world = before_move(tmp_path, 5, n1="10.0.0.2", n2="10.0.0.1")
     world.stop("n1")
     world.stop("n2")
-    run(plan(want, world.observe()), world)
-    assert not plan(want, world.observe())
+    run(plan(desired, world.observe()), world)
+    assert not plan(desired, world.observe())
     urls = {entry.name: entry.peer for entry in world.roster.values()}
     assert (urls["n1"], urls["n2"]) == ("https://10.0.0.2:2380", "https://10.0.0.1:2380")
     assert world.machines["n1"].log == world.acknowledged
 
 
 def test_deploy_advises_readdress_before_adding_nodes(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, 1, n1="10.1.0.1")
+    desired, world = before_move(tmp_path, 1, n1="10.1.0.1")
     three = desired_cluster(tmp_path, 3)
-    nodes = (*want.cluster.nodes, *three.cluster.nodes[1:])
+    nodes = (*desired.cluster.nodes, *three.cluster.nodes[1:])
     for node in nodes[1:]:
-        world.machines[node.name] = type(world.machines["n1"])(node.name, want.cluster.peer_url(node))
+        world.machines[node.name] = type(world.machines["n1"])(node.name, desired.cluster.peer_url(node))
     with pytest.raises(Refused) as caught:
-        plan(replace(want, cluster=replace(want.cluster, nodes=nodes), moving=frozenset()), world.observe())
+        plan(
+            replace(desired, cluster=replace(desired.cluster, nodes=nodes), moving=frozenset()),
+            world.observe(),
+        )
     assert list(caught.value.hosts) == ["n1"]
     assert (
         "run `readdress` to move the members to their addresses in the inventory" in caught.value.hosts["n1"]
@@ -145,19 +148,19 @@ def test_loopback_error_in_the_inventory_advises_readdress(tmp_path: Path) -> No
 
 
 def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, **ALL)
-    now = world.observe()
+    desired, world = before_move(tmp_path, **ALL)
+    state = world.observe()
     hosts = {
         name: replace(
             host, members=None, endpoint=replace(host.endpoint, leader=0) if host.endpoint else None
         )
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    now = replace(now, hosts=hosts)
+    state = replace(state, hosts=hosts)
     for refusing in (
-        lambda: plan(want, now),
-        lambda: plan_start(want.cluster, now),
-        lambda: refuse_startable(want.cluster, now),
+        lambda: plan(desired, state),
+        lambda: plan_start(desired.cluster, state),
+        lambda: refuse_startable(desired.cluster, state),
     ):
         with pytest.raises(Refused) as caught:
             refusing()
@@ -165,30 +168,30 @@ def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Pa
 
 
 def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
-    there = keep_running_address(want.cluster, world.observe(), "n2", want.generation)
-    assert there.node("n2").bind == "10.0.0.2"
+    desired, world = before_move(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
+    cluster = keep_running_address(desired.cluster, world.observe(), "n2", desired.generation)
+    assert cluster.node("n2").bind == "10.0.0.2"
     world.machines["n2"].flags = tuple(
         flag.replace("10.0.0.2", "10.0.0.3") for flag in world.machines["n2"].flags or ()
     )
     with pytest.raises(
         Refused, match=r"n2 reports the address 10\.0\.0\.3, which its certificate does not name"
     ):
-        keep_running_address(want.cluster, world.observe(), "n2", want.generation)
+        keep_running_address(desired.cluster, world.observe(), "n2", desired.generation)
 
 
 @pytest.mark.parametrize("name", ["", "n1", "n3"])
 def test_readdress_advises_replace_node_for_a_blank_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    monkeypatch.setattr(readdress_rolling, "read_source_addresses", lambda *given: {})
-    want, world = begun(tmp_path, **ALL)
+    monkeypatch.setattr(readdress_rolling, "read_source_addresses", lambda *args: {})
+    desired, world = before_move(tmp_path, **ALL)
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
-    shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
+    shutil.copytree(tmp_path / "kept", Store.beside(desired.cluster).root, symlinks=True)
     lose_data(world, "n3", all_of_it=True)
     fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
     session = SimulatedSession(
-        want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
     )
     with pytest.raises(Refused) as caught:
         follow_inventory(session, unattended_consent([]), tmp_path, name)
@@ -198,27 +201,27 @@ def test_readdress_advises_replace_node_for_a_blank_host(
 def test_certificates_name_the_old_address_until_all_is_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for place, name in (
+    for module, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
         (readdress_rolling, "read_source_addresses"),
     ):
-        monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
-    want, world = begun(tmp_path, n2="10.1.0.2")
+        monkeypatch.setattr(module, name, lambda *args, **kwargs: {})
+    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda move, *args: move)
+    desired, world = before_move(tmp_path, n2="10.1.0.2")
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
-    shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
+    shutil.copytree(tmp_path / "kept", Store.beside(desired.cluster).root, symlinks=True)
     shown: list[Plan] = []
     fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
     session = SimulatedSession(
-        want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
     )
-    todo = follow_inventory(session, unattended_consent(shown), tmp_path, "")
-    assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
+    move = follow_inventory(session, unattended_consent(shown), tmp_path, "")
+    assert [move.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
-    held = session.certs.load()
-    assert held
-    names = held.leaf("n2", Kind.PEER).names
+    generation = session.certs.load()
+    assert generation
+    names = generation.leaf("n2", Kind.PEER).names
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
     assert world.strangers == []
@@ -232,24 +235,24 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A dry run does not write it. After a kill at any step, `readdress` without arguments finishes the move."""
-    for place, name in (
+    for module, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
         (readdress_rolling, "read_source_addresses"),
         (readdress_to_address, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
-        monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
+        monkeypatch.setattr(module, name, lambda *args, **kwargs: {})
+    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda move, *args: move)
     for cut in itertools.count():
         (tmp_path / str(cut)).mkdir()
         session, world = deployed_on_disk(tmp_path / str(cut))
         source = session.cluster.source
-        todo = readdress_to_address.readdress_to_address(
+        move = readdress_to_address.readdress_to_address(
             session, unattended_consent([], dry_run=True), "n2", "10.1.0.2"
         )
         assert source.read_text() == THREE_NODES
-        if cut == todo.changes:
+        if cut == move.changes:
             break
         world.budget = cut
         with pytest.raises(Crash):
@@ -266,19 +269,19 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An external CA may take days. With the new address in the inventory, `deploy` and `upgrade` would refuse meanwhile."""
-    for place, name in (
+    for module, name in (
         (apply, "_refuse_unready"),
         (readdress_rolling, "read_source_addresses"),
         (readdress_to_address, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
-        monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
+        monkeypatch.setattr(module, name, lambda *args, **kwargs: {})
+    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda move, *args: move)
 
-    def refuse(*given: object) -> None:
+    def refuse(*args: object) -> None:
         raise Refused("no certificates; nothing was changed")
 
-    monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *given: None)
+    monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *args: None)
     monkeypatch.setattr(apply, "sign_certificates", refuse)
     session, _ = deployed_on_disk(tmp_path)
     with pytest.raises(Refused, match="no certificates"):
@@ -288,12 +291,12 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
 
 def deployed_on_disk(folder: Path) -> tuple[SimulatedSession, MembershipWorld]:
     """Three members, with their inventory and their certificates on disk."""
-    want = desired_cluster(folder)
-    want.cluster.source.write_text(THREE_NODES)
+    desired = desired_cluster(folder)
+    desired.cluster.source.write_text(THREE_NODES)
     shutil.copytree(folder / "certs", folder / "kept", symlinks=True)
-    shutil.copytree(folder / "kept", Store.beside(want.cluster).root, symlinks=True)
-    world = membership_world(want)
+    shutil.copytree(folder / "kept", Store.beside(desired.cluster).root, symlinks=True)
+    world = membership_world(desired)
     fleet = Fleet({name: NamedHost(name) for name in world.machines})
     return SimulatedSession(
-        want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
     ), world

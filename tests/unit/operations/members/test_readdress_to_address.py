@@ -18,24 +18,24 @@ NEW = "10.0.0.77"
 
 def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Path) -> None:
     """etcd has had a bug that made a voter of a learner whose URL was changed."""
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
-    there = with_address(want.cluster, "n2", NEW)
-    refuse_non_voter(there, world.observe(), "n2")
-    refuse_taken(there, world.observe(), ["n2"])
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
+    moved = with_address(desired.cluster, "n2", NEW)
+    refuse_non_voter(moved, world.observe(), "n2")
+    refuse_taken(moved, world.observe(), ["n2"])
     world.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")
     with pytest.raises(Refused, match=f"https://{NEW}:2380 is the address of member 77; nothing was changed"):
-        refuse_taken(there, world.observe(), ["n2"])
+        refuse_taken(moved, world.observe(), ["n2"])
     world.roster[world.who["n2"]].learner = True
     with pytest.raises(UsageError, match="n2 is a learner; nothing was changed"):
-        refuse_non_voter(there, world.observe(), "n2")
+        refuse_non_voter(moved, world.observe(), "n2")
     del world.roster[0x77], world.roster[world.who["n2"]]
     with pytest.raises(UsageError, match="n2 is not a member; nothing was changed"):
-        refuse_non_voter(there, world.observe(), "n2")
+        refuse_non_voter(moved, world.observe(), "n2")
 
 
 @pytest.mark.parametrize(
-    ("name", "address", "said"),
+    ("name", "address", "error"),
     [
         ("n9", NEW, "n9: not in"),
         ("n2", "10.0.0", "is not an IP address"),
@@ -46,13 +46,13 @@ def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Pa
     ],
 )
 def test_bad_input_is_refused_before_any_host_is_contacted(
-    tmp_path: Path, name: str, address: str, said: str
+    tmp_path: Path, name: str, address: str, error: str
 ) -> None:
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
         "  ported: {host: h, interface: eth0}\n  behind: {host: g, address: 10.0.0.5, advertise: 192.0.2.5}\n"
     )
     (tmp_path / "inventory.yaml").write_text(text)
-    with pytest.raises(UsageError, match=said) as caught:
+    with pytest.raises(UsageError, match=error) as caught:
         arguments.readdress(tmp_path / "inventory.yaml", name, address)
     assert "nothing was changed" in caught.value.message

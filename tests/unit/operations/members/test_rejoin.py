@@ -66,27 +66,27 @@ def rejoin(desired, world, by="n1", confirm="demo"):
     return with_ending(replace_node, session, unattended_consent([], confirm=confirm), "n1", by)
 
 
-def damaged(world):
+def stop_n1(world):
     world.stop("n1")
 
 
-def emptied(world):
+def empty_n1(world):
     lose_data(world, "n1")
 
 
-def alone(world):
-    emptied(world)
+def start_n1_empty(world):
+    empty_n1(world)
     world.start("n1")
 
 
-def removed(world):
+def remove_n1(world):
     world.stop("n1")
     del world.roster[world.who["n1"]]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("boots", [False, True], ids=["killed", "killed and rebooted"])
-@pytest.mark.parametrize("fault", [damaged, emptied, alone, removed])
+@pytest.mark.parametrize("fault", [stop_n1, empty_n1, start_n1_empty, remove_n1])
 def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world, fault, boots):
     fault(world)
     for steps in range(rejoin(desired, deepcopy(world)).changes):
@@ -120,14 +120,14 @@ def assert_rejoined(before, after):
 
 
 def test_the_writes_of_a_member_that_serves_alone_need_the_clusters_name(desired, world):
-    alone(world)
+    start_n1_empty(world)
     with pytest.raises(UsageError):
         rejoin(desired, world, confirm="")
     assert "stays in /var/lib/etcd/moved-aside." in rejoin(desired, world).dangers[0]
 
 
 def test_without_a_majority_a_member_that_serves_alone_is_a_split(desired, world):
-    alone(world)
+    start_n1_empty(world)
     world.stop("n2")
     assert describe_split(world.observe())
     with pytest.raises(Refused):
@@ -140,9 +140,9 @@ def test_another_host_is_refused(desired, world):
 
 
 def test_beside_a_majority_a_member_that_serves_alone_is_advised_to_rejoin(desired, world):
-    alone(world)
-    (found,) = diagnose(replace(desired.cluster, managed=False), world.observe())
-    assert "Run `replace-node --name n1`" in found.advice
+    start_n1_empty(world)
+    (finding,) = diagnose(replace(desired.cluster, managed=False), world.observe())
+    assert "Run `replace-node --name n1`" in finding.advice
 
 
 def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, world, monkeypatch):
@@ -158,7 +158,7 @@ def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, worl
 def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monkeypatch):
     host = world._host
     monkeypatch.setattr(
-        world, "_host", lambda *asked: replace(host(*asked), disk=Disk("/", 1 << 30, 200 << 20))
+        world, "_host", lambda *args: replace(host(*args), disk=Disk("/", 1 << 30, 200 << 20))
     )
     with pytest.raises(Refused, match=r"/ has 200 MiB free.*: free up [\d.]+ MiB there"):
         rejoin(desired, world)
@@ -183,12 +183,12 @@ def refusal(desired, world):
     return refused.value
 
 
-@pytest.mark.parametrize("fault", [damaged, emptied, alone, removed])
+@pytest.mark.parametrize("fault", [stop_n1, empty_n1, start_n1_empty, remove_n1])
 def test_a_member_with_a_wal_dir_gets_commands(desired, world, monkeypatch, fault):
     give_wal_dir(monkeypatch)
     fault(world)
     hint = refusal(desired, world).hint
-    assert (f"member remove {world.who['n1']:x}`" in hint) == (fault is not removed)
+    assert (f"member remove {world.who['n1']:x}`" in hint) == (fault is not remove_n1)
     assert "first install etcd and etcdctl 3.6" in hint
     assert "\non n1: `sudo systemctl stop theirs.service`\n" in hint
 

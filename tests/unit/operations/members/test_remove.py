@@ -27,18 +27,18 @@ from tests.simulation.membership import MemberEntry, MembershipWorld, membership
 from tests.unit.operations.members.removal_plans import AT, plan_removal, without_node
 
 
-def settled(want: DesiredState, world: MembershipWorld, name: str) -> None:
+def assert_removed(desired: DesiredState, world: MembershipWorld, name: str) -> None:
     """Assert that the member is gone from the list, its host and the units, its data is kept, and the others converged."""
-    left = replace(want, cluster=without_node(want.cluster, name))
+    left = replace(desired, cluster=without_node(desired.cluster, name))
     machine = world.machines[name]
     assert sorted(e.peer for e in world.roster.values()) == sorted(
         map(left.cluster.peer_url, left.cluster.nodes)
     )
     assert not machine.running
     assert (machine.log, machine.aside, machine.unit) == (None, [machine.aside[0]], "")
-    now = world.observe()
-    hosts = {node: host for node, host in now.hosts.items() if node != name}
-    assert not planner.plan(left, replace(now, hosts=hosts))
+    state = world.observe()
+    hosts = {node: host for node, host in state.hosts.items() if node != name}
+    assert not planner.plan(left, replace(state, hosts=hosts))
     assert world.removed_leading == []
     world.write("after")
 
@@ -49,57 +49,57 @@ def settled(want: DesiredState, world: MembershipWorld, name: str) -> None:
 def test_any_member_can_be_removed_without_restarting_the_others(
     tmp_path: Path, size: int, name: str, leader: str
 ) -> None:
-    want = desired_cluster(tmp_path, size)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path, size)
+    world = membership_world(desired)
     world.leader = leader
-    todo = plan_removal(want, world.observe(), name)
-    run(todo, world)
-    settled(want, world, name)
+    plan = plan_removal(desired, world.observe(), name)
+    run(plan, world)
+    assert_removed(desired, world, name)
     assert all(machine.starts == 1 for machine in world.machines.values())
-    assert not plan_removal(want, world.observe(), name)
+    assert not plan_removal(desired, world.observe(), name)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("leader", ["n1", "n3"])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: str) -> None:
-    want = desired_cluster(tmp_path)
-    total = plan_removal(want, membership_world(want).observe(), "n1").changes
+    desired = desired_cluster(tmp_path)
+    total = plan_removal(desired, membership_world(desired).observe(), "n1").changes
     for cut in range(total):
-        world = membership_world(want)
+        world = membership_world(desired)
         world.leader = leader
         world.budget = cut
         with pytest.raises(Crash):
-            run(plan_removal(want, world.observe(), "n1"), world)
+            run(plan_removal(desired, world.observe(), "n1"), world)
         world.budget = None
         world.write("between")
-        run(plan_removal(want, world.observe(), "n1"), world)
-        settled(want, world, "n1")
+        run(plan_removal(desired, world.observe(), "n1"), world)
+        assert_removed(desired, world, "n1")
 
 
 def test_member_whose_advertise_name_was_edited_can_be_removed(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
-    node = replace(want.cluster.node("n3"), advertise="n3.example.net")
-    edited = replace(want, cluster=replace(want.cluster, nodes=(*want.cluster.nodes[:2], node)))
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
+    node = replace(desired.cluster.node("n3"), advertise="n3.example.net")
+    edited = replace(desired, cluster=replace(desired.cluster, nodes=(*desired.cluster.nodes[:2], node)))
     with pytest.raises(Refused) as caught:
         planner.plan(edited, world.observe())
     assert "`readdress`" in caught.value.hosts["n3"]
     run(plan_removal(edited, world.observe(), "n3"), world)
-    settled(want, world, "n3")
+    assert_removed(desired, world, "n3")
 
 
 def test_unreachable_member_is_removed_without_touching_its_host(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.stop("n3")
-    now = world.observe()
-    hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
-    lost = replace(now, hosts=hosts, unreachable={"n3": "no route to host"})
-    todo = plan_removal(want, lost, "n3")
-    assert todo.hosts == ("n1", "n2")
-    assert any("n3 is unreachable" in note for note in todo.notes)
-    assert not any("n3 is the leader" in note for note in todo.notes)
-    run(todo, world)
+    state = world.observe()
+    hosts = {name: host for name, host in state.hosts.items() if name != "n3"}
+    lost = replace(state, hosts=hosts, unreachable={"n3": "no route to host"})
+    plan = plan_removal(desired, lost, "n3")
+    assert plan.hosts == ("n1", "n2")
+    assert any("n3 is unreachable" in note for note in plan.notes)
+    assert not any("n3 is the leader" in note for note in plan.notes)
+    run(plan, world)
     assert len(world.roster) == 2
     assert world.machines["n3"].log == world.acknowledged
 
@@ -114,181 +114,183 @@ def test_member_is_matched_by_its_whole_address_not_a_prefix(tmp_path: Path) -> 
     other.mkdir()
     store = Store(other / "certs")
     store.save(store.prepare(cluster, AT))
-    want = DesiredState(cluster, store.prepare(cluster, AT), base.archives)
+    desired = DesiredState(cluster, store.prepare(cluster, AT), base.archives)
     for name in ("a", "b", "c"):
-        world = membership_world(want)
-        run(plan_removal(want, world.observe(), name), world)
-        settled(want, world, name)
+        world = membership_world(desired)
+        run(plan_removal(desired, world.observe(), name), world)
+        assert_removed(desired, world, name)
 
 
 def test_last_voter_cannot_be_removed(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path, 1)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path, 1)
+    world = membership_world(desired)
     with pytest.raises(UsageError, match="n1 is the only voter"):
-        plan_removal(want, world.observe(), "n1")
+        plan_removal(desired, world.observe(), "n1")
 
 
-@pytest.mark.parametrize(("size", "named"), [(2, True), (3, True), (4, False), (5, False)])
+@pytest.mark.parametrize(("size", "is_risky"), [(2, True), (3, True), (4, False), (5, False)])
 def test_removal_that_leaves_no_spare_member_is_flagged_as_a_risk(
-    tmp_path: Path, size: int, named: bool
+    tmp_path: Path, size: int, is_risky: bool
 ) -> None:
-    want = desired_cluster(tmp_path, size)
-    found = risks(plan_removal(want, membership_world(want).observe(), "n2"))
-    assert (Risk.THIN in found) == named
+    desired = desired_cluster(tmp_path, size)
+    plan_risks = risks(plan_removal(desired, membership_world(desired).observe(), "n2"))
+    assert (Risk.THIN in plan_risks) == is_risky
 
 
 def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
     """One of three is dead. Removing a second would leave one serving member of two."""
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.stop("n3")
-    todo = plan_removal(want, world.observe(), "n2")
+    plan = plan_removal(desired, world.observe(), "n2")
     with pytest.raises(Refused, match="without n2, only 1 of 2 voters would be available"):
-        run(todo, world)
+        run(plan, world)
     assert len(world.roster) == 3
 
 
 @pytest.mark.parametrize("name", ["old", "77"])
 def test_member_missing_from_the_inventory_is_removed_by_name_or_id(tmp_path: Path, name: str) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.roster[0x77] = MemberEntry(0x77, "old", "https://10.9.9.9:2380")
-    run(plan_removal(want, world.observe(), name), world)
+    run(plan_removal(desired, world.observe(), name), world)
     assert 0x77 not in world.roster
     assert len(world.roster) == 3
 
 
 def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     for id in (0x77, 0x78):
         world.roster[id] = MemberEntry(id, "old", f"https://10.9.9.{id}:2380")
     with pytest.raises(UsageError, match="2 members are named old"):
-        plan_removal(want, world.observe(), "old")
+        plan_removal(desired, world.observe(), "old")
     own = world.who["n2"]
     with pytest.raises(UsageError, match="is the node n2"):
-        plan_removal(want, world.observe(), f"{own:x}")
+        plan_removal(desired, world.observe(), f"{own:x}")
     with pytest.raises(UsageError, match="no node or member is named n9; nothing was changed"):
-        plan_removal(want, world.observe(), "n9")
+        plan_removal(desired, world.observe(), "n9")
 
 
 def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.stop("n1")
     world.stop("n2")
     with pytest.raises(Refused, match="the member list is unknown"):
-        plan_removal(want, world.observe(), "n3")
+        plan_removal(desired, world.observe(), "n3")
 
 
 # -- promote, move-leader, members ---------------------------------------------------------------
 
 
 def test_move_leader_transfers_to_the_named_member_or_a_follower(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.leader = "n1"
-    run(move_leader.plan(want.cluster, world.observe(), "n3"), world)
+    run(move_leader.plan(desired.cluster, world.observe(), "n3"), world)
     assert world.leader == "n3"
-    run(move_leader.plan(want.cluster, world.observe(), ""), world)
+    run(move_leader.plan(desired.cluster, world.observe(), ""), world)
     assert world.leader != "n3"
-    todo = move_leader.plan(want.cluster, world.observe(), world.leader or "")
-    assert not todo
-    assert "is already the leader" in todo.notes[0]
-    assert isinstance(todo.notes[0], Fact)
+    transfer = move_leader.plan(desired.cluster, world.observe(), world.leader or "")
+    assert not transfer
+    assert "is already the leader" in transfer.notes[0]
+    assert isinstance(transfer.notes[0], Fact)
     world.leader = "n1"
     world.stop("n2")
     with pytest.raises(Refused, match="n2 is unhealthy, so it cannot become the leader"):
-        move_leader.plan(want.cluster, world.observe(), "n2")
-    steps = [s for stage in move_leader.plan(want.cluster, world.observe(), "").stages for s in stage.steps]
+        move_leader.plan(desired.cluster, world.observe(), "n2")
+    steps = [
+        s for stage in move_leader.plan(desired.cluster, world.observe(), "").stages for s in stage.steps
+    ]
     assert [(s.host, s.to) for s in steps if isinstance(s, MoveLeader)] == [("n1", "n3")]
 
 
-@pytest.mark.parametrize("ill", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
-def test_leadership_is_not_moved_to_a_host_about_to_go_down(tmp_path: Path, ill: dict[str, str]) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+@pytest.mark.parametrize("fields", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
+def test_leadership_is_not_moved_to_a_host_about_to_go_down(tmp_path: Path, fields: dict[str, str]) -> None:
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.leader = "n1"
     before = world.observe()
-    now = replace(before, hosts={**before.hosts, "n3": replace(before.hosts["n3"], **ill)})  # type: ignore[arg-type]
+    state = replace(before, hosts={**before.hosts, "n3": replace(before.hosts["n3"], **fields)})  # type: ignore[arg-type]
     with pytest.raises(Refused, match=r"n3.*, so it should not become the leader; nothing was changed"):
-        move_leader.plan(want.cluster, now, "n3")
-    steps = [s for stage in move_leader.plan(want.cluster, now, "").stages for s in stage.steps]
+        move_leader.plan(desired.cluster, state, "n3")
+    steps = [s for stage in move_leader.plan(desired.cluster, state, "").stages for s in stage.steps]
     assert [s.to for s in steps if isinstance(s, MoveLeader)] == ["n2"]
-    gate = move_leader.plan(want.cluster, before, "n3").stages[0].gate
+    gate = move_leader.plan(desired.cluster, before, "n3").stages[0].gate
     assert gate
-    assert "n3" in (gate(now) or "")
-    hosts = {name: host if name == "n1" else replace(host, **ill) for name, host in before.hosts.items()}  # type: ignore[arg-type]
+    assert "n3" in (gate(state) or "")
+    hosts = {name: host if name == "n1" else replace(host, **fields) for name, host in before.hosts.items()}  # type: ignore[arg-type]
     with pytest.raises(Refused, match=r"no other voter is ready to take over: .*n2"):
-        move_leader.plan(want.cluster, replace(before, hosts=hosts), "")
+        move_leader.plan(desired.cluster, replace(before, hosts=hosts), "")
 
 
 def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.leader = "n1"
     later = world.observe()
 
-    def booted(*names: str) -> ClusterState:
+    def state_after_boot(*names: str) -> ClusterState:
         return replace(
             later, hosts={**later.hosts, **{n: replace(later.hosts[n], booted=4.0) for n in names}}
         )
 
-    assert move_leader.plan(want.cluster, booted("n3"), "").stages[0].steps[0].to == "n2"
+    assert move_leader.plan(desired.cluster, state_after_boot("n3"), "").stages[0].steps[0].to == "n2"
     for to in ("", "n3"):
-        gate = move_leader.plan(want.cluster, booted("n2", "n3"), to).stages[0].gate
-        reason = gate(booted("n2", "n3"))
+        gate = move_leader.plan(desired.cluster, state_after_boot("n2", "n3"), to).stages[0].gate
+        reason = gate(state_after_boot("n2", "n3"))
         assert isinstance(reason, Transient)
         assert reason == "n3 booted only 4 s ago"
         assert gate(later) is None
 
 
 def test_only_learners_are_promoted(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
-    assert "n2 is already a voter" in promote.plan(want.cluster, world.observe(), "n2").notes
-    assert "there is no learner" in promote.plan(want.cluster, world.observe(), "").notes
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
+    assert "n2 is already a voter" in promote.plan(desired.cluster, world.observe(), "n2").notes
+    assert "there is no learner" in promote.plan(desired.cluster, world.observe(), "").notes
     world.roster[world.who["n3"]].learner = True
-    run(promote.plan(want.cluster, world.observe(), ""), world)
+    run(promote.plan(desired.cluster, world.observe(), ""), world)
     assert not world.roster[world.who["n3"]].learner
     del world.roster[world.who["n3"]]
     world.stop("n3")
     with pytest.raises(UsageError, match="n3 is not a member"):
-        promote.plan(want.cluster, world.observe(), "n3")
+        promote.plan(desired.cluster, world.observe(), "n3")
 
 
 def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.roster[world.who["n3"]].learner = True
-    now = world.observe()
+    state = world.observe()
     away = replace(
-        now, hosts={name: now.hosts[name] for name in ("n1", "n3")}, unreachable={"n2": "timed out"}
+        state, hosts={name: state.hosts[name] for name in ("n1", "n3")}, unreachable={"n2": "timed out"}
     )
-    todo = promote.plan(want.cluster, away, "n3")
-    assert (todo.left_out, todo.incomplete) == (("n2",), True)
-    assert "n2 is left out, so its unit keeps the old member list: timed out" in todo.notes
-    run(todo, world)
+    plan = promote.plan(desired.cluster, away, "n3")
+    assert (plan.left_out, plan.incomplete) == (("n2",), True)
+    assert "n2 is left out, so its unit keeps the old member list: timed out" in plan.notes
+    run(plan, world)
     machine = world.machines["n2"]
     old = machine.unit.replace(",n3=https://10.0.0.3:2380", "")
     machine.paths[Layout.UNIT] = replace(machine.paths[Layout.UNIT], text=old)
-    later = promote.plan(want.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
+    later = promote.plan(desired.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
     assert (later.left_out, later.incomplete) == ((), False)
     assert [str(step) for stage in later.stages for step in stage.steps] == [f"write {Layout.UNIT}"]
     run(later, world)
-    assert not promote.plan(want.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
+    assert not promote.plan(desired.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
 
 
-def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path, 5)
-    world = membership_world(desired_cluster(tmp_path, 4), [want])
+def test_every_member_is_listed_with_its_role_and_a_fix(tmp_path: Path) -> None:
+    desired = desired_cluster(tmp_path, 5)
+    world = membership_world(desired_cluster(tmp_path, 4), [desired])
     world.leader = "n1"
     world.roster[world.who["n2"]].learner = True
     world.roster[world.who["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
     world.roster[0x77] = MemberEntry(0x77, "", "https://10.9.9.9:2380", learner=True, started=False)
     world.stop("n3")
     world.machines["n3"].log = None
-    rows = {row.node or f"{row.id:x}": row for row in _rows(want.cluster, world.observe())}
+    rows = {row.node or f"{row.id:x}": row for row in _rows(desired.cluster, world.observe())}
     assert [(name, row.role) for name, row in rows.items()] == [
         ("n1", "leader"),
         ("n2", "learner"),
@@ -309,46 +311,46 @@ def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
 
 def test_plan_notes_that_an_unreachable_leader_cannot_hand_over(tmp_path: Path) -> None:
     """Its etcd is healthy, but its sshd is not. The plan warns that writes will wait for an election."""
-    want = desired_cluster(tmp_path)
-    now = membership_world(want).observe()
-    leader = now.leader or ""
-    hosts = {name: host for name, host in now.hosts.items() if name != leader}
-    lost = replace(now, hosts=hosts, unreachable={leader: "timed out"})
+    desired = desired_cluster(tmp_path)
+    state = membership_world(desired).observe()
+    leader = state.leader or ""
+    hosts = {name: host for name, host in state.hosts.items() if name != leader}
+    lost = replace(state, hosts=hosts, unreachable={leader: "timed out"})
     assert any(
         f"{leader} is the leader and cannot be asked" in note
-        for note in plan_removal(want, lost, leader).notes
+        for note in plan_removal(desired, lost, leader).notes
     )
 
 
 @pytest.mark.parametrize("linked", [True, False])
 def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: Path, linked: bool) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.leader = "n1"
-    now = world.observe()
-    ids = {name: host.member_id or 0 for name, host in now.hosts.items()}
+    state = world.observe()
+    ids = {name: host.member_id or 0 for name, host in state.hosts.items()}
     links = frozenset([ids["n2"], *([ids["n3"]] if linked else [])])
-    hosts = {name: replace(host, wire=Wire(Served(), Served(), links)) for name, host in now.hosts.items()}
-    lost = replace(now, hosts={"n1": hosts["n1"], "n2": now.hosts["n2"]}, unreachable={"n3": "timed out"})
-    todo = plan_removal(want, lost, "n3")
+    hosts = {name: replace(host, wire=Wire(Served(), Served(), links)) for name, host in state.hosts.items()}
+    lost = replace(state, hosts={"n1": hosts["n1"], "n2": state.hosts["n2"]}, unreachable={"n3": "timed out"})
+    plan = plan_removal(desired, lost, "n3")
     assert (
-        any("n3 may still be running and voting: n1 reported a link to it" in note for note in todo.notes)
+        any("n3 may still be running and voting: n1 reported a link to it" in note for note in plan.notes)
         == linked
     )
-    assert risks(todo) == ((Risk.THIN,) if linked else ())
+    assert risks(plan) == ((Risk.THIN,) if linked else ())
 
 
 def test_follower_can_be_removed_while_the_leaders_host_is_unreachable(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path, 5)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path, 5)
+    world = membership_world(desired)
     world.leader = "n5"
-    now = world.observe()
-    hosts = {name: host for name, host in now.hosts.items() if name != "n5"}
-    lost = replace(now, hosts=hosts, unreachable={"n5": "timed out"})
-    handing = next(
-        stage for stage in plan_removal(want, lost, "n4").stages if stage.title.startswith("Transfer")
+    state = world.observe()
+    hosts = {name: host for name, host in state.hosts.items() if name != "n5"}
+    lost = replace(state, hosts=hosts, unreachable={"n5": "timed out"})
+    transfer = next(
+        stage for stage in plan_removal(desired, lost, "n4").stages if stage.title.startswith("Transfer")
     )
-    assert handing.until
-    assert handing.until(lost) is None
+    assert transfer.until
+    assert transfer.until(lost) is None
     world.leader = "n4"
-    assert handing.until(world.observe()) == "n4 is still the leader"
+    assert transfer.until(world.observe()) == "n4 is still the leader"

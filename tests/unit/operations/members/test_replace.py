@@ -26,18 +26,18 @@ from tests.unit.operations.members.removal_plans import without_node
 from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
-def verified(world: ClusterWorld) -> None:
-    """Delete the notes, as a run does that has ended well."""
+def delete_notes(world: ClusterWorld) -> None:
+    """Delete the notes of the pending change, as a successful run does."""
     for machine in world.machines.values():
         machine.paths.pop(Layout.PENDING_CHANGE, None)
 
 
-def settled(want: DesiredState, world: MembershipWorld, gone: str = "") -> None:
+def assert_converged(desired: DesiredState, world: MembershipWorld, gone: str = "") -> None:
     """Assert that all expected members are voters with all data, and that a deploy has nothing to do."""
-    left = replace(want, cluster=without_node(want.cluster, gone))
-    now = world.observe()
-    hosts = {name: host for name, host in now.hosts.items() if name != gone}
-    assert not planner.plan(left, replace(now, hosts=hosts))
+    left = replace(desired, cluster=without_node(desired.cluster, gone))
+    state = world.observe()
+    hosts = {name: host for name, host in state.hosts.items() if name != gone}
+    assert not planner.plan(left, replace(state, hosts=hosts))
     assert len(world.voters()) == len(left.cluster.nodes) == len(world.roster)
     assert all(world.machines[node.name].log == world.acknowledged for node in left.cluster.nodes)
     assert world.removed_leading == []
@@ -52,24 +52,24 @@ CASES = [
 ]
 
 
-def begun(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, MembershipWorld]:
-    want = desired_cluster(tmp_path, 4) if by else desired_cluster(tmp_path)
-    world = membership_world(desired_cluster(tmp_path), [want])
+def before_replacement(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, MembershipWorld]:
+    desired = desired_cluster(tmp_path, 4) if by else desired_cluster(tmp_path)
+    world = membership_world(desired_cluster(tmp_path), [desired])
     world.leader = "n3" if lost else "n1"
     if lost:
         lose_data(world, lost[:2], all_of_it=lost.endswith("all"))
-    return want, world
+    return desired, world
 
 
 @pytest.mark.parametrize(("name", "by", "lost"), CASES)
 def test_member_is_replaced_by_a_new_member_with_a_new_id(
     tmp_path: Path, name: str, by: str, lost: str
 ) -> None:
-    want, world = begun(tmp_path, by, lost)
+    desired, world = before_replacement(tmp_path, by, lost)
     former = world.who[name]
     starts = {n: m.starts for n, m in world.machines.items()}
-    run(plan_replacement(want, world.observe(), name, by), world)
-    settled(want, world, name if by else "")
+    run(plan_replacement(desired, world.observe(), name, by), world)
+    assert_converged(desired, world, name if by else "")
     assert former not in world.roster
     assert all(world.machines[n].starts == count for n, count in starts.items() if n not in (name, by))
     assert len(world.machines[name].aside) == (0 if lost else 1)
@@ -77,93 +77,95 @@ def test_member_is_replaced_by_a_new_member_with_a_new_id(
 
 def test_etcd_is_on_the_host_before_the_old_member_is_removed(tmp_path: Path) -> None:
     """A download that fails must not leave the cluster a voter short."""
-    want, world = begun(tmp_path, "", "")
+    desired, world = before_replacement(tmp_path, "", "")
     lose_data(world, "n2")
-    now = world.observe()
-    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], releases=frozenset())})
-    kinds = [type(step) for step in plan_replacement(want, now, "n2", "").steps]
+    state = world.observe()
+    state = replace(state, hosts={**state.hosts, "n2": replace(state.hosts["n2"], releases=frozenset())})
+    kinds = [type(step) for step in plan_replacement(desired, state, "n2", "").steps]
     assert (kinds[0], kinds.count(InstallRelease), kinds.count(RemoveMember)) == (InstallRelease, 1, 1)
 
 
 def test_recently_booted_host_does_not_require_the_cluster_name(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path, 4)
-    now = membership_world(desired_cluster(tmp_path), [want]).observe()
-    hosts = {**now.hosts, "n1": replace(now.hosts["n1"], booted=4.0)}
-    todo = plan_replacement(want, replace(now, hosts=hosts), "n3", "n4")
-    assert [risk for risk in risks(todo) if risk.severe] == []
+    desired = desired_cluster(tmp_path, 4)
+    state = membership_world(desired_cluster(tmp_path), [desired]).observe()
+    hosts = {**state.hosts, "n1": replace(state.hosts["n1"], booted=4.0)}
+    plan = plan_replacement(desired, replace(state, hosts=hosts), "n3", "n4")
+    assert [risk for risk in risks(plan) if risk.severe] == []
 
 
 def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: Path) -> None:
     """etcd allows one learner at a time, so the task would stop after the removal, with two voters left."""
-    want = desired_cluster(tmp_path, 4)
-    world = membership_world(desired_cluster(tmp_path), [want])
-    todo = growth(want, world.observe(), ["n4"])
-    run(replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith("Promote"))), world)
+    desired = desired_cluster(tmp_path, 4)
+    world = membership_world(desired_cluster(tmp_path), [desired])
+    plan = growth(desired, world.observe(), ["n4"])
+    run(replace(plan, stages=tuple(s for s in plan.stages if not s.title.startswith("Promote"))), world)
     with pytest.raises(Refused) as caught:
-        plan_replacement(want, world.observe(), "n3", "")
+        plan_replacement(desired, world.observe(), "n3", "")
     assert (
         "would not add n3 once the old member n3 is removed: n4 is a learner, and etcd has only one at a time: "
         "run `add-node --name n4` (or `remove-node --name n4`)" in caught.value.message
     )
     assert len(world.roster) == 4
-    run(growth(want, world.observe(), ["n4"]), world)
-    run(plan_replacement(want, world.observe(), "n3", ""), world)
-    settled(want, world)
+    run(growth(desired, world.observe(), ["n4"]), world)
+    run(plan_replacement(desired, world.observe(), "n3", ""), world)
+    assert_converged(desired, world)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "by", "lost"), CASES)
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str, by: str, lost: str) -> None:
-    want, world = begun(tmp_path, by, lost)
-    total = plan_replacement(want, world.observe(), name, by).changes
+    desired, world = before_replacement(tmp_path, by, lost)
+    total = plan_replacement(desired, world.observe(), name, by).changes
     for cut in range(total):
-        want, world = begun(tmp_path, by, lost)
+        desired, world = before_replacement(tmp_path, by, lost)
         world.budget = cut
         with pytest.raises(Crash):
-            run(plan_replacement(want, world.observe(), name, by), world)
+            run(plan_replacement(desired, world.observe(), name, by), world)
         world.budget = None
         world.write("between")
-        run(plan_replacement(want, world.observe(), name, by), world)
-        settled(want, world, name if by else "")
+        run(plan_replacement(desired, world.observe(), name, by), world)
+        assert_converged(desired, world, name if by else "")
         assert len(world.machines[name].aside) == (0 if lost else 1)
-        assert not plan_replacement(want, world.observe(), name, by), (
+        assert not plan_replacement(desired, world.observe(), name, by), (
             "killed once more, before it was verified"
         )
 
 
 def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, "", "")
-    before = plan_replacement(want, world.observe(), "n2", "")
+    desired, world = before_replacement(tmp_path, "", "")
+    before = plan_replacement(desired, world.observe(), "n2", "")
     run(before, world)
-    again = plan_replacement(want, world.observe(), "n2", "")
+    again = plan_replacement(desired, world.observe(), "n2", "")
     assert not again
     assert "already added the new member, and it is kept" in " ".join(again.notes)
-    assert plan_replacement(want, world.observe(), "n3", "").changes == before.changes, "the note is about n2"
+    assert plan_replacement(desired, world.observe(), "n3", "").changes == before.changes, (
+        "the note is about n2"
+    )
     lose_data(world, "n2")
     second = world.who["n2"]
-    run(plan_replacement(want, world.observe(), "n2", ""), world)
+    run(plan_replacement(desired, world.observe(), "n2", ""), world)
     assert second not in world.roster
-    assert not plan_replacement(want, world.observe(), "n2", "")
-    verified(world)
-    assert plan_replacement(want, world.observe(), "n2", "").changes == before.changes
+    assert not plan_replacement(desired, world.observe(), "n2", "")
+    delete_notes(world)
+    assert plan_replacement(desired, world.observe(), "n2", "").changes == before.changes
 
 
 def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: Path) -> None:
     """It was the new member of an interrupted replacement; it never starts again under its id."""
     for cut in itertools.count():
-        want, world = begun(tmp_path, "", "n2")
-        first = plan_replacement(want, world.observe(), "n2", "")
+        desired, world = before_replacement(tmp_path, "", "n2")
+        first = plan_replacement(desired, world.observe(), "n2", "")
         run(replace(first, stages=first.stages[:-1]), world)
         learner = world.who["n2"]
         assert world.roster[learner].learner
         lose_data(world, "n2")
         world.budget = cut
         with suppress(Crash):
-            run(plan_replacement(want, world.observe(), "n2", ""), world)
+            run(plan_replacement(desired, world.observe(), "n2", ""), world)
             break
         world.budget = None
-        run(plan_replacement(want, world.observe(), "n2", ""), world)
-        settled(want, world)
+        run(plan_replacement(desired, world.observe(), "n2", ""), world)
+        assert_converged(desired, world)
         assert learner not in world.roster
     assert cut > 5
 
@@ -173,24 +175,24 @@ def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: P
 def test_killed_replacement_by_another_host_finishes_at_any_size(tmp_path: Path, size: int) -> None:
     new = f"n{size + 1}"
     for cut in itertools.count():
-        want = desired_cluster(tmp_path, size + 1)
-        world = membership_world(desired_cluster(tmp_path, size), [want])
+        desired = desired_cluster(tmp_path, size + 1)
+        world = membership_world(desired_cluster(tmp_path, size), [desired])
         world.budget = cut
         try:
-            run(plan_replacement(want, world.observe(), "n1", new), world)
+            run(plan_replacement(desired, world.observe(), "n1", new), world)
         except Crash:
             world.budget = None
-            run(plan_replacement(want, world.observe(), "n1", new), world)
-            settled(want, world, "n1")
+            run(plan_replacement(desired, world.observe(), "n1", new), world)
+            assert_converged(desired, world, "n1")
         else:
             break
 
 
 def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path, 5)
-    world = membership_world(desired_cluster(tmp_path, 5), [want])
+    desired = desired_cluster(tmp_path, 5)
+    world = membership_world(desired_cluster(tmp_path, 5), [desired])
     with pytest.raises(Refused, match="n4 is already a voter, so n5 would be removed") as caught:
-        plan_replacement(want, world.observe(), "n5", "n4")
+        plan_replacement(desired, world.observe(), "n5", "n4")
     assert "`remove-node --name n5`" in (caught.value.hint or "")
 
 
@@ -207,32 +209,34 @@ def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:
 def test_voter_is_accepted_as_replacement_only_with_a_matching_note(
     tmp_path: Path, host: str, text: str, resumed: bool
 ) -> None:
-    want = desired_cluster(tmp_path, 5)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path, 5)
+    world = membership_world(desired)
     world.write_files(host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.who).encode())])
     if resumed:
-        run(plan_replacement(want, world.observe(), "n5", "n4"), world)
-        settled(want, world, "n5")
+        run(plan_replacement(desired, world.observe(), "n5", "n4"), world)
+        assert_converged(desired, world, "n5")
     else:
         with pytest.raises(Refused, match="n4 is already a voter"):
-            plan_replacement(want, world.observe(), "n5", "n4")
+            plan_replacement(desired, world.observe(), "n5", "n4")
 
 
 @pytest.mark.parametrize("by", ["", "n2"])
 def test_only_voter_cannot_be_replaced(tmp_path: Path, by: str) -> None:
-    want = desired_cluster(tmp_path, 2)
-    world = membership_world(desired_cluster(tmp_path, 1), [want])
+    desired = desired_cluster(tmp_path, 2)
+    world = membership_world(desired_cluster(tmp_path, 1), [desired])
     with pytest.raises(Refused, match="n1 is the only voter of demo; nothing was changed") as caught:
-        plan_replacement(want, world.observe(), "n1", by)
+        plan_replacement(desired, world.observe(), "n1", by)
     assert "first add another node with `add-node`" in (caught.value.hint or "")
 
 
 @pytest.mark.parametrize(("lost", "first"), [("", JoinAsLearner), ("n2", RemoveMember)])
 def test_new_member_joins_first_unless_the_old_member_is_dead(tmp_path: Path, lost: str, first: type) -> None:
     """With a dead member, etcd would not add the new one in time, so the dead one is removed first."""
-    want, world = begun(tmp_path, "n4", lost)
+    desired, world = before_replacement(tmp_path, "n4", lost)
     steps = [
-        step for stage in plan_replacement(want, world.observe(), "n2", "n4").stages for step in stage.steps
+        step
+        for stage in plan_replacement(desired, world.observe(), "n2", "n4").stages
+        for step in stage.steps
     ]
     assert isinstance(next(s for s in steps if isinstance(s, JoinAsLearner | RemoveMember)), first)
 
@@ -240,10 +244,10 @@ def test_new_member_joins_first_unless_the_old_member_is_dead(tmp_path: Path, lo
 @pytest.mark.parametrize("leader", ["n1", "n2", "n3"])
 def test_a_replaced_leader_is_promoted_through_its_successor(tmp_path, leader):
     """With auth on, older releases cannot promote through a follower."""
-    want, world = begun(tmp_path, "", "")
+    desired, world = before_replacement(tmp_path, "", "")
     world.leader = leader
-    now = world.observe()
-    backwards = {name: replace(host, members=host.members[::-1]) for name, host in now.hosts.items()}
-    steps = plan_replacement(want, replace(now, hosts=backwards), leader, "").steps
+    state = world.observe()
+    backwards = {name: replace(host, members=host.members[::-1]) for name, host in state.hosts.items()}
+    steps = plan_replacement(desired, replace(state, hosts=backwards), leader, "").steps
     (successor,) = (step.to for step in steps if isinstance(step, MoveLeader))
     assert [step.host for step in steps if isinstance(step, PromoteMember)] == [successor]

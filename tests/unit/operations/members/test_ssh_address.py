@@ -17,7 +17,7 @@ OLD = "10.0.0.2"
 NEW = "10.0.0.77"
 
 
-def reached(tmp_path: Path, node: str) -> ClusterSpec:
+def cluster_with_node(tmp_path: Path, node: str) -> ClusterSpec:
     """Return a cluster of one node with this inventory entry."""
     source = tmp_path / "inventory.yaml"
     source.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: {node}\n')
@@ -40,14 +40,14 @@ def reached(tmp_path: Path, node: str) -> ClusterSpec:
 def test_ssh_follows_the_new_address_unless_host_is_set_explicitly(
     tmp_path: Path, node: str, follows: bool, expected: str
 ) -> None:
-    cluster = reached(tmp_path, node)
+    cluster = cluster_with_node(tmp_path, node)
     assert ssh_address.ssh_uses_new_address(cluster, cluster.node("n2"), OLD, NEW) == follows
     (note,) = ssh_address.notes(cluster, cluster.node("n2"), OLD, NEW)
     assert expected in note
     assert ("must not be removed" in note) == (not follows and cluster.node("n2").host == OLD)
 
 
-def booted(boot: str) -> CannedHost:
+def host_with_boot_id(boot: str) -> CannedHost:
     return CannedHost("n2", {"read the boot id": command_result(f"{boot}\n")})
 
 
@@ -56,29 +56,33 @@ def test_move_is_refused_if_the_new_address_reaches_another_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, boot: str
 ) -> None:
     closed: list[bool] = []
-    there = Fleet({"n2": booted(boot)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
-    monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (there, {}))
-    cluster = reached(tmp_path, OLD)
-    opened = fake_session(booted("a"), spec=cluster)
+    fleet = Fleet({"n2": host_with_boot_id(boot)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
+    monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (fleet, {}))
+    cluster = cluster_with_node(tmp_path, OLD)
+    session = fake_session(host_with_boot_id("a"), spec=cluster)
     if boot == "a":
-        ssh_address.refuse_out_of_reach(opened, cluster.node("n2"), OLD, NEW)
+        ssh_address.refuse_out_of_reach(session, cluster.node("n2"), OLD, NEW)
     else:
         with pytest.raises(
             Refused, match=f"SSH to {NEW} reaches a different machine than n2; nothing was changed"
         ):
-            ssh_address.refuse_out_of_reach(opened, cluster.node("n2"), OLD, NEW)
+            ssh_address.refuse_out_of_reach(session, cluster.node("n2"), OLD, NEW)
     assert closed == [True]
 
 
 def test_move_is_refused_if_ssh_cannot_reach_the_new_address(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def nobody(*_: object, **__: object) -> None:
+    def fail_to_connect(*_: object, **__: object) -> None:
         raise Unreachable("n2: no route to host", "is it up?")
 
-    monkeypatch.setattr(Fleet, "connect", nobody)
-    cluster = reached(tmp_path, OLD)
+    monkeypatch.setattr(Fleet, "connect", fail_to_connect)
+    cluster = cluster_with_node(tmp_path, OLD)
     with pytest.raises(Refused, match=f"SSH will use {NEW} after the move, but cannot log in there"):
-        ssh_address.refuse_out_of_reach(fake_session(booted("a"), spec=cluster), cluster.node("n2"), OLD, NEW)
-    written = reached(tmp_path, f"{{host: {OLD}, address: {OLD}}}")
-    ssh_address.refuse_out_of_reach(fake_session(booted("a"), spec=written), written.node("n2"), OLD, NEW)
+        ssh_address.refuse_out_of_reach(
+            fake_session(host_with_boot_id("a"), spec=cluster), cluster.node("n2"), OLD, NEW
+        )
+    explicit_host = cluster_with_node(tmp_path, f"{{host: {OLD}, address: {OLD}}}")
+    ssh_address.refuse_out_of_reach(
+        fake_session(host_with_boot_id("a"), spec=explicit_host), explicit_host.node("n2"), OLD, NEW
+    )
