@@ -10,13 +10,13 @@ from etcdctl_remote.observed.data.keys import KeyValue
 PREFIX = b"/service/sql/"
 
 
-def member(role="replica", timeline=2, wal=100, **more):
-    return {"conn_url": "postgres://db", "role": role, "timeline": timeline, "xlog_location": wal, **more}
+def member(role="replica", timeline=2, wal=100, **fields):
+    return {"conn_url": "postgres://db", "role": role, "timeline": timeline, "xlog_location": wal, **fields}
 
 
 def keys(members, prefix=PREFIX, **named):
     values = {"config": {"ttl": 30}, "initialize": "7", **named}
-    values |= {f"members/{name}": said for name, said in members.items()}
+    values |= {f"members/{name}": member_data for name, member_data in members.items()}
     return [
         KeyValue(
             prefix + name.encode(),

@@ -1,4 +1,4 @@
-"""The pairs of Patroni and etcd that fail."""
+"""The combinations of Patroni and etcd versions that fail."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.unit.desired.inventories import parse_inventory
 
 
 @pytest.mark.parametrize(
-    ("patroni", "etcd", "said"),
+    ("patroni", "etcd", "expected"),
     [
         ("3.0.2", "3.5.16", ""),
         ("3.0.2", "3.4.23", ""),
@@ -26,9 +26,9 @@ from tests.unit.desired.inventories import parse_inventory
         ("4.1.5", "3.5.28", "choose a later etcd patch"),
     ],
 )
-def test_a_pair_that_fails_is_named(patroni, etcd, said):
-    found = list(failures(Version.parse(patroni), Version.parse(etcd)))
-    assert [said in each for each in found] == ([True] if said else [])
+def test_a_pair_that_fails_is_named(patroni, etcd, expected):
+    messages = list(failures(Version.parse(patroni), Version.parse(etcd)))
+    assert [expected in each for each in messages] == ([True] if expected else [])
 
 
 def test_debians_build_of_etcd_counts_as_a_later_version():
@@ -53,5 +53,5 @@ def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, 
     }
     cluster = parse_inventory(extra=f"clients: {{pg: {{{client}}}}}\n")
     session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(listening=hosts))
-    said = restart_notes(session, Plan("", (Stage("", (step("n1"),)),)))
-    assert "".join(said).count("`patronictl pause --wait`") == notes
+    lines = restart_notes(session, Plan("", (Stage("", (step("n1"),)),)))
+    assert "".join(lines).count("`patronictl pause --wait`") == notes

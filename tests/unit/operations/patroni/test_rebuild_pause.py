@@ -1,4 +1,4 @@
-"""What is written into restored data. This snapshot is unreadable, so the keys that the plan observed are used."""
+"""The pause that a rebuild writes into its snapshot. Here that file is unreadable, so the plan's keys are used."""
 
 from __future__ import annotations
 
@@ -31,5 +31,5 @@ def test_patroni_is_paused_for_all_known_members(tmp_path, old, today, awaited):
 
 
 def test_pause_that_the_operator_sets_after_the_plan_stays_theirs(tmp_path):
-    found = requests(tmp_path, scopes(BOTH), scopes(BOTH), lambda: scopes(BOTH, config={"pause": True}))
-    assert request("put", PREFIX + b"config", b'{"pause": true}') in found
+    writes = requests(tmp_path, scopes(BOTH), scopes(BOTH), lambda: scopes(BOTH, config={"pause": True}))
+    assert request("put", PREFIX + b"config", b'{"pause": true}') in writes

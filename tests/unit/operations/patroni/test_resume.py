@@ -17,7 +17,7 @@ NO_PRIMARY = PauseRecord([b"a", b"b"])
 B_LED = PauseRecord([b"a", b"b"], b"b", timeline=2)
 
 
-def written(members, waited=21, record=NO_PRIMARY, **named):
+def failover_key(members, waited=21, record=NO_PRIMARY, **named):
     key = failover_request(scopes(members, **named)[PREFIX], record, waited)
     return key and (key.key.removeprefix(PREFIX).decode(), json.loads(key.value))
 
@@ -33,8 +33,8 @@ def test_an_old_configuration_does_not_turn_a_primary_into_a_standby():
 
 @pytest.mark.parametrize("other", [STREAMING, member(wal=99), member(timeline=1, wal=900)])
 def test_a_demoted_primary_is_asked_to_lead_after_all_had_time_to_report(other):
-    assert written({"a": other, "b": member()}, 19) is None
-    assert written({"a": other, "b": member()}) == ("failover", {"member": "b"})
+    assert failover_key({"a": other, "b": member()}, 19) is None
+    assert failover_key({"a": other, "b": member()}) == ("failover", {"member": "b"})
 
 
 @pytest.mark.parametrize(
@@ -48,14 +48,17 @@ def test_a_demoted_primary_is_asked_to_lead_after_all_had_time_to_report(other):
     ],
 )
 def test_in_doubt_no_member_is_promoted(members):
-    assert written(members) is None
+    assert failover_key(members) is None
 
 
 @pytest.mark.parametrize("recorded", [{"status": {"optime": 101}}, {"sync": {"leader": "absent"}}])
 def test_replica_of_an_absent_primary_is_not_promoted(recorded):
     members = {"a": member(wal=99), "b": member()}
-    assert written(members, status={"optime": 100}, sync={"leader": "b"}) == ("failover", {"member": "b"})
-    assert written(members, **recorded) is None
+    assert failover_key(members, status={"optime": 100}, sync={"leader": "b"}) == (
+        "failover",
+        {"member": "b"},
+    )
+    assert failover_key(members, **recorded) is None
 
 
 def test_only_a_single_member_is_promoted_without_its_timeline():
@@ -63,7 +66,7 @@ def test_only_a_single_member_is_promoted_without_its_timeline():
         failover_request(scopes({"a": member(timeline=None)})[PREFIX], PauseRecord([b"a"]), 21).value
         == b'{"member": "a"}'
     )
-    assert written({"a": member(timeline=None), "b": member()}) is None
+    assert failover_key({"a": member(timeline=None), "b": member()}) is None
 
 
 def test_no_member_is_promoted_if_none_was_known():
@@ -75,12 +78,15 @@ def test_the_pause_stays_while_there_are_two_primaries():
 
 
 def test_the_recorded_primary_wins_a_tie_only_on_its_own_timeline():
-    assert written({"a": member(), "b": member()}, record=B_LED) == ("failover", {"member": "b"})
-    assert written({"a": member(timeline=3), "b": member(timeline=3)}, record=B_LED) is None
+    assert failover_key({"a": member(), "b": member()}, record=B_LED) == ("failover", {"member": "b"})
+    assert failover_key({"a": member(timeline=3), "b": member(timeline=3)}, record=B_LED) is None
 
 
 def test_newer_wal_counts_more_than_the_record():
-    assert written({"a": member(timeline=3), "b": member()}, record=B_LED) == ("failover", {"member": "a"})
+    assert failover_key({"a": member(timeline=3), "b": member()}, record=B_LED) == (
+        "failover",
+        {"member": "a"},
+    )
 
 
 @pytest.mark.parametrize(
