@@ -26,7 +26,7 @@ ETCD = FoundEtcd(Unit("etcd.service"), {"name": "n1", "data-dir": "/var/lib/etcd
 ON_OTHER_PORTS = {"listen-client-urls": "http://[::]:4001", "listen-peer-urls": "http://[::]:4002"}
 
 
-def other(node="n1", etcd=ETCD, **flags):
+def other_etcd(node="n1", etcd=ETCD, **flags):
     return OtherEtcd(node, replace(etcd, flags={**etcd.flags, **flags}), is_started=True)
 
 
@@ -49,7 +49,7 @@ def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
     founders = ",".join(f"{member.name}={member.urls[0]}" for member in members)
     examined = [
         ExaminedEtcd(
-            other(node, name=names[node], **{"initial-cluster": founders}),
+            other_etcd(node, name=names[node], **{"initial-cluster": founders}),
             MemberContents("", int(node[1:]), tuple(members)) if node in with_log else MemberContents(),
         )
         for node in NODES
@@ -60,15 +60,15 @@ def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
 @pytest.mark.parametrize(
     ("others", "foreign", "reason"),
     [
-        ([other()], (), None),
-        ([other(etcd=replace(ETCD, runner=KUBEADM_ETCD))], (), "only a plain systemd unit"),
+        ([other_etcd()], (), None),
+        ([other_etcd(etcd=replace(ETCD, runner=KUBEADM_ETCD))], (), "only a plain systemd unit"),
         (
-            [other(etcd=replace(ETCD, runner=Container("docker", "etcd"), mounts={}))],
+            [other_etcd(etcd=replace(ETCD, runner=Container("docker", "etcd"), mounts={}))],
             (),
             "only a plain systemd",
         ),
-        ([other(etcd=replace(ETCD, undeclared=("data-dir",)))], (), "does not show the data-dir"),
-        ([other(**{"data-dir": "/"})], (), "no plain paths"),
+        ([other_etcd(etcd=replace(ETCD, undeclared=("data-dir",)))], (), "does not show the data-dir"),
+        ([other_etcd(**{"data-dir": "/"})], (), "no plain paths"),
         (
             [],
             (Foreign("/root/default.etcd", runs=True, unit="session-1.scope"),),
@@ -76,7 +76,7 @@ def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
         ),
         (
             [
-                other(
+                other_etcd(
                     etcd=replace(ETCD, runner=Unit("events.service")),
                     **ON_OTHER_PORTS,
                     **{"data-dir": "/srv/e"},
@@ -107,8 +107,8 @@ def test_files_that_other_programs_may_share_stay():
     paths = dict.fromkeys(("/etc/etcd", "/usr/local/bin/etcd"), PathState("file"))
     state = ClusterState({"n1": HostState("n1", paths=paths)})
 
-    def moved(**flags):
-        examined = ExaminedEtcd(other(etcd=etcd, **flags), MemberContents())
+    def moved_files(**flags):
+        examined = ExaminedEtcd(other_etcd(etcd=etcd, **flags), MemberContents())
         return clearing.move_plan(CLUSTER, state, [examined], "date").steps[-1].files
 
     own = (
@@ -117,5 +117,5 @@ def test_files_that_other_programs_may_share_stay():
         f"{units}/etcd.service.d/own.conf",
         "/etc/default/etcd",
     )
-    assert moved() == own
-    assert moved(**{"cert-file": "/etc/etcd/server.pem"}) == (*own, "/etc/etcd")
+    assert moved_files() == own
+    assert moved_files(**{"cert-file": "/etc/etcd/server.pem"}) == (*own, "/etc/etcd")

@@ -55,7 +55,7 @@ def test_a_run_that_is_killed_anywhere_is_finished_by_the_next(terminal):
         assert_replaced(terminal)
 
 
-def test_one_key_on_one_host_stops_nothing(terminal):
+def test_one_key_on_one_host_is_refused_before_any_member_stops(terminal):
     give_key(terminal.world, "n2")
     error = terminal.run(f"{REPLACE} -o json").json()
     assert (error["error_code"], list(error["hosts"])) == ("not-replaceable", ["n2"])
@@ -117,7 +117,7 @@ def test_nothing_is_moved_under_a_unit_that_was_started_again(terminal):
     assert not any(old.aside for old in world.old.values())
 
 
-def test_on_a_cluster_of_ours_it_is_a_plain_deploy(terminal):
+def test_replace_is_a_plain_deploy_on_a_cluster_of_ours(terminal):
     terminal.must(REPLACE)
     terminal.world.write("kept")
     steps = len(terminal.world.done)
