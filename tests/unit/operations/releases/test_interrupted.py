@@ -1,4 +1,4 @@
-"""An upgrade or a downgrade that ended half way: every member serves again, and a rerun leads on."""
+"""After an interrupted upgrade or downgrade, every member serves again, and a rerun continues."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ EARLY = Version(3, 7, 3)
 """A release that needs a checkpoint before the upgrade."""
 
 
-def dies_after(deployment: Deployment, node: str, other: str) -> None:
+def crash_after_restart_of(deployment: Deployment, node: str, other: str) -> None:
     """Make one node's etcd crash for good once another has restarted."""
-    there = release_world(deployment)
-    original = there._do
+    world = release_world(deployment)
+    original = world._do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd) and step.host == other:
-            there.stop(node)
+            world.stop(node)
 
-    there._do = do  # type: ignore[method-assign]
+    world._do = do  # type: ignore[method-assign]
 
 
 @pytest.mark.parametrize("node", ["n2", "n3"])
@@ -52,17 +52,17 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
-    there.broken = {(node, "3.6.18")}
+    world = release_world(deployment)
+    world.broken = {(node, "3.6.18")}
     kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
-    there.done.clear()
+    world.done.clear()
     for run in (lambda: upgrade(deployment, NEW), lambda: downgrade(deployment, "3.5")):
         with pytest.raises(Refused, match="not every member of demo is healthy") as error:
             run()
         assert f"`replace-node --name {node}`" in error.value.hint
-    assert there.done == []
-    there.broken = set()
-    there.start(node)
+    assert world.done == []
+    world.broken = set()
+    world.start(node)
     upgrade(deployment, NEW)
     assert_runs_release(deployment, NEW)
 
@@ -70,8 +70,8 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
 def test_last_member_is_rolled_back_instead_of_replaced(deploy_release: DeploymentFactory) -> None:
     """Its removal would raise the cluster version for good, and its host would get the failing release again."""
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
-    there.broken = {("n1", "3.6.18")}
+    world = release_world(deployment)
+    world.broken = {("n1", "3.6.18")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     with pytest.raises(Failed, match=r"n1 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(deployment, NEW)
@@ -85,10 +85,10 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
 ) -> None:
     """It also fails with the old release, or the cluster version has risen already."""
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
-    there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
+    world = release_world(deployment)
+    world.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
-    there.agreed = NEW.line if risen else OLD.line
+    world.agreed = NEW.line if risen else OLD.line
     with pytest.raises(Refused if risen else Failed) as error:
         upgrade(deployment, NEW)
     assert "`replace-node --name n1`" in error.value.hint
@@ -97,17 +97,17 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
 def test_release_that_cost_the_quorum_is_rolled_back(deploy_release: DeploymentFactory) -> None:
     """The release fails on two of three members after their restarts, so `replace-node` would be refused."""
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
+    world = release_world(deployment)
     for _ in range(2):
         upgrade(deployment, NEW, pause=True)
     for name in ("n2", "n3"):
-        there.broken.add((name, str(NEW)))
-        there.stop(name)
-        there.start(name)
-    assert not there.has_quorum()
+        world.broken.add((name, str(NEW)))
+        world.stop(name)
+        world.start(name)
+    assert not world.has_quorum()
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(deployment, NEW)
-    assert there.has_quorum()
+    assert world.has_quorum()
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (2, "n1"), (1, "n1")])
@@ -115,19 +115,19 @@ def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
     deploy_release: DeploymentFactory, size: int, node: str
 ) -> None:
     deployment = deploy_release("3.5.37", size=size)
-    there = release_world(deployment)
-    there.broken = {(node, "3.6.18")}
+    world = release_world(deployment)
+    world.broken = {(node, "3.6.18")}
     kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
-    assert not there.machines[node].ready
+    assert not world.machines[node].ready
     assert [str(step) for stage in upgrade(deployment, NEW, dry_run=True).stages for step in stage.steps]
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to 3\.5\.37 and is healthy\. It did not come back"
     ):
         upgrade(deployment, NEW)
-    assert all(machine.ready for machine in there.machines.values())
-    there.broken = set()
+    assert all(machine.ready for machine in world.machines.values())
+    world.broken = set()
     upgrade(deployment, NEW)
-    assert set(there.runs.values()) == {NEW}
+    assert set(world.runs.values()) == {NEW}
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -136,18 +136,18 @@ def test_member_that_was_only_stopped_is_not_rolled_back(
 ) -> None:
     """The cluster version may have risen since, and no member runs that could tell."""
     deployment = deploy_release("3.5.37", size=size)
-    there = release_world(deployment)
+    world = release_world(deployment)
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
-    for name in there.machines:
-        there.stop(name)
+    for name in world.machines:
+        world.stop(name)
     with pytest.raises(Refused, match="not every member of demo is healthy") as error:
         upgrade(deployment, NEW)
     assert "run `start` to start stopped members" in error.value.hint
-    assert "v3.6.18/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
-    for name in there.machines:
-        there.start(name)
+    assert "v3.6.18/" in (world.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    for name in world.machines:
+        world.start(name)
     upgrade(deployment, NEW)
-    assert set(there.runs.values()) == {NEW}
+    assert set(world.runs.values()) == {NEW}
 
 
 def test_member_that_fails_with_both_releases_keeps_the_new_release(
@@ -155,18 +155,18 @@ def test_member_that_fails_with_both_releases_keeps_the_new_release(
 ) -> None:
     """For example, the only member's disk is full. The old minor version would refuse its data for ever."""
     deployment = deploy_release("3.5.37", size=1)
-    there = release_world(deployment)
-    there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
+    world = release_world(deployment)
+    world.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     with pytest.raises(
         Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
     ):
         upgrade(deployment, NEW)
-    assert "v3.6.18/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
-    there.broken = set()
-    there.start("n1")
+    assert "v3.6.18/" in (world.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    world.broken = set()
+    world.start("n1")
     upgrade(deployment, NEW)
-    assert set(there.runs.values()) == {NEW}
+    assert set(world.runs.values()) == {NEW}
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (3, "n2"), (3, "n1")])
@@ -176,16 +176,16 @@ def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
 ) -> None:
     """etcd accepts no new member during a downgrade. `n1` restarts last, and members of 3.5 do not report the downgrade."""
     deployment = deploy_release(start, size=size)
-    there = release_world(deployment)
-    there.broken = {(node, str(older))}
+    world = release_world(deployment)
+    world.broken = {(node, str(older))}
     kill_after_step(deployment, node, lambda: downgrade(deployment, older.line))
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to {start} and is healthy\. It did not come back"
     ):
         downgrade(deployment, older.line)
-    there.broken = set()
+    world.broken = set()
     downgrade(deployment, older.line)
-    assert (set(there.runs.values()), there.downgrade) == ({older}, "")
+    assert (set(world.runs.values()), world.downgrade) == ({older}, "")
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
@@ -193,19 +193,19 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
     deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
-    dies_after(deployment, "n3", "n2")
+    crash_after_restart_of(deployment, "n3", "n2")
     with pytest.raises(Failed) as error:
         upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
-    there = release_world(deployment)
-    old = str(there.runs["n3"])
+    world = release_world(deployment)
+    old = str(world.runs["n3"])
     assert not isinstance(error.value, Refused)
     assert "etcd 3.6.18 on n2" in error.value.message
     assert f"etcd {old} on n1 n3" in error.value.message
     assert "nothing was changed" not in error.value.message
     assert "`start`" in error.value.hint
-    assert f"v{old}/" in (there.machines["n3"].paths["/usr/local/bin/etcd"].target or "")
-    del there._do
-    there.start("n3")
+    assert f"v{old}/" in (world.machines["n3"].paths["/usr/local/bin/etcd"].target or "")
+    del world._do
+    world.start("n3")
     upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
     assert_runs_release(deployment, NEW)
 
@@ -214,16 +214,16 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
 def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: DeploymentFactory, task: str) -> None:
     """Something keeps reverting a directory. The run must not loop for ever while it holds the lock."""
     deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
-    there = release_world(deployment)
-    original = there.settle
+    world = release_world(deployment)
+    original = world.settle
 
     def settle() -> None:
         original()
-        for machine in there.machines.values():
+        for machine in world.machines.values():
             machine.paths["/etc/etcd"] = replace(machine.paths["/etc/etcd"], mode=0o2750)
 
-    there.settle = settle  # type: ignore[method-assign]
-    there.forget(150)
+    world.settle = settle  # type: ignore[method-assign]
+    world.forget(150)
     with pytest.raises(Failed, match="were reverted right after they were made") as error:
         upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
@@ -238,10 +238,10 @@ def test_downgrade_that_restarted_no_member_can_be_cancelled(
     run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
     kill_after_step(deployment, "n1", run, EnableDowngrade)
     assert release_world(deployment).downgrade
-    (way,) = [line for line in look_up_versions(deployment.session()).advice if "in progress" in line]
-    assert f"`upgrade --to {target}`" in way
-    todo = reload_inventory(deployment).deploy()
-    assert (bool(todo), todo.notes[-1]) == (False, way)
+    (advice,) = [line for line in look_up_versions(deployment.session()).advice if "in progress" in line]
+    assert f"`upgrade --to {target}`" in advice
+    plan = reload_inventory(deployment).deploy()
+    assert (bool(plan), plan.notes[-1]) == (False, advice)
     upgrade(deployment, Version.parse(target))
     assert hosts_with_step(deployment, "restart etcd") == []
     assert_runs_release(deployment, Version.parse(target))
@@ -275,8 +275,8 @@ def test_deploy_works_during_a_checkpoint_and_reports_the_downgrade(
     source.write_text(source.read_text().replace("settings: {}", "settings: {snapshot-count: 5000}"))
     release_world(deployment).stop("n2")
     before = deployment.starts()
-    todo = reload_inventory(deployment).deploy()
-    assert any("a downgrade to 3.5 is in progress" in note for note in todo.notes)
+    plan = reload_inventory(deployment).deploy()
+    assert any("a downgrade to 3.5 is in progress" in note for note in plan.notes)
     assert set(restarts_since(deployment, before).values()) == {1}
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)
@@ -286,12 +286,12 @@ def test_no_member_is_replaced_during_a_downgrade(deploy_release: DeploymentFact
     """etcd would remove the old member, and then reject the new one. Once the downgrade is cancelled, it works."""
     deployment = deploy_release("3.7.5")
     kill_after_step(deployment, "n1", lambda: downgrade(deployment, "3.6"), EnableDowngrade)
-    want = DesiredState(deployment.cluster, deployment.held, {})
+    desired = DesiredState(deployment.cluster, deployment.held, {})
     with pytest.raises(Refused) as error:
-        refuse_unfit_hosts(want, deployment.world.observe(), ["n2"])
+        refuse_unfit_hosts(desired, deployment.world.observe(), ["n2"])
     assert "cancel it with `upgrade --to 3.7.5`" in error.value.hosts["n2"]
     upgrade(deployment)
-    refuse_unfit_hosts(want, deployment.world.observe(), ["n2"])
+    refuse_unfit_hosts(desired, deployment.world.observe(), ["n2"])
 
 
 def test_downgrade_reverts_a_bad_patch_release(deploy_release: DeploymentFactory) -> None:
@@ -304,27 +304,27 @@ def test_downgrade_reverts_a_bad_patch_release(deploy_release: DeploymentFactory
         deployment.deploy()
     with pytest.raises(Refused) as older:
         upgrade(deployment, good)
-    for said in (str(refused.value), str(older.value), look_up_versions(deployment.session()).advice[0]):
-        assert "`downgrade --to 3.6.13`" in said
-    agreed = unattended_consent(deployment.shown, confirm="demo")
-    todo = up.upgrade(deployment.session(), agreed, up.UpgradeRequest(good, older_patch=True))
-    assert todo.title == "downgrade demo: 3.6.18 → 3.6.13"
+    for message in (str(refused.value), str(older.value), look_up_versions(deployment.session()).advice[0]):
+        assert "`downgrade --to 3.6.13`" in message
+    consent = unattended_consent(deployment.shown, confirm="demo")
+    plan = up.upgrade(deployment.session(), consent, up.UpgradeRequest(good, older_patch=True))
+    assert plan.title == "downgrade demo: 3.6.18 → 3.6.13"
     assert_runs_release(deployment, good)
     with pytest.raises(Refused, match="is an upgrade"):
-        up.upgrade(deployment.session(), agreed, up.UpgradeRequest(NEW, older_patch=True))
+        up.upgrade(deployment.session(), consent, up.UpgradeRequest(NEW, older_patch=True))
 
 
-def fails_at(deployment: Deployment, node: str, kind: type, problem: Problem) -> None:
+def fail_step(deployment: Deployment, node: str, kind: type, problem: Problem) -> None:
     """One kind of step fails on one node."""
-    there = release_world(deployment)
-    original = there._do
+    world = release_world(deployment)
+    original = world._do
 
     def do(step: object) -> None:
         if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
             raise problem
         original(step)  # type: ignore[arg-type]
 
-    there._do = do  # type: ignore[method-assign]
+    world._do = do  # type: ignore[method-assign]
 
 
 def test_failed_command_reports_each_nodes_version_and_how_to_continue(
@@ -333,7 +333,7 @@ def test_failed_command_reports_each_nodes_version_and_how_to_continue(
     """systemd refuses a restart: the host is about to reboot."""
     deployment = deploy_release("3.5.37")
     refused = CommandFailed("n3", "restart etcd.service", 4, "Transaction is destructive.")
-    fails_at(deployment, "n3", RestartEtcd, refused)
+    fail_step(deployment, "n3", RestartEtcd, refused)
     with pytest.raises(Failed) as caught:
         upgrade(deployment, NEW)
     assert str(caught.value) == (
@@ -347,15 +347,15 @@ def test_host_lost_between_restarts_is_reported_with_the_current_state(
     deploy_release: DeploymentFactory,
 ) -> None:
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
-    original = there._do
+    world = release_world(deployment)
+    original = world._do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd):
             deployment.lose("n3")
 
-    there._do = do  # type: ignore[method-assign]
+    world._do = do  # type: ignore[method-assign]
     with pytest.raises(Unreachable) as caught:
         upgrade(deployment, NEW)
     assert caught.value.message == (
@@ -367,7 +367,7 @@ def test_error_mentions_an_enabled_downgrade_even_before_any_restart(
     deploy_release: DeploymentFactory,
 ) -> None:
     deployment = deploy_release("3.7.5")
-    fails_at(deployment, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
+    fail_step(deployment, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
     with pytest.raises(
         Failed, match=r"current state: etcd 3.7.5 on n1 n2 n3, and a downgrade to 3.6\S* is in progress"
     ):
@@ -377,7 +377,7 @@ def test_error_mentions_an_enabled_downgrade_even_before_any_restart(
 def test_refusal_before_any_change_keeps_its_original_message(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
     refused = Refused("n1: no", "mend it")
-    fails_at(deployment, "n1", InstallRelease, refused)
+    fail_step(deployment, "n1", InstallRelease, refused)
     with pytest.raises(Refused) as caught:
         upgrade(deployment, NEW)
     assert caught.value.message == "n1: no"
@@ -386,14 +386,14 @@ def test_refusal_before_any_change_keeps_its_original_message(deploy_release: De
 def test_cancelling_a_downgrade_needs_no_peer_link_check(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    asked: list[frozenset[str]] = []
+    checked_nodes: list[frozenset[str]] = []
     monkeypatch.setattr(
         "etcdctl_remote.engine.rollout.trials.peer_links.broken_connections",
-        lambda session, state, nodes, tls, tell: asked.append(frozenset(nodes)),
+        lambda session, state, nodes, tls, tell: checked_nodes.append(frozenset(nodes)),
     )
     deployment = deploy_release("3.6.18")
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
     upgrade(deployment, NEW)
     assert release_world(deployment).downgrade == ""
     upgrade(deployment)
-    assert asked == [{"n1", "n2", "n3"}] * 2, "the second of three runs checks nothing"
+    assert checked_nodes == [{"n1", "n2", "n3"}] * 2, "the second of three runs checks nothing"

@@ -26,8 +26,8 @@ from tests.unit.operations.releases.upgrades import (
     upgrade,
 )
 
-HEAVY = "max-concurrent-streams: 7"
-"""A setting that was never deployed, and with which no etcd comes up."""
+FATAL_SETTING = "max-concurrent-streams: 7"
+"""A setting that was never deployed, and with which the simulated etcd does not start."""
 
 
 def edit(deployment: Deployment, old: str, new: str) -> None:
@@ -38,11 +38,11 @@ def edit(deployment: Deployment, old: str, new: str) -> None:
     source.write_text(text.replace(old, new))
 
 
-def heavy(deployment: Deployment, node: str) -> None:
+def add_fatal_setting(deployment: Deployment, node: str) -> None:
     """Give one node a setting with which its etcd exits at once."""
     address = f"{node}: 10.0.0.{node[1:]}"
-    edit(deployment, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{HEAVY}}}}}")
-    release_world(deployment).poison = f"--{HEAVY.replace(': ', '=')}"
+    edit(deployment, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{FATAL_SETTING}}}}}")
+    release_world(deployment).poison = f"--{FATAL_SETTING.replace(': ', '=')}"
 
 
 @pytest.mark.parametrize("node", ["n2", "n3", "n1"])
@@ -50,13 +50,13 @@ def test_rollback_restores_the_old_files_not_undeployed_settings(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
     deployment = deploy_release("3.5.37")
-    heavy(deployment, node)
+    add_fatal_setting(deployment, node)
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to 3\.5\.37 and is healthy\. It did not come back"
     ):
         upgrade(deployment, NEW)
     assert all(machine.ready for machine in deployment.world.machines.values())
-    edit(deployment, HEAVY, "max-concurrent-streams: 900")
+    edit(deployment, FATAL_SETTING, "max-concurrent-streams: 900")
     upgrade(deployment, NEW)
     assert_runs_release(deployment, NEW)
 
@@ -67,12 +67,12 @@ def test_corrected_inventory_revives_the_failed_member_of_two(
 ) -> None:
     """A killed run has overwritten its files, so it stays down until the inventory is corrected."""
     deployment = deploy_release("3.5.37", size=2)
-    heavy(deployment, "n2")
+    add_fatal_setting(deployment, "n2")
     kill_after_step(deployment, "n2", lambda: upgrade(deployment, NEW))
     with pytest.raises(Failed, match=r"the rollback to 3\.5\.37 failed too") as first:
         upgrade(deployment, NEW)
     assert "fix the inventory. Then run the same command again" in first.value.hint
-    edit(deployment, HEAVY, "max-concurrent-streams: 900")
+    edit(deployment, FATAL_SETTING, "max-concurrent-streams: 900")
     run = (lambda: upgrade(deployment, NEW)) if task == "upgrade" else (lambda: downgrade(deployment, "3.5"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
         run()
@@ -86,15 +86,15 @@ def test_rollback_does_not_install_a_newer_version_from_the_inventory(
 ) -> None:
     """That version would start without the intermediate release, the checks and the snapshot that must come first."""
     deployment = deploy_release("3.5.16", size=1)
-    there = release_world(deployment)
-    there.machines["n1"].releases.add(str(NEW))
+    world = release_world(deployment)
+    world.machines["n1"].releases.add(str(NEW))
     edit(deployment, "3.5.16", str(NEW))
-    there.broken = {("n1", "3.5.16")}
-    there.stop("n1")
-    there.start("n1")
+    world.broken = {("n1", "3.5.16")}
+    world.stop("n1")
+    world.start("n1")
     with pytest.raises(Refused, match="not every member"):
         upgrade(deployment, target)
-    assert there.done == []
+    assert world.done == []
 
 
 def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
@@ -112,26 +112,26 @@ def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
     assert_runs_release(deployment, NEW)
 
 
-def raised(deployment: Deployment) -> None:
+def crash_after_version_rises(deployment: Deployment) -> None:
     """Make the only member start with the new minor version, raise the cluster version, and crash unobserved."""
-    there = release_world(deployment)
-    original = there.start
+    world = release_world(deployment)
+    original = world.start
 
     def start(name: str) -> None:
         original(name)
-        if there.runs[name] == NEW:
-            there.agreed = NEW.line
-            there.start = original  # type: ignore[method-assign]
-            there.broken = {(name, str(NEW))}
-            there.stop(name)
+        if world.runs[name] == NEW:
+            world.agreed = NEW.line
+            world.start = original  # type: ignore[method-assign]
+            world.broken = {(name, str(NEW))}
+            world.stop(name)
             original(name)
 
-    there.start = start  # type: ignore[method-assign]
+    world.start = start  # type: ignore[method-assign]
 
 
 def test_single_member_keeps_the_new_release_once_its_version_rose(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37", size=1)
-    raised(deployment)
+    crash_after_version_rises(deployment)
     with pytest.raises(
         Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
     ) as error:
@@ -145,8 +145,8 @@ def test_single_member_keeps_the_new_release_once_its_version_rose(deploy_releas
     assert set(release_world(deployment).runs.values()) == {NEW}
 
 
-def patch(deployment: Deployment, version: Version) -> None:
-    """`downgrade --to` an older patch."""
+def downgrade_patch(deployment: Deployment, version: Version) -> None:
+    """Run `downgrade --to` with an older patch release."""
     up.upgrade(
         reload_inventory(deployment).session(),
         unattended_consent(deployment.shown, confirm="demo"),
@@ -161,23 +161,23 @@ def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
 ) -> None:
     deployment = deploy_release("3.6.18", size=size)
     older = Version(3, 6, 13)
-    there = release_world(deployment)
-    there.broken = {("n1", "3.6.13")}
-    kill_after_step(deployment, "n1", lambda: patch(deployment, older))
+    world = release_world(deployment)
+    world.broken = {("n1", "3.6.13")}
+    kill_after_step(deployment, "n1", lambda: downgrade_patch(deployment, older))
     if ahead:
         edit(deployment, "3.6.18", "3.6.13")
         with pytest.raises(Refused) as error:
-            patch(deployment, older)
+            downgrade_patch(deployment, older)
         assert "must be the last version that all members ran" in error.value.hint
         edit(deployment, "3.6.13", "3.6.18")
     with pytest.raises(
         Failed, match=r"n1 was rolled back to 3\.6\.18 .* did not come back with etcd 3\.6\.13"
     ):
-        patch(deployment, older)
-    assert there.machines["n1"].ready
-    there.broken = set()
-    patch(deployment, older)
-    assert set(there.runs.values()) == {older}
+        downgrade_patch(deployment, older)
+    assert world.machines["n1"].ready
+    world.broken = set()
+    downgrade_patch(deployment, older)
+    assert set(world.runs.values()) == {older}
 
 
 def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
@@ -185,36 +185,36 @@ def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
 ) -> None:
     deployment = deploy_release("3.5.32")
     upgrade(deployment, OLD)
-    there = release_world(deployment)
-    there.broken = {("n2", str(OLD))}
-    there.stop("n2")
-    there.start("n2")
+    world = release_world(deployment)
+    world.broken = {("n2", str(OLD))}
+    world.stop("n2")
+    world.start("n2")
     with pytest.raises(Refused, match="not every member"):
         upgrade(deployment, NEW)
-    assert there.runs["n2"] == OLD
-    there.broken = set()
-    there.start("n2")
-    saved = len(there.snapshots)
+    assert world.runs["n2"] == OLD
+    world.broken = set()
+    world.start("n2")
+    snapshot_count = len(world.snapshots)
     upgrade(deployment, NEW)
-    assert len(there.snapshots) == saved + 1
+    assert len(world.snapshots) == snapshot_count + 1
     assert_runs_release(deployment, NEW)
 
 
 def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: DeploymentFactory) -> None:
     """The unit was edited without a restart. It has our digest, and a flag that was never tried."""
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
-    unit = there.machines["n2"].paths[Layout.UNIT]
+    world = release_world(deployment)
+    unit = world.machines["n2"].paths[Layout.UNIT]
     edited = (unit.text or "").replace("  --name=n2", "  --name=n2 \\\n  --max-concurrent-streams=7")
     assert edited != unit.text
-    there.machines["n2"].paths[Layout.UNIT] = replace(
+    world.machines["n2"].paths[Layout.UNIT] = replace(
         unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
     )
-    there.broken = {("n2", str(NEW))}
-    there.poison = "--max-concurrent-streams=7"
+    world.broken = {("n2", str(NEW))}
+    world.poison = "--max-concurrent-streams=7"
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(deployment, NEW)
-    assert there.machines["n2"].ready
+    assert world.machines["n2"].ready
 
 
 @pytest.mark.parametrize("halting", ["reboot", ""], ids=["announced", "unannounced"])
@@ -222,32 +222,32 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     deploy_release: DeploymentFactory, halting: str
 ) -> None:
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
-    do = there._do
-    observe = there.observe
-    looks = []
+    world = release_world(deployment)
+    do = world._do
+    observe = world.observe
+    observations = []
 
-    def going_down(*asked):
-        now = observe(*asked)
-        looks.append(now)
-        hosts = {**now.hosts, "n2": replace(now.hosts["n2"], halting=halting)}
-        if len(looks) > 1:
+    def observe_going_down(*args):
+        state = observe(*args)
+        observations.append(state)
+        hosts = {**state.hosts, "n2": replace(state.hosts["n2"], halting=halting)}
+        if len(observations) > 1:
             del hosts["n2"]
-        return replace(now, hosts=hosts)
+        return replace(state, hosts=hosts)
 
-    def refused(step):
+    def fail_restart(step):
         if isinstance(step, RestartEtcd) and step.host == "n2":
-            there.stop("n2")
-            there.observe = going_down
+            world.stop("n2")
+            world.observe = observe_going_down
             raise Failed("n2: the transaction is destructive")
         do(step)
 
-    there._do = refused
+    world._do = fail_restart
     with pytest.raises(Failed, match="the transaction is destructive"):
         upgrade(deployment, NEW)
     assert any("rolling it back" in line for line in deployment.messages) != bool(halting)
-    there._do = do
-    there.observe = observe
-    there.start("n2")
+    world._do = do
+    world.observe = observe
+    world.start("n2")
     upgrade(deployment, NEW)
     assert_runs_release(deployment, NEW)

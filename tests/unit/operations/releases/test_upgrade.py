@@ -44,12 +44,12 @@ def test_one_run_upgrades_through_all_intermediate_versions(
     deploy_release: DeploymentFactory, start: str, stops: int
 ) -> None:
     deployment = deploy_release(start)
-    todo = upgrade(deployment)
+    plan = upgrade(deployment)
     assert len(deployment.shown) == 1, "asked once"
     assert len(hosts_with_step(deployment, "restart etcd")) == 3 * stops
-    assert [str(step) for stage in todo.stages for step in stage.steps] == [
+    assert [str(step) for stage in plan.stages for step in stage.steps] == [
         step for _, step in deployment.world.done
-    ] or len(deployment.world.done) == todo.changes
+    ] or len(deployment.world.done) == plan.changes
     assert len(release_world(deployment).snapshots) == 1
     assert release_world(deployment).ends == []
     assert_runs_release(deployment, NEWEST)
@@ -60,16 +60,16 @@ def test_installs_checks_and_snapshot_come_before_the_first_restart(
 ) -> None:
     deployment = deploy_release("3.4.23")
     upgrade(deployment)
-    done = [step for _, step in deployment.world.done]
-    first = done.index("restart etcd")
+    steps = [step for _, step in deployment.world.done]
+    first = steps.index("restart etcd")
     for word, count in (
         ("install etcd", 9),
         ("accepts its settings", 9),
         ("v2 API", 3),
         ("save a snapshot", 1),
     ):
-        assert sum(word in step for step in done[:first]) == count
-        assert sum(word in step for step in done) == count
+        assert sum(word in step for step in steps[:first]) == count
+        assert sum(word in step for step in steps) == count
 
 
 def test_a_dry_run_changes_nothing(deploy_release: DeploymentFactory) -> None:
@@ -84,8 +84,8 @@ def test_a_dry_run_changes_nothing(deploy_release: DeploymentFactory) -> None:
 def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
-    steps_ = upgrade(deploy_release(start), target, dry_run=True).changes
-    for budget in range(0, steps_, 4 if start == "3.6.18" else 11):
+    step_count = upgrade(deploy_release(start), target, dry_run=True).changes
+    for budget in range(0, step_count, 4 if start == "3.6.18" else 11):
         deployment = deploy_release(start)
         deployment.world.forget(budget)
         with pytest.raises(Crash):
@@ -101,18 +101,18 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
         assert_runs_release(deployment, target)
 
 
-@pytest.mark.parametrize(("start", "agreed"), [("3.5.37", "3.4"), ("3.6.18", "3.5")])
+@pytest.mark.parametrize(("start", "cluster_version"), [("3.5.37", "3.4"), ("3.6.18", "3.5")])
 def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
-    deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, start: str, agreed: str
+    deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, start: str, cluster_version: str
 ) -> None:
     monkeypatch.setattr(restarts, "AGREEMENT", 5.0)
     settle_without_sleeping(monkeypatch)
     deployment = deploy_release(start)
-    there = release_world(deployment)
-    there.agreed = agreed
-    there.looks_to_agree = 4
+    world = release_world(deployment)
+    world.agreed = cluster_version
+    world.looks_to_agree = 4
     upgrade(deployment)
-    assert there.ends == []
+    assert world.ends == []
     assert_runs_release(deployment, NEWEST)
 
 
@@ -177,8 +177,8 @@ def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
     ran: list[str] = []
 
     class Broken:
-        def execute(self, todo: Plan) -> None:
-            ran.append(todo.title)
+        def execute(self, plan: Plan) -> None:
+            ran.append(plan.title)
             raise problem
 
     with pytest.raises(kind) as caught:
@@ -214,9 +214,9 @@ def test_only_an_early_3_7_gets_a_checkpoint(
 
 
 def back_to_early(deployment: Deployment, *, pause: bool = False) -> Plan:
-    agreed = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
+    consent = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
     return up.upgrade(
-        reload_inventory(deployment).session(), agreed, up.UpgradeRequest(EARLY, pause, older_patch=True)
+        reload_inventory(deployment).session(), consent, up.UpgradeRequest(EARLY, pause, older_patch=True)
     )
 
 
@@ -256,12 +256,12 @@ def test_member_list_is_rewritten_once_before_the_upgrade_to_3_6(
     """That happens when all members run the newest 3.5. Without it, the first upgraded member would not start."""
     deployment = deploy_release("3.5.16")
     upgrade(deployment, Version(3, 6, 18))
-    done = [step for _, step in deployment.world.done]
-    (again,) = [number for number, step in enumerate(done) if "refresh the member list" in step]
-    assert done[:again].count("restart etcd") == 3
+    steps = [step for _, step in deployment.world.done]
+    (refresh,) = [number for number, step in enumerate(steps) if "refresh the member list" in step]
+    assert steps[:refresh].count("restart etcd") == 3
     assert_runs_release(deployment, Version(3, 6, 18))
     deployment = deploy_release("3.5.37")
-    monkeypatch.setattr(up, "_rewrite_members", lambda now: Plan("none"))
+    monkeypatch.setattr(up, "_rewrite_members", lambda state: Plan("none"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37"):
         upgrade(deployment)
     assert [end.partition(" ")[2] for end in release_world(deployment).ends] == [
@@ -362,29 +362,29 @@ def test_upgrade_works_for_any_cluster_size(deploy_release: DeploymentFactory, s
 
 def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
-    there = release_world(deployment)
-    there.broken = {("n3", "3.6.18")}
-    there.unread = set()
-    original = there.settle
+    world = release_world(deployment)
+    world.broken = {("n3", "3.6.18")}
+    world.unread = set()
+    original = world.settle
 
     def settle_and_agree() -> None:
         original()
-        if Version(3, 6, 18) in there.runs.values():
-            there.agreed = "3.6"
+        if Version(3, 6, 18) in world.runs.values():
+            world.agreed = "3.6"
 
-    there.settle = settle_and_agree  # type: ignore[method-assign]
+    world.settle = settle_and_agree  # type: ignore[method-assign]
     with pytest.raises(
         Failed, match=r"cannot be rolled back to 3\.5\.37: the cluster version is already 3\.6\.0"
     ) as error:
         upgrade(deployment)
     assert "`replace-node --name n3`" in error.value.hint
-    assert not any("3.5.37" in end for end in there.ends)
+    assert not any("3.5.37" in end for end in world.ends)
 
 
-@pytest.mark.parametrize("more", ["", ", max-wals: 7"])
-def test_the_inventory_loses_enable_v2_with_3_6(deploy_release, more):
-    deployment = deploy_release("3.5.37", settings=f"enable-v2: false{more}")
+@pytest.mark.parametrize("other_setting", ["", ", max-wals: 7"])
+def test_the_inventory_loses_enable_v2_with_3_6(deploy_release, other_setting):
+    deployment = deploy_release("3.5.37", settings=f"enable-v2: false{other_setting}")
     upgrade(deployment, Version(3, 6, 18))
     assert_runs_release(deployment, Version(3, 6, 18))
     text = deployment.cluster.source.read_text()
-    assert ("enable-v2" in text, "max-wals: 7" in text) == (False, bool(more))
+    assert ("enable-v2" in text, "max-wals: 7" in text) == (False, bool(other_setting))

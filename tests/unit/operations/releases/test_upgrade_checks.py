@@ -33,14 +33,14 @@ def test_upgrade_to_a_release_to_avoid_requires_the_cluster_name(
     deploy_release: DeploymentFactory, target: str
 ) -> None:
     deployment = deploy_release("3.5.37" if target == "3.6.0" else "3.4.45")
-    wanted = up.UpgradeRequest(Version.parse(target))
+    request = up.UpgradeRequest(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
-        up.upgrade(deployment.session(), unattended_consent(deployment.shown), wanted)
+        up.upgrade(deployment.session(), unattended_consent(deployment.shown), request)
     assert deployment.world.done == []
     (note,) = [line for line in deployment.shown[0].notes if "should be avoided" in line]
     assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
-    assert up.upgrade(deployment.session(), unattended_consent([], dry_run=True), wanted)
-    up.upgrade(deployment.session(), unattended_consent([], confirm="demo"), wanted)
+    assert up.upgrade(deployment.session(), unattended_consent([], dry_run=True), request)
+    up.upgrade(deployment.session(), unattended_consent([], confirm="demo"), request)
     assert set(release_world(deployment).runs.values()) == {Version.parse(target)}
 
 
@@ -83,8 +83,8 @@ def test_upgrade_succeeds_with_log_rotation_enabled(deploy_release: DeploymentFa
     assert_runs_release(deployment, NEWEST)
 
 
-def by_hand(deployment: Deployment, node: str, version: str) -> None:
-    """Somebody put another release on a node."""
+def install_by_hand(deployment: Deployment, node: str, version: str) -> None:
+    """Put another release on a node, as an operator would by hand."""
     for machine in deployment.world.machines.values():
         machine.releases.add(version)
     release_world(deployment).runs[node] = Version.parse(version)
@@ -97,11 +97,11 @@ def by_hand(deployment: Deployment, node: str, version: str) -> None:
 def test_snapshot_is_saved_when_members_run_different_patches(deploy_release: DeploymentFactory) -> None:
     """One member was patched by hand, so no snapshot was saved then."""
     deployment = deploy_release("3.5.16")
-    by_hand(deployment, "n2", "3.5.17")
+    install_by_hand(deployment, "n2", "3.5.17")
     upgrade(deployment, Version(3, 5, 37))
     assert len(release_world(deployment).snapshots) == 1
-    done = [step for _, step in deployment.world.done]
-    assert done.index(f"save a snapshot to {release_world(deployment).snapshots[0]}") < done.index(
+    steps = [step for _, step in deployment.world.done]
+    assert steps.index(f"save a snapshot to {release_world(deployment).snapshots[0]}") < steps.index(
         "restart etcd"
     )
 
@@ -109,14 +109,14 @@ def test_snapshot_is_saved_when_members_run_different_patches(deploy_release: De
 def test_resumed_upgrade_keeps_its_snapshot_unless_that_is_old(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
     upgrade(deployment, Version(3, 6, 18), pause=True)
-    todo = upgrade(deployment, Version(3, 6, 18), pause=True)
+    plan = upgrade(deployment, Version(3, 6, 18), pause=True)
     (path,) = release_world(deployment).snapshots
-    assert any(f"keeping the snapshot taken at its start ({path})" in note for note in todo.notes)
+    assert any(f"keeping the snapshot taken at its start ({path})" in note for note in plan.notes)
     old = Path(path).name.replace(Path(path).name[:8], "20200102")
     Path(path).rename(Path(path).with_name(old))
-    todo = upgrade(deployment, Version(3, 6, 18))
+    plan = upgrade(deployment, Version(3, 6, 18))
     assert len(release_world(deployment).snapshots) == 2
-    assert not any("snapshot taken at its start" in note for note in todo.notes)
+    assert not any("snapshot taken at its start" in note for note in plan.notes)
 
 
 def test_resumed_downgrade_keeps_its_snapshot_without_the_journal(
@@ -131,13 +131,13 @@ def test_resumed_downgrade_keeps_its_snapshot_without_the_journal(
 
 def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.6.13")
-    now = deployment.world.observe()
-    listed = now.hosts["n1"].members
+    state = deployment.world.observe()
+    listed = state.hosts["n1"].members
     assert listed
-    again = (replace(listed[0], learner=True), *listed[1:])
-    odd = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], members=again)})
+    with_learner = (replace(listed[0], learner=True), *listed[1:])
+    odd = replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], members=with_learner)})
     assert odd.members == listed, "what most say, whoever is asked first"
-    refuse_list_mismatch(deployment.cluster, now)
+    refuse_list_mismatch(deployment.cluster, state)
     with pytest.raises(Refused, match="have different member lists") as caught:
         refuse_list_mismatch(deployment.cluster, odd)
     assert "`replace-node --name n1` to copy the data from the other members" in caught.value.hint
@@ -148,19 +148,21 @@ def test_without_a_known_leader_the_snapshot_comes_from_another_member(
     deploy_release: DeploymentFactory,
 ) -> None:
     deployment = deploy_release("3.5.37")
-    now = deployment.world.observe()
-    blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}
-    blind["n2"] = _seen(blind["n2"], raft_applied=999)
-    assert replace(now, hosts=blind).leader is None
-    assert plan_snapshot(deployment.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
-    silent = {name: replace(host, installed=None) for name, host in blind.items()}
+    state = deployment.world.observe()
+    leaderless = {
+        name: with_endpoint_fields(host, leader=1, raft_index=999) for name, host in state.hosts.items()
+    }
+    leaderless["n2"] = with_endpoint_fields(leaderless["n2"], raft_applied=999)
+    assert replace(state, hosts=leaderless).leader is None
+    assert plan_snapshot(deployment.cluster, replace(state, hosts=leaderless), datetime.now(UTC)).host == "n2"
+    uninstalled = {name: replace(host, installed=None) for name, host in leaderless.items()}
     with pytest.raises(Refused, match="can provide a snapshot"):
-        plan_snapshot(deployment.cluster, replace(now, hosts=silent), datetime.now(UTC))
+        plan_snapshot(deployment.cluster, replace(state, hosts=uninstalled), datetime.now(UTC))
 
 
-def _seen(host: HostState, **what: Any) -> HostState:
+def with_endpoint_fields(host: HostState, **fields: Any) -> HostState:
     assert host.endpoint
-    return replace(host, endpoint=replace(host.endpoint, **what))
+    return replace(host, endpoint=replace(host.endpoint, **fields))
 
 
 def test_plan_mentions_undeployed_inventory_changes(deploy_release: DeploymentFactory) -> None:
@@ -172,18 +174,20 @@ def test_plan_mentions_undeployed_inventory_changes(deploy_release: DeploymentFa
     assert [note for note in upgrade(deployment, dry_run=True).notes if expected in note]
 
 
-def seen_as(deployment: Deployment, change: Callable[[HostState], HostState]) -> None:
+def change_observations(deployment: Deployment, change: Callable[[HostState], HostState]) -> None:
     """Apply this change to every observation of a host."""
-    there = deployment.world
-    original = there._host
-    there._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
+    world = deployment.world
+    original = world._host
+    world._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
 
 
 def test_active_alarm_blocks_a_new_upgrade_but_not_a_resumed_one(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
     upgrade(deployment, Version(3, 6, 18), pause=True)
     alarm = ("memberID:77 alarm:NOSPACE ",)
-    seen_as(deployment, lambda host: _seen(host, errors=alarm) if host.endpoint else host)
+    change_observations(
+        deployment, lambda host: with_endpoint_fields(host, errors=alarm) if host.endpoint else host
+    )
     upgrade(deployment, Version(3, 6, 18))
     assert set(release_world(deployment).runs.values()) == {Version(3, 6, 18)}
     with pytest.raises(Refused, match="the alarm NOSPACE is active; nothing was changed") as error:

@@ -29,29 +29,29 @@ def release_world(deployment: Deployment) -> ReleaseWorld:
 def upgrade(
     deployment: Deployment, target: Version = NEWEST, *, pause: bool = False, dry_run: bool = False
 ) -> Plan:
-    agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm=deployment.cluster.name)
-    return up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(target, pause))
+    consent = unattended_consent(deployment.shown, dry_run=dry_run, confirm=deployment.cluster.name)
+    return up.upgrade(reload_inventory(deployment).session(), consent, up.UpgradeRequest(target, pause))
 
 
 def downgrade(deployment: Deployment, line: str) -> Plan:
     from etcdctl_remote.desired.etcd.upgrade_path import parse_downgrade_target
 
-    agreed = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
-    return down.downgrade(reload_inventory(deployment).session(), agreed, parse_downgrade_target(line))
+    consent = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
+    return down.downgrade(reload_inventory(deployment).session(), consent, parse_downgrade_target(line))
 
 
 def assert_runs_release(deployment: Deployment, version: Version) -> None:
     """Assert that all members run this release with all writes, the quorum was never lost, and nothing is left to do."""
-    there = release_world(deployment)
-    assert set(there.runs.values()) == {version}
-    assert there.agreed == version.line
-    assert there.downgrade == ""
-    assert all(machine.ready and machine.log == there.acknowledged for machine in there.machines.values())
-    assert there.lowest_alive is None or there.lowest_alive >= len(there.machines) // 2 + 1
+    world = release_world(deployment)
+    assert set(world.runs.values()) == {version}
+    assert world.agreed == version.line
+    assert world.downgrade == ""
+    assert all(machine.ready and machine.log == world.acknowledged for machine in world.machines.values())
+    assert world.lowest_alive is None or world.lowest_alive >= len(world.machines) // 2 + 1
     assert f'version: "{version}"' in deployment.cluster.source.read_text()
-    there.done.clear()
+    world.done.clear()
     assert not upgrade(deployment, version)
-    assert there.done == []
+    assert world.done == []
     assert not reload_inventory(deployment).deploy()
 
 
@@ -63,15 +63,15 @@ def kill_after_step(
     deployment: Deployment, node: str, run: Callable[[], object], kind: type = RestartEtcd
 ) -> None:
     """Kill a run as soon as it has done a step of this kind on the node. The default is a restart."""
-    there = release_world(deployment)
-    original = there._do
+    world = release_world(deployment)
+    original = world._do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
         if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
             raise Crash
 
-    there._do = do  # type: ignore[method-assign]
+    world._do = do  # type: ignore[method-assign]
     with pytest.raises(Crash):
         run()
-    there._do = original  # type: ignore[method-assign]
+    world._do = original  # type: ignore[method-assign]
