@@ -21,8 +21,8 @@ def line(at: int, message: object) -> str:
 def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
     """journalctl gives bytes that are no valid text as a list of numbers."""
     first = CannedHost("n1", journal=(line(1, "a"), line(2, [0xC3, 0xA9, 0xFF])))
-    found = streams(fake_session(first, CannedHost("n2", journal=(line(3, None),))), LogFilter())
-    assert {name: list(entries) for name, entries in found.items()} == {
+    by_node = streams(fake_session(first, CannedHost("n2", journal=(line(3, None),))), LogFilter())
+    assert {name: list(entries) for name, entries in by_node.items()} == {
         "n1": [(1, "n1", "a"), (2, "n1", "é\ufffd")],
         "n2": [(3, "n2", "")],
     }
@@ -33,8 +33,8 @@ def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
 )
 def test_broken_lines_are_left_out(broken: str) -> None:
     """journalctl's output may end in the middle of a line. The other lines are still shown."""
-    found = streams(fake_session(CannedHost("n1", journal=(broken, line(1, "a")))), LogFilter())
-    assert list(found["n1"]) == [(1, "n1", "a")]
+    by_node = streams(fake_session(CannedHost("n1", journal=(broken, line(1, "a")))), LogFilter())
+    assert list(by_node["n1"]) == [(1, "n1", "a")]
 
 
 def test_lines_and_follow_are_passed_to_journalctl() -> None:
@@ -57,18 +57,18 @@ def test_node_that_logs_only_to_a_file_is_reported_with_the_path() -> None:
         replace(one, settings={"log-outputs": file}),
         replace(two, settings={"log-outputs": f"stderr,{file}"}),
     )
-    opened = fake_session(CannedHost("n1"), spec=replace(cluster_spec(), nodes=(*nodes, three)))
-    (message,) = log_file_notes(opened, ["n1", "n2", "n3"])
+    session = fake_session(CannedHost("n1"), spec=replace(cluster_spec(), nodes=(*nodes, three)))
+    (message,) = log_file_notes(session, ["n1", "n2", "n3"])
     assert message.startswith(f"n1: etcd logs to {file} on that host")
 
 
 def test_node_option_selects_one_node_and_rejects_unknown_or_unreachable() -> None:
-    opened = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": GONE})
-    assert list(streams(opened, LogFilter(), node="n2")) == ["n2"]
+    session = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": GONE})
+    assert list(streams(session, LogFilter(), node="n2")) == ["n2"]
     with pytest.raises(UsageError, match="there is no node n9"):
-        streams(opened, LogFilter(), node="n9")
+        streams(session, LogFilter(), node="n9")
     with pytest.raises(Unreachable) as caught:
-        streams(opened, LogFilter(), node="n3")
+        streams(session, LogFilter(), node="n3")
     assert list(caught.value.by_host) == ["n3"]
     with pytest.raises(Unreachable):
         streams(fake_session(unreachable={"n3": GONE}), LogFilter())

@@ -31,24 +31,28 @@ def leaderless(host: HostState) -> HostState:
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without a leader, it looks as if there were no service to interrupt. A moment later, that member is needed."""
     settle_without_sleeping(monkeypatch)
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    now = replace(now, hosts={**now.hosts, "n3": down(now.hosts["n3"])})
-    electing = replace(now, hosts={name: leaderless(host) for name, host in now.hosts.items()})
-    session = replace(replay_session(want, electing, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
-    asked = may(session, "restart", ["n1"])
-    assert not asked.free
-    assert "only 1 of 3 voters would be available" in asked.verdict.refusals[0]
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    state = replace(state, hosts={**state.hosts, "n3": down(state.hosts["n3"])})
+    electing = replace(state, hosts={name: leaderless(host) for name, host in state.hosts.items()})
+    session = replace(replay_session(desired, electing, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
+    answer = may(session, "restart", ["n1"])
+    assert not answer.free
+    assert "only 1 of 3 voters would be available" in answer.verdict.refusals[0]
 
 
 def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    healthy = deployed_world(want).observe()
+    desired = desired_cluster(tmp_path)
+    healthy = deployed_world(desired).observe()
 
-    def answer(now: ClusterState) -> tuple[object, ...]:
-        session = replace(replay_session(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
-        found = verdict_document(may(session, "stop", ["n1"]))
-        return found["refusal_codes"], found["risk_codes"], [each["why_code"] for each in found["members"]]
+    def answer(state: ClusterState) -> tuple[object, ...]:
+        session = replace(replay_session(desired, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
+        document = verdict_document(may(session, "stop", ["n1"]))
+        return (
+            document["refusal_codes"],
+            document["risk_codes"],
+            [each["why_code"] for each in document["members"]],
+        )
 
     assert answer(healthy) == ([], ["no-spare"], [None, None, None])
     degraded = replace(healthy, hosts={**healthy.hosts, "n3": down(healthy.hosts["n3"])})
@@ -58,9 +62,9 @@ def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_p
 @pytest.mark.parametrize("act", ["stop", "restart"])
 def test_unknown_node_name_is_a_usage_error(tmp_path: Path, act: str) -> None:
     """A typo must not get a yes: an operator who asks about n11 may then stop n1."""
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    session = replace(replay_session(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    session = replace(replay_session(desired, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
     with pytest.raises(UsageError, match="--node n11 is neither a node nor a member") as caught:
         may(session, act, ["n1", "n11"])
     assert caught.value.hint == "use one of: n1, n2, n3"

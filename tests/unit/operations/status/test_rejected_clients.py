@@ -1,4 +1,4 @@
-"""Which rejected connections `status` warns of, and `diagnose` names."""
+"""Which rejected connections `status` warns of, and which `diagnose` reports."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NOW = 1000.0
 EXPIRED = "certificate has expired or is not yet valid"
 
 
-def rejected(*times, address="10.0.9.9", text="rejected connection on client endpoint", reason=EXPIRED):
+def rejection_log(*times, address="10.0.9.9", text="rejected connection on client endpoint", reason=EXPIRED):
     def event(at):
         error = f"tls: failed to verify certificate: x509: {reason}: current time {at}"
         return LogEvent(at, EventKind.REJECTED, text, {"remote-addr": f"{address}:{at}", "error": error})
@@ -26,12 +26,12 @@ def rejected(*times, address="10.0.9.9", text="rejected connection on client end
     return Log(tuple(map(event, times)))
 
 
-def logged(kind, *times, **fields):
+def event_log(kind, *times, **fields):
     return Log(tuple(LogEvent(at, kind, "on client endpoint", fields) for at in times))
 
 
 WRONG_USAGE = "certificate specifies an incompatible key usage"
-OWN_HOST = rejected(990, 999, address="127.0.0.1", reason=WRONG_USAGE)
+OWN_HOST = rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE)
 
 
 def warnings(last_task="", **logs):
@@ -48,7 +48,7 @@ def warnings(last_task="", **logs):
 
 
 def test_one_client_gets_one_line_for_all_members():
-    (line,), _ = warnings(n1=rejected(950, 990), n2=rejected(960), n3=Log())
+    (line,), _ = warnings(n1=rejection_log(950, 990), n2=rejection_log(960), n3=Log())
     assert line.code == "client-rejected"
     assert line.startswith(
         f"n1, n2 rejected the client at 10.0.9.9 at least 3 times, last 10 s ago: {EXPIRED};"
@@ -60,16 +60,16 @@ def test_one_client_gets_one_line_for_all_members():
     "log",
     [
         Log(),
-        rejected(999),
-        rejected(945, 950),
-        rejected(990, 999, address="10.0.0.2", text="rejected connection"),
-        rejected(990, 999, address="`reboot`"),
+        rejection_log(999),
+        rejection_log(945, 950),
+        rejection_log(990, 999, address="10.0.0.2", text="rejected connection"),
+        rejection_log(990, 999, address="`reboot`"),
         Log((*OWN_HOST.events, LogEvent(999, EventKind.GATEWAY_FAILED))),
-        rejected(990, 999, address="127.0.0.1", reason=WRONG_USAGE, text="rejected connection"),
-        logged(
+        rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE, text="rejected connection"),
+        event_log(
             EventKind.REJECTED, 990, 999, **{"remote-addr": "10.0.9.9:1", "server-name": "etcdctl-remote"}
         ),
-        logged(EventKind.LOGIN_FAILED, 990, 999, user="etcdctl-remote-probe"),
+        event_log(EventKind.LOGIN_FAILED, 990, 999, user="etcdctl-remote-probe"),
     ],
     ids=[
         "none",
@@ -88,7 +88,7 @@ def test_other_logs_give_no_warning_and_cost_no_command(log):
 
 
 def test_a_client_on_a_members_host_counts_where_etcd_names_the_port():
-    assert warnings(n1=rejected(990, 999, address="10.0.0.2"))[0]
+    assert warnings(n1=rejection_log(990, 999, address="10.0.0.2"))[0]
 
 
 def test_a_client_on_the_members_own_host_is_named_with_that_host():
@@ -98,7 +98,7 @@ def test_a_client_on_the_members_own_host_is_named_with_that_host():
 
 
 def test_a_reason_that_we_do_not_know_is_shown_as_etcd_gives_it():
-    log = logged(
+    log = event_log(
         EventKind.REJECTED, 990, 999, **{"remote-addr": "10.0.9.9:1", "error": "tls: something `new`"}
     )
     (line,), _ = warnings(n1=log)
@@ -106,29 +106,29 @@ def test_a_reason_that_we_do_not_know_is_shown_as_etcd_gives_it():
 
 
 def test_the_five_most_frequent_clients_are_named():
-    logs = (rejected(*range(999 - count, 999), address=f"10.0.9.{count}") for count in range(2, 9))
+    logs = (rejection_log(*range(999 - count, 999), address=f"10.0.9.{count}") for count in range(2, 9))
     lines, _ = warnings(n1=Log(tuple(event for log in logs for event in log.events)))
     assert [line.split()[5] for line in lines] == [f"10.0.9.{count}" for count in (8, 7, 6, 5, 4)]
 
 
 def test_a_client_that_crashes_every_five_minutes_is_named_between_its_starts():
-    assert warnings(n1=rejected(450, 451, 750, 751))[0]
+    assert warnings(n1=rejection_log(450, 451, 750, 751))[0]
 
 
 def test_a_denied_write_that_every_member_logs_counts_once():
-    log = logged(EventKind.WRITE_DENIED, 990, 999, error="auth: user name is empty", request="put:<>")
+    log = event_log(EventKind.WRITE_DENIED, 990, 999, error="auth: user name is empty", request="put:<>")
     (line,), _ = warnings(n1=log, n2=log, n3=log)
     assert line.startswith("n1, n2, n3 rejected a client at least 2 times")
     assert "give that client a login" in line
 
 
 def test_rejections_until_the_end_of_our_last_task_are_left_out():
-    assert warnings("985", n1=rejected(980, 988, 999))[0] == []
+    assert warnings("985", n1=rejection_log(980, 988, 999))[0] == []
 
 
 @pytest.mark.parametrize(("times", "at"), [((100, 200), 200), ((100, 999), None)])
 def test_diagnose_also_names_a_client_that_has_given_up(times, at):
-    member = MemberEvidence("n2", log=rejected(*times, address="[fd00::9]"))
+    member = MemberEvidence("n2", log=rejection_log(*times, address="[fd00::9]"))
     (cause,) = causes(Evidence(cluster_spec(), (member,), 0.0, NOW))
     assert (cause.rule.code, cause.node, cause.sign.at) == ("client-rejected", "n2", at)
     ago = seconds(NOW - times[-1])

@@ -46,14 +46,14 @@ def test_every_endpoint_has_a_line() -> None:
         CannedHost(name, {"health": answer})
         for name, answer in (("n4", MISSING), ("n2", ALARMED), ("n1", HEALTHY))
     ]
-    found = health(fake_session(*hosts, unreachable={"n3": GONE}, spec=spec))
-    assert [code_of(each.error) for each in found.endpoints] == [
+    report = health(fake_session(*hosts, unreachable={"n3": GONE}, spec=spec))
+    assert [code_of(each.error) for each in report.endpoints] == [
         None,
         "unhealthy",
         "unreachable",
         "unhealthy",
     ]
-    assert found.endpoints == (
+    assert report.endpoints == (
         EndpointHealth("n1", "https://10.0.0.1:2379", True, 1.383097, "", asked_at="https://10.0.0.1:2379"),
         EndpointHealth("n2", "https://10.0.0.2:2379", False, 3.05, "Active Alarm(s): NOSPACE "),
         EndpointHealth("n3", "https://10.0.0.3:2379", False, None, "no route to host", asked=False),
@@ -66,7 +66,7 @@ def test_every_endpoint_has_a_line() -> None:
             asked=False,
         ),
     )
-    assert not found.healthy
+    assert not report.healthy
 
 
 @pytest.mark.parametrize(
@@ -83,12 +83,12 @@ def test_every_endpoint_has_a_line() -> None:
     ],
 )
 def test_invalid_health_answer_counts_as_unhealthy(answer: Result | Problem, error: str) -> None:
-    found = health(
+    report = health(
         fake_session(
             CannedHost("n1", {"health": answer}), CannedHost("n2", {"health": HEALTHY}), spec=cluster_spec(2)
         )
     )
-    first, second = found.endpoints
+    first, second = report.endpoints
     assert (first.healthy, first.took_ms, first.error) == (False, None, error)
     assert second.healthy
 
@@ -108,14 +108,14 @@ def test_health_exits_as_unreachable_if_no_host_allows_the_check() -> None:
 def test_health_only_reads() -> None:
     host = CannedHost("n2", {"health": HEALTHY})
     health(fake_session(host, spec=cluster_spec(2), unreachable={"n1": GONE}))
-    (asked,) = host.asked
-    assert not asked.writes
-    assert "--endpoints=https://10.0.0.2:2379" in asked.args
-    assert asked.args[-3:] == ("-w", "json", "endpoint")
+    (command,) = host.asked
+    assert not command.writes
+    assert "--endpoints=https://10.0.0.2:2379" in command.args
+    assert command.args[-3:] == ("-w", "json", "endpoint")
 
 
-def answering(cluster_id: int, *errors: str, member: int = 1) -> CannedHost:
-    """A member that answers a read, and tells its status."""
+def answering_host(cluster_id: int, *errors: str, member: int = 1) -> CannedHost:
+    """Return a host whose member answers a read and reports its status."""
     statuses = [
         {"Status": {"header": {"cluster_id": cluster_id, "member_id": member}, "errors": list(errors)}}
     ]
@@ -126,25 +126,29 @@ def answering(cluster_id: int, *errors: str, member: int = 1) -> CannedHost:
 
 def test_member_with_an_active_alarm_is_unhealthy() -> None:
     """A read succeeds although writes are refused, and etcdctl 3.4 calls that healthy."""
-    found = health(fake_session(answering(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(1)))
-    assert not found.healthy
-    assert found.endpoints[0].error == "active alarm: NOSPACE; see `status`"
-    assert found.endpoints[0].error.code == "unhealthy"
+    report = health(fake_session(answering_host(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(1)))
+    assert not report.healthy
+    assert report.endpoints[0].error == "active alarm: NOSPACE; see `status`"
+    assert report.endpoints[0].error.code == "unhealthy"
 
 
 def test_members_of_different_clusters_are_unhealthy() -> None:
-    second = replace(answering(0xB), name="n2")
-    found = health(fake_session(answering(0xA), second, spec=cluster_spec(2)))
-    assert [endpoint.healthy for endpoint in found.endpoints] == [False, False]
-    assert found.endpoints[0].error == "the members are in different clusters (a: n1; b: n2)"
+    second = replace(answering_host(0xB), name="n2")
+    report = health(fake_session(answering_host(0xA), second, spec=cluster_spec(2)))
+    assert [endpoint.healthy for endpoint in report.endpoints] == [False, False]
+    assert report.endpoints[0].error == "the members are in different clusters (a: n1; b: n2)"
     assert health(
-        fake_session(answering(0xA), replace(answering(0xA, member=2), name="n2"), spec=cluster_spec(2))
+        fake_session(
+            answering_host(0xA), replace(answering_host(0xA, member=2), name="n2"), spec=cluster_spec(2)
+        )
     ).healthy
 
 
 def test_two_hosts_that_answer_as_one_member_are_unhealthy() -> None:
-    found = health(fake_session(answering(0xA), replace(answering(0xA), name="n2"), spec=cluster_spec(2)))
-    assert {each.error for each in found.endpoints} == {"n1 and n2 answer as the same member; see `status`"}
+    report = health(
+        fake_session(answering_host(0xA), replace(answering_host(0xA), name="n2"), spec=cluster_spec(2))
+    )
+    assert {each.error for each in report.endpoints} == {"n1 and n2 answer as the same member; see `status`"}
 
 
 @runs("etcdctl/health")
@@ -169,43 +173,43 @@ def test_all_hosts_unreachable_is_an_error_with_each_reason(operation: Callable[
 
 
 def test_status_has_a_row_for_silent_and_unreachable_hosts() -> None:
-    found = status(
+    report = status(
         fake_session(
             CannedHost("n1", {"observe": command_result("nonsense\n@@end\n")}),
             CannedHost("n2", {"observe": TimedOut("late")}),
             unreachable={"n3": GONE},
         )
     )
-    assert [row.node for row in found.members] == ["n1", "n2", "n3"]
-    assert found.members[2].error == "no route to host"
-    assert found.tolerates is None, "two may serve on without n1"
-    assert found.leader is None
+    assert [row.node for row in report.members] == ["n1", "n2", "n3"]
+    assert report.members[2].error == "no route to host"
+    assert report.tolerates is None, "two may serve on without n1"
+    assert report.leader is None
     blank = {"observe": command_result("\n@@end\n")}
-    found = status(fake_session(CannedHost("n1", blank), CannedHost("n2", blank), unreachable={"n3": GONE}))
-    assert found.tolerates == -1
+    report = status(fake_session(CannedHost("n1", blank), CannedHost("n2", blank), unreachable={"n3": GONE}))
+    assert report.tolerates == -1
 
 
 def test_a_broken_certificate_does_not_spoil_the_status() -> None:
-    broken = on_disk("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
-    found = status(
+    broken = certificates_answer("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
+    report = status(
         fake_session(
             CannedHost("n1", {"observe": command_result("\n@@end\n"), "read certificates": broken}),
             spec=cluster_spec(1),
         )
     )
-    assert found.members[0].cert_days is None
+    assert report.members[0].cert_days is None
 
 
 def test_status_shows_days_until_the_first_certificate_expires() -> None:
     answers = {
         "observe": command_result("\n@@end\n"),
-        "read certificates": on_disk(*(certificate(days) for days in (300, 20, 90))),
+        "read certificates": certificates_answer(*(certificate(days) for days in (300, 20, 90))),
     }
-    found = status(fake_session(CannedHost("n1", answers), spec=cluster_spec(1)))
-    assert found.members[0].cert_days == 19
+    report = status(fake_session(CannedHost("n1", answers), spec=cluster_spec(1)))
+    assert report.members[0].cert_days == 19
 
 
-def on_disk(*pems: str) -> Result:
+def certificates_answer(*pems: str) -> Result:
     """Return the answer of a host that has these leaf certificates."""
     named = dict(zip(("server.crt", "peer.crt", "etcdctl.crt"), pems, strict=False))
     stat = "".join(f"{name}|644|root|root\n" for name in named)
@@ -222,10 +226,10 @@ def certificate(days: int) -> str:
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.oid.NameOID.COMMON_NAME, "n1")])
     now = datetime.now(UTC)
-    built = x509.CertificateBuilder(
+    builder = x509.CertificateBuilder(
         name, name, key.public_key(), x509.random_serial_number(), now, now + timedelta(days)
     )
-    signed = built.sign(key, hashes.SHA256())
+    signed = builder.sign(key, hashes.SHA256())
     return signed.public_bytes(serialization.Encoding.PEM).decode()
 
 
@@ -233,7 +237,7 @@ def certificate(days: int) -> str:
 
 
 @pytest.fixture(scope="module")
-def echoing(tmp_path_factory: pytest.TempPathFactory) -> Layout:
+def echo_layout(tmp_path_factory: pytest.TempPathFactory) -> Layout:
     """Return a layout with a fake etcdctl that prints its arguments, each followed by a NUL."""
     folder = tmp_path_factory.mktemp("bin")
     program = folder / "etcdctl"
@@ -242,27 +246,27 @@ def echoing(tmp_path_factory: pytest.TempPathFactory) -> Layout:
     return Layout(bin=str(folder))
 
 
-def words(result: Result) -> list[str]:
-    """What etcdctl was called with, after our own flags."""
-    return [word for word in result.stdout.decode().split("\0")[:-1] if not word.startswith(OWN)]
+def passed_arguments(result: Result) -> list[str]:
+    """Return the arguments that etcdctl got, without our own flags."""
+    return [word for word in result.stdout.decode().split("\0")[:-1] if not word.startswith(OUR_FLAGS)]
 
 
-OWN = ("--endpoints=https://10.0.0.1", "--cacert=/etc/etcd", "--cert=/etc/etcd", "--key=/etc/etcd")
+OUR_FLAGS = ("--endpoints=https://10.0.0.1", "--cacert=/etc/etcd", "--cert=/etc/etcd", "--key=/etc/etcd")
 
 
-def etcdctl(opened: Session, arguments: str, node: str = "") -> Result:
+def etcdctl(session: Session, arguments: str, node: str = "") -> Result:
     """Run etcdctl, and collect its output."""
     out = bytearray()
     err = bytearray()
-    code = run_etcdctl(opened, split(arguments), node, out=out.extend, err=err.extend)
+    code = run_etcdctl(session, split(arguments), node, out=out.extend, err=err.extend)
     return Result(code, bytes(out), bytes(err))
 
 
 @runs("etcdctl/run")
-def test_output_and_exit_code_are_passed_on(echoing: Layout) -> None:
-    found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echoing)), "get /a --prefix")
-    assert (found.exit, found.stderr) == (7, b"to-stderr\n")
-    assert words(found) == ["get", "/a", "--prefix"]
+def test_output_and_exit_code_are_passed_on(echo_layout: Layout) -> None:
+    result = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echo_layout)), "get /a --prefix")
+    assert (result.exit, result.stderr) == (7, b"to-stderr\n")
+    assert passed_arguments(result) == ["get", "/a", "--prefix"]
 
 
 ARGUMENT = st.text(
@@ -270,19 +274,19 @@ ARGUMENT = st.text(
 ).filter(lambda text: not text.startswith("-"))
 
 
-@given(given=st.lists(ARGUMENT, min_size=1, max_size=4))
+@given(arguments=st.lists(ARGUMENT, min_size=1, max_size=4))
 @settings(deadline=None, max_examples=40)
-def test_no_shell_reads_the_arguments(echoing: Layout, given: list[str]) -> None:
-    found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echoing)), shlex.join(given))
-    assert words(found) == given
+def test_no_shell_reads_the_arguments(echo_layout: Layout, arguments: list[str]) -> None:
+    result = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echo_layout)), shlex.join(arguments))
+    assert passed_arguments(result) == arguments
 
 
 def test_arguments_are_never_pasted_into_the_script() -> None:
     host = CannedHost("n1")
     etcdctl(fake_session(host, spec=cluster_spec(1)), "put k '$(reboot)'")
-    (asked,) = host.asked
-    assert asked.script == scripts.load("etcdctl/run")
-    assert asked.args[-3:] == ("put", "k", "$(reboot)")
+    (command,) = host.asked
+    assert command.script == scripts.load("etcdctl/run")
+    assert command.args[-3:] == ("put", "k", "$(reboot)")
 
 
 @pytest.mark.parametrize(
@@ -296,7 +300,7 @@ def test_arguments_are_never_pasted_into_the_script() -> None:
         ("get k", ""),
     ],
 )
-def test_flags_that_are_given_win(arguments: str, dropped: str) -> None:
+def test_the_users_flags_replace_ours(arguments: str, dropped: str) -> None:
     """etcdctl would use the last one anyway, or refuse both. Words after `--` are no flags."""
     host = CannedHost("n1")
     etcdctl(fake_session(host, spec=cluster_spec(1)), arguments)
@@ -317,7 +321,7 @@ def test_invalid_etcdctl_arguments_are_a_usage_error(arguments: str, why: str) -
 
 
 @pytest.mark.parametrize(
-    ("arguments", "asked", "task"),
+    ("arguments", "subcommand", "task"),
     [
         ("member remove 8e9e05c52164694d", "member remove", "remove-node --name NODE"),
         ("--command-timeout 5s member remove 1", "member remove", "remove-node --name NODE"),
@@ -334,13 +338,15 @@ def test_invalid_etcdctl_arguments_are_a_usage_error(arguments: str, why: str) -
     ],
 )
 def test_etcdctl_commands_that_bypass_the_safety_check_are_refused(
-    arguments: str, asked: str, task: str
+    arguments: str, subcommand: str, task: str
 ) -> None:
     host = CannedHost("n1")
-    with pytest.raises(UsageError, match=f"`{asked}` would bypass the safety check and the lock") as caught:
+    with pytest.raises(
+        UsageError, match=f"`{subcommand}` would bypass the safety check and the lock"
+    ) as caught:
         etcdctl(fake_session(host), arguments)
     assert caught.value.hint.startswith(f"use the task `{task}` instead")
-    assert f"`sudo /usr/local/bin/etcdctl.sh {asked} …`" in caught.value.hint
+    assert f"`sudo /usr/local/bin/etcdctl.sh {subcommand} …`" in caught.value.hint
     assert "hunter2" not in f"{caught.value} {caught.value.hint}"
     assert not host.asked
 
@@ -397,28 +403,28 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
     ],
 )
 def test_refused_connection_suggests_another_node_without_retrying(arguments: str, hint: bytes) -> None:
-    seen = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
-    down = CannedHost("n1", {"etcdctl": command_result("", seen.decode(), 1)})
+    dial_error = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
+    down = CannedHost("n1", {"etcdctl": command_result("", dial_error.decode(), 1)})
     other = CannedHost("n2")
-    found = etcdctl(fake_session(down, other), arguments)
-    assert (found.exit, found.stderr) == (1, seen + hint)
+    result = etcdctl(fake_session(down, other), arguments)
+    assert (result.exit, result.stderr) == (1, dial_error + hint)
     assert not other.asked
 
 
 def test_missing_etcdctl_exits_127_with_advice_to_deploy(tmp_path: Path) -> None:
-    found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path)))), "get k")
-    assert (found.exit, found.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
+    result = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path)))), "get k")
+    assert (result.exit, result.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
 
 
 def test_etcdctl_runs_on_the_named_or_first_reachable_node(tmp_path: Path) -> None:
-    opened = fake_session(CannedHost("n3"), CannedHost("n2"), unreachable={"n1": GONE})
-    assert choose(opened, "") == "n2"
-    assert choose(opened, "n3") == "n3"
+    session = fake_session(CannedHost("n3"), CannedHost("n2"), unreachable={"n1": GONE})
+    assert choose(session, "") == "n2"
+    assert choose(session, "n3") == "n3"
     with pytest.raises(Unreachable) as caught:
-        choose(opened, "n1")
+        choose(session, "n1")
     assert caught.value is GONE
     with pytest.raises(UsageError, match=r"there is no node n9 in inventory\.yaml") as wrong:
-        choose(opened, "n9")
+        choose(session, "n9")
     assert wrong.value.hint == "choose one of n1, n2, n3"
 
 

@@ -28,24 +28,24 @@ SITE = PublishedPatches("https://mirror.example")
 
 def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.4.23")
-    found = look_up_versions(deployment.session())
-    assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
-    assert found.advice == (
+    report = look_up_versions(deployment.session())
+    assert report.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
+    assert report.advice == (
         "to fix known security holes: `upgrade --to 3.5.37`",
         f"{CLEAN}`upgrade --to 3.7.5`, which goes through 3.5.37, 3.6.18",
     )
-    assert any(hit.advisory.security for hit in found.hits)
-    document = versions_document(found, SITE)
+    assert any(hit.advisory.security for hit in report.hits)
+    document = versions_document(report, SITE)
     assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.5"}
-    assert "CVE-2026-73500" in str(versions_table(found, SITE))
-    agreed = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
-    up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(Version(3, 7, 5)))
+    assert "CVE-2026-73500" in str(versions_table(report, SITE))
+    consent = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
+    up.upgrade(reload_inventory(deployment).session(), consent, up.UpgradeRequest(Version(3, 7, 5)))
     after = look_up_versions(reload_inventory(deployment).session())
     assert (after.hits, after.advice) == ((), ())
 
 
 @pytest.mark.parametrize(
-    ("running", "way"),
+    ("running", "advice"),
     [
         (("3.6.18", "3.6.18", "3.6.18"), f"{CLEAN}`upgrade --to 3.7.5`"),
         (("3.6.18", "3.7.5", "3.7.5"), f"{CLEAN}`upgrade --to 3.7.5`"),
@@ -53,20 +53,20 @@ def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: Deploy
     ],
 )
 def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
-    deploy_release: DeploymentFactory, running: tuple[str, ...], way: str
+    deploy_release: DeploymentFactory, running: tuple[str, ...], advice: str
 ) -> None:
     deployment = deploy_release(running[0])
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs = {
         name: Version.parse(v) for name, v in zip(deployment.world.runs, running, strict=True)
     }
-    found = look_up_versions(deployment.session())
-    assert [hit.advisory.name for hit in found.hits] == ["#18667"]
-    assert found.advice[-1] == way
+    report = look_up_versions(deployment.session())
+    assert [hit.advisory.name for hit in report.hits] == ["#18667"]
+    assert report.advice[-1] == advice
 
 
 @pytest.mark.parametrize(
-    ("start", "target", "said"),
+    ("start", "target", "commands"),
     [
         ("3.6.18", "3.7.5", "`upgrade --to 3.7.5` (or `downgrade --to 3.6`)"),
         ("3.6.12", "3.7.0", "`upgrade --to 3.7.0` (or `downgrade --to 3.6`)"),
@@ -74,17 +74,17 @@ def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
     ],
 )
 def test_paused_upgrade_is_reported_with_advice_to_continue(
-    deploy_release: DeploymentFactory, start: str, target: str, said: str
+    deploy_release: DeploymentFactory, start: str, target: str, commands: str
 ) -> None:
     deployment = deploy_release(start)
-    agreed = unattended_consent(deployment.shown, confirm="demo")
-    up.upgrade(deployment.session(), agreed, up.UpgradeRequest(Version.parse(target), pause=True))
+    consent = unattended_consent(deployment.shown, confirm="demo")
+    up.upgrade(deployment.session(), consent, up.UpgradeRequest(Version.parse(target), pause=True))
     first, *others = look_up_versions(reload_inventory(deployment).session()).advice
     assert first == (
-        f"the inventory asks for {start}, but members run {start} and {target}: {said} brings all members to one version"
+        f"the inventory asks for {start}, but members run {start} and {target}: {commands} brings all members to one version"
     )
     assert not [line for line in others if "downgrade" in line]
-    with pytest.raises(Refused, match=re.escape(f"{said} brings all members to one version")):
+    with pytest.raises(Refused, match=re.escape(f"{commands} brings all members to one version")):
         deployment.deploy()
 
 
@@ -102,27 +102,31 @@ def test_release_candidate_is_shown_with_its_raw_version(
     deploy_release: DeploymentFactory, all_of_them: bool
 ) -> None:
     deployment = deploy_release("3.6.18")
-    odd = "3.7.0-rc.1"
+    candidate = "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
     original = deployment.world._host
 
-    def seen(machine: Machine, dialled: bool) -> HostState:
+    def observe_host(machine: Machine, dialled: bool) -> HostState:
         host = original(machine, dialled)
         assert host.endpoint
-        return replace(host, endpoint=replace(host.endpoint, version=odd)) if host.node in names else host
+        return (
+            replace(host, endpoint=replace(host.endpoint, version=candidate)) if host.node in names else host
+        )
 
-    deployment.world._host = seen  # type: ignore[method-assign]
-    found = look_up_versions(deployment.session())
-    assert [node.odd for node in found.nodes if node.runs is None] == [odd] * len(names)
-    assert [line.partition(",")[0] for line in found.advice] == [f"{name} runs etcd {odd}" for name in names]
-    assert not {name for hit in found.hits for name in hit.nodes}.intersection(names)
-    document = versions_document(found, SITE)["nodes"]
+    deployment.world._host = observe_host  # type: ignore[method-assign]
+    report = look_up_versions(deployment.session())
+    assert [node.odd for node in report.nodes if node.runs is None] == [candidate] * len(names)
+    assert [line.partition(",")[0] for line in report.advice] == [
+        f"{name} runs etcd {candidate}" for name in names
+    ]
+    assert not {name for hit in report.hits for name in hit.nodes}.intersection(names)
+    document = versions_document(report, SITE)["nodes"]
     assert isinstance(document, list)
-    assert [node["runs"] for node in document if node["node"] in names] == [odd] * len(names)
-    assert odd in str(versions_table(found, SITE))
-    agreed = unattended_consent(deployment.shown, dry_run=True)
+    assert [node["runs"] for node in document if node["node"] in names] == [candidate] * len(names)
+    assert candidate in str(versions_table(report, SITE))
+    consent = unattended_consent(deployment.shown, dry_run=True)
     with pytest.raises(Refused) as caught:
-        up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(Version(3, 7, 5)))
+        up.upgrade(reload_inventory(deployment).session(), consent, up.UpgradeRequest(Version(3, 7, 5)))
     assert set(caught.value.hosts) == set(names)
 
 
@@ -130,13 +134,13 @@ def test_release_candidate_is_shown_with_its_raw_version(
 def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
     hosts = [CannedHost(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
     gone = {f"n{i}": Unreachable(f"n{i}: no route to host", "is it up?") for i in (1, 2, 3)}
-    opened = (
+    session = (
         fake_session(*hosts, spec=cluster_spec(3))
         if lost
         else fake_session(unreachable=gone, spec=cluster_spec(3))
     )
     with pytest.raises(Unreachable) as caught:
-        look_up_versions(opened)
+        look_up_versions(session)
     assert sorted(caught.value.hosts) == ["n1", "n2", "n3"]
 
 
@@ -145,11 +149,11 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
         cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
     deployment.lose("n2")
-    found = look_up_versions(deployment.session())
-    assert found.running == {}
-    assert {name for hit in found.hits for name in hit.nodes} == {"n1", "n3"}
-    assert [node.error for node in found.nodes] == ["", "no route to host", ""]
-    assert found.advice == (), "n2 may run"
+    report = look_up_versions(deployment.session())
+    assert report.running == {}
+    assert {name for hit in report.hits for name in hit.nodes} == {"n1", "n3"}
+    assert [node.error for node in report.nodes] == ["", "no route to host", ""]
+    assert report.advice == (), "n2 may run"
     stopped = Deployment(
         cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
@@ -165,9 +169,9 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs["n2"] = Version.parse(runs)
-    found = look_up_versions(deployment.session())
-    text = str(versions_table(found, SITE))
-    document = versions_document(found, SITE)
+    report = look_up_versions(deployment.session())
+    text = str(versions_table(report, SITE))
+    document = versions_document(report, SITE)
     assert ("no advisory" in text) is clean
     assert (f"etcd {runs} is newer than the built-in list" in text) is not clean
     assert document["newer_than_table"] == ([] if clean else [runs])
@@ -175,15 +179,15 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
 
 
 def test_the_answer_of_the_release_site_is_shown(deploy_release: DeploymentFactory) -> None:
-    found = look_up_versions(deploy_release("3.7.5").session())
-    assert "no newer patch was found at https://mirror.example" in str(versions_table(found, SITE))
+    report = look_up_versions(deploy_release("3.7.5").session())
+    assert "no newer patch was found at https://mirror.example" in str(versions_table(report, SITE))
     partly = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")
-    assert versions_document(found, partly)["published"] == {
+    assert versions_document(report, partly)["published"] == {
         "url": SITE.url,
         "newer": {"3.7": "3.7.7"},
         "error": "the server answered 503",
     }
-    assert "has etcd 3.7.7" in str(versions_table(found, partly))
-    text = str(versions_table(found, replace(partly, newer=())))
+    assert "has etcd 3.7.7" in str(versions_table(report, partly))
+    text = str(versions_table(report, replace(partly, newer=())))
     assert "cannot tell whether newer patches exist: the server answered 503" in text
     assert "no newer patch" not in text

@@ -1,4 +1,4 @@
-"""The test write, and the search for a cut log."""
+"""The test write, and the search for a WAL file that etcd has truncated."""
 
 from dataclasses import replace
 
