@@ -1,4 +1,4 @@
-"""A killed adoption, or its killed undo, ends with one manager for all members, whichever advice is followed."""
+"""A killed adoption, or its killed undo, ends with all members managed by the same tool, whichever advice is followed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A killed change of an attached cluster ends as after an undisturbed run, or as before it, whichever advice is followed."""
+"""Whichever advice is followed, a killed change of an attached cluster ends either finished or undone."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class RebuildWorld(AttachedSiteWorld, AttachedWorld):
         self.machines[name].log = list(self.acknowledged)
         self.start(name)
 
-    def logs(self, now):
+    def logs(self, state):
         """Give each log the cluster ID that its member answers with."""
         logs = {}
-        for name, log in super().logs(now).items():
-            token, _ = self.lying(name, now.hosts[name].installed.data)
+        for name, log in super().logs(state).items():
+            token, _ = self.lying(name, state.hosts[name].installed.data)
             logs[name] = replace(log, tail=replace(log.tail, cluster=self.marker(name, token).cluster_id))
         return logs
 
@@ -62,7 +62,7 @@ class AttachedChange(Change):
         }
 
     def judge(self, done):
-        """A run that is killed before its record leaves the uploaded programs to the next one, if a host is away too."""
+        """Uploaded programs may stay until the next run only if a host was away, and the kill came before the record."""
         world = self.terminal.world
         records = (path for name in world.returned for path in world.machines[name].paths)
         assert not any(path.endswith(".unfinished") for path in records)
@@ -72,7 +72,7 @@ class AttachedChange(Change):
 
 class AttachedRebuild(AttachedChange, Rebuild):
     def _run_or_follow_refusal(self, command):
-        """This world has no member list. So a replacement is only planned, and the world then gives its result."""
+        """This world has no member list. So a replacement is only planned, and its result is simulated."""
         if not command.startswith("replace-node"):
             return super()._run_or_follow_refusal(command)
         self.terminal.must(f"{command} -n")
@@ -141,11 +141,10 @@ def test_start_ends_a_recovery_that_has_not_reached_an_emptied_host_and_leaves_i
 def test_every_advised_command_ends_a_killed_member_change(command, tmp_path, monkeypatch):
     world = MemberWorld(**vars(membership_world(desired_cluster(tmp_path))))
     terminal = attached_site(world, tmp_path, monkeypatch)
-    whole = terminal.save()
+    before_loss = terminal.save()
     lose_data(world, "n1")
     change = AttachedChange(terminal, command)
-    terminal.return_to(whole)
-    change.outcomes.insert(
-        1, change.outcome()
-    )  # a removal leaves no note, so `replace-node` may take it back
+    terminal.return_to(before_loss)
+    # A removal leaves no note, so `replace-node` may take it back.
+    change.outcomes.insert(1, change.outcome())
     change.assert_ends_well(change.kill_points)

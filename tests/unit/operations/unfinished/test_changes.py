@@ -1,4 +1,4 @@
-"""What a task says at its end about changes that are half done, and that none of them blocks a rebuild."""
+"""A task reports half-done changes at its end, and none of them blocks a rebuild."""
 
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
@@ -42,13 +42,13 @@ def after_disaster(operator, monkeypatch):
             world.stop(name)
             world.machines[name].log = None
         stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=int(world.agreed[2:])))
-        monkeypatch.setattr(old_keys, "on_host", lambda *given: stored)
+        monkeypatch.setattr(old_keys, "on_host", lambda *args: stored)
         return replace(operator, deployment=replace(reload_inventory(deployment), world=world))
 
     return lose_all_but
 
 
-def listed(deployment):
+def changes_by_code(deployment):
     state = deployment.world.observe()
     return {change.code: change for change in unfinished_changes(deployment.session(), state)}
 
@@ -57,27 +57,27 @@ def test_a_paused_upgrade_is_listed_until_it_is_finished(deploy_release):
     deployment = deploy_release(str(OLD))
     upgrade(deployment, NEW, pause=True)
     assert has_traces(deployment.cluster, deployment.world.observe())
-    assert f"): `upgrade --to {NEW}`" in listed(deployment)["mixed-versions"]
+    assert f"): `upgrade --to {NEW}`" in changes_by_code(deployment)["mixed-versions"]
     deployment.world.stop("n1")
-    assert "once all members are healthy again" in listed(deployment)["mixed-versions"]
+    assert "once all members are healthy again" in changes_by_code(deployment)["mixed-versions"]
     deployment.world.start("n1")
     upgrade(deployment, NEW)
-    assert not listed(deployment)
+    assert not changes_by_code(deployment)
     assert not has_traces(reload_inventory(deployment).cluster, deployment.world.observe())
 
 
 def test_a_killed_downgrade_is_listed_as_one(deploy_release):
     deployment = deploy_release(str(NEW))
     kill_after_step(deployment, "n2", lambda: downgrade(deployment, OLD.line))
-    assert list(listed(deployment)) == ["downgrade-unfinished"]
+    assert list(changes_by_code(deployment)) == ["downgrade-unfinished"]
 
 
 def test_a_paused_ca_replacement_says_that_the_old_ca_is_trusted(make_deployment):
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    assert "the old CA is still trusted" in listed(deployment)["ca-replacement-unfinished"]
+    assert "the old CA is still trusted" in changes_by_code(deployment)["ca-replacement-unfinished"]
     deployment.replace_ca()
-    assert not listed(deployment)
+    assert not changes_by_code(deployment)
 
 
 @pytest.mark.parametrize("fails", [False, True])
@@ -101,12 +101,12 @@ def test_a_rebuild_during_an_upgrade_ends_on_the_old_version(
     upgrade(deployment, NEW, pause=True)
     survivor = next(name for name, version in deployment.world.runs.items() if version == survivor_runs)
     operator = after_disaster(deployment, survivor)
-    assert "mixed-versions" in listed(operator.deployment)
+    assert "mixed-versions" in changes_by_code(operator.deployment)
     plan = task(operator)
     operator.assert_serves("first")
     assert set(operator.world.runs.values()) == {OLD}
     assert all(step.programs.endswith(str(OLD)) for step in plan.steps if isinstance(step, SnapshotFromData))
-    assert not listed(operator.deployment)
+    assert not changes_by_code(operator.deployment)
 
 
 def test_data_of_a_newer_version_is_recovered_once_the_inventory_has_that_version(
@@ -132,7 +132,7 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
     operator = replace(operator, deployment=replace(deployment, world=world))
     operator.restore("other")
     stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=NEW.minor))
-    monkeypatch.setattr(old_keys, "on_host", lambda *given: stored)
+    monkeypatch.setattr(old_keys, "on_host", lambda *args: stored)
     with pytest.raises(Refused, match="run `upgrade"):
         operator.undo()
     for name in world.machines:
@@ -151,12 +151,12 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
 def test_a_fresh_replacement_never_ends_with_a_ca_that_existed_before(make_deployment):
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    known = deployment.session().certs.load().authorities.client.trust
+    earlier_ca = deployment.session().certs.load().authorities.client.trust
     with pytest.raises(Refused, match="finish it with `rotate-certs --ca`, then"):
         deployment.replace_ca(fresh=True)
     deployment.replace_ca()
     deployment.replace_ca(fresh=True)
-    assert known not in deployment.session().certs.load().ca_bundle
+    assert earlier_ca not in deployment.session().certs.load().ca_bundle
 
 
 def test_a_refusal_at_login_lists_what_the_store_knows(make_deployment):

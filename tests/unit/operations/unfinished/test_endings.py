@@ -1,4 +1,4 @@
-"""A killed change ends as after an undisturbed run, or as before it, whichever advised command the operator runs."""
+"""Whichever advised command the operator runs, a killed change ends either finished or undone."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class PasswordChange(Change):
         return usual | {"users": [(name.replace("@3", "@2"), roles) for name, roles in usual["users"]]}
 
 
-def begin(name, folder, monkeypatch):
+def prepare_change(name, folder, monkeypatch):
     case = CASES[name]
     terminal = deployed_site(RollingWorld, folder, monkeypatch, size=case.size, version=case.version)
     if case.new_node:
@@ -60,14 +60,14 @@ def lose_n1(terminal):
     lose_data(terminal.world, "n1")
 
 
-def first(moments, title):
+def first_moment(moments, title):
     return next(moment for moment in moments if title in moment.title)
 
 
 @pytest.mark.slow
 def test_advice_ends_a_killed_replacement_whose_learner_is_in_the_way_of_a_repair(tmp_path, monkeypatch):
-    change = begin("replace-with", tmp_path, monkeypatch)
-    change.assert_ends_well([first(change.kill_points, "after n4: start etcd")], lose_n1)
+    change = prepare_change("replace-with", tmp_path, monkeypatch)
+    change.assert_ends_well([first_moment(change.kill_points, "after n4: start etcd")], lose_n1)
 
 
 @pytest.mark.parametrize(
@@ -75,14 +75,14 @@ def test_advice_ends_a_killed_replacement_whose_learner_is_in_the_way_of_a_repai
     [pytest.param(name, marks=pytest.mark.slow if name in SLOW else pytest.mark.long) for name in CASES],
 )
 def test_every_advised_command_ends_a_killed_change(name, tmp_path, monkeypatch):
-    change = begin(name, tmp_path, monkeypatch)
+    change = prepare_change(name, tmp_path, monkeypatch)
     change.assert_ends_well(change.kill_points)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", CASES)
 def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_path, monkeypatch):
-    change = begin(name, tmp_path, monkeypatch)
+    change = prepare_change(name, tmp_path, monkeypatch)
     change.assert_ends_well([moment for moment in change.kill_points if not moment.world.downgrade], lose_n1)
 
 
@@ -94,16 +94,16 @@ def hosts_of(case):
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "host"), [(name, host) for name in CASES for host in hosts_of(CASES[name])])
 def test_advice_ends_a_killed_change_while_a_host_is_away(name, host, tmp_path, monkeypatch):
-    change = begin(name, tmp_path, monkeypatch)
+    change = prepare_change(name, tmp_path, monkeypatch)
     assert_ends_well_without(host, change, change.kill_points)
 
 
 @pytest.mark.slow
 def test_a_member_that_is_lost_during_a_downgrade_is_removed_and_added_afterwards(tmp_path, monkeypatch):
     """During a downgrade, etcd accepts no new member of either version."""
-    change = begin("downgrade", tmp_path, monkeypatch)
+    change = prepare_change("downgrade", tmp_path, monkeypatch)
     terminal = change.terminal
-    terminal.return_to(first(change.kill_points, "restart etcd"))
+    terminal.return_to(first_moment(change.kill_points, "restart etcd"))
     lose_n1(terminal)
     refused = terminal.run("replace-node --name n1")
     removal, downgrade, _, addition = commands_in(line for line in refused.err.splitlines() if "n1: " in line)
@@ -117,9 +117,9 @@ def test_a_member_that_is_lost_during_a_downgrade_is_removed_and_added_afterward
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["promote", "add-node --name n4", "replace-node --name n4"])
 def test_a_replacement_is_not_forgotten_when_another_task_makes_its_voter(command, tmp_path, monkeypatch):
-    change = begin("replace-with", tmp_path, monkeypatch)
+    change = prepare_change("replace-with", tmp_path, monkeypatch)
     terminal = change.terminal
-    terminal.return_to(first(change.kill_points, "after n4: start etcd"))
+    terminal.return_to(first_moment(change.kill_points, "after n4: start etcd"))
     terminal.must(command)
     assert commands_in(advice_of_status(terminal)) == [change.command]
     change.assert_ends_well([terminal.save(f"before {command}")])
@@ -127,16 +127,16 @@ def test_a_replacement_is_not_forgotten_when_another_task_makes_its_voter(comman
 
 @pytest.mark.slow
 def test_adding_the_old_node_by_name_gives_up_its_replacement(tmp_path, monkeypatch):
-    change = begin("replace-with", tmp_path, monkeypatch)
+    change = prepare_change("replace-with", tmp_path, monkeypatch)
     terminal = change.terminal
-    terminal.return_to(first(change.kill_points, "promote n4 to a voter"))
+    terminal.return_to(first_moment(change.kill_points, "promote n4 to a voter"))
     terminal.must("add-node --name n3")
     assert terminal.must("status -o json").json()["advice_codes"] == ["even-voters"]
 
 
 @pytest.mark.long
 def test_removing_the_new_node_gives_up_its_addition_at_any_step(tmp_path, monkeypatch):
-    change = begin("add", tmp_path, monkeypatch)
+    change = prepare_change("add", tmp_path, monkeypatch)
     terminal = change.terminal
     for moment in change.kill_points:
         terminal.return_to(moment)
@@ -148,18 +148,18 @@ def test_removing_the_new_node_gives_up_its_addition_at_any_step(tmp_path, monke
 @pytest.mark.slow
 def test_status_has_advice_for_a_learner_that_no_note_explains(tmp_path, monkeypatch):
     """It was added by hand, or by a release that wrote no note."""
-    change = begin("add", tmp_path, monkeypatch)
+    change = prepare_change("add", tmp_path, monkeypatch)
     terminal = change.terminal
-    terminal.return_to(first(change.kill_points, "after n5: start etcd"))
+    terminal.return_to(first_moment(change.kill_points, "after n5: start etcd"))
     del terminal.world.machines["n5"].paths[Layout.PENDING_CHANGE]
     status = terminal.must("status -o json").json()
     assert (status["advice_codes"], commands_in(status["advice"])) == (["learner"], [change.command])
 
 
 @pytest.mark.slow
-def test_a_colleague_hears_only_of_the_version_after_an_upgrade(tmp_path, monkeypatch):
-    """The default settings differ between the versions, but nobody has written them."""
-    change = begin("upgrade", tmp_path, monkeypatch)
+def test_after_an_upgrade_a_colleagues_status_reports_only_the_changed_version(tmp_path, monkeypatch):
+    """The default settings differ between the versions, but the inventory does not set them."""
+    change = prepare_change("upgrade", tmp_path, monkeypatch)
     terminal = change.terminal
     terminal.return_to(replace(terminal.save(), folder=change.start.folder))
     (line,) = advice_of_status(terminal)
@@ -168,9 +168,9 @@ def test_a_colleague_hears_only_of_the_version_after_an_upgrade(tmp_path, monkey
 
 @pytest.mark.long
 def test_a_removal_stays_ended_when_the_host_with_its_note_returns(tmp_path, monkeypatch):
-    change = begin("remove", tmp_path, monkeypatch)
+    change = prepare_change("remove", tmp_path, monkeypatch)
     terminal = change.terminal
-    terminal.return_to(first(change.kill_points, "after n1: remove n4"))
+    terminal.return_to(first_moment(change.kill_points, "after n1: remove n4"))
     assert Layout.PENDING_CHANGE in terminal.world.machines["n1"].paths
     terminal.world.take_away("n1")
     assert "run `deploy" in terminal.must(change.command).err

@@ -1,6 +1,6 @@
-"""A killed rebuild ends as after an undisturbed run, or as before it, whichever advised command the operator runs.
+"""Whichever advised command the operator runs, a killed rebuild ends either finished or undone.
 
-The backups are older than `auth: true`, or than the clients' passwords. So a rebuild that skips its ending shows.
+The backups are older than `auth: true`, or than the clients' passwords. So a test fails if a rebuild skips its ending.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
             self.served_as[token] = self.cluster_id(token)
 
     def list_founders(self):
-        """Begin the member list with the cluster that serves. Only the last repair of a test changes that list."""
+        """Fill the member list from the cluster that serves. Only the last repair of a test changes that list."""
         token = self.machines[self.leader].token
         for name, machine in self.machines.items():
             id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
@@ -59,11 +59,11 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
         super()._begin(machine)
         machine.token = self.machines[self.leader].token
 
-    def logs(self, now):
+    def logs(self, state):
         """Give each log the cluster ID that its member answers with, and that its backups have."""
         logs = {}
-        for name, log in super().logs(now).items():
-            token, _ = self.lying(name, now.hosts[name].installed.data)
+        for name, log in super().logs(state).items():
+            token, _ = self.lying(name, state.hosts[name].installed.data)
             token = token or self.machines[name].flag("initial-cluster-token")
             logs[name] = replace(log, tail=replace(log.tail, cluster=self.cluster_id(token)))
         return logs
