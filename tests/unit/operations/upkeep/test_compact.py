@@ -26,21 +26,21 @@ NOW = datetime(2026, 12, 20, 12, tzinfo=UTC)
 DAY = timedelta(days=1)
 
 
-def grown(deployment: Deployment) -> DatabaseWorld:
+def add_history(deployment: Deployment) -> DatabaseWorld:
     return add_databases(deployment, **{name: Database(50, 10, 40) for name in deployment.world.machines})
 
 
-def run(deployment: Deployment, wanted: CompactRequest, *, owner: str = "", confirm: str = "") -> Plan:
+def run(deployment: Deployment, request: CompactRequest, *, owner: str = "", confirm: str = "") -> Plan:
     return compact(
-        database_session(deployment, owner), unattended_consent(deployment.shown, confirm=confirm), wanted
+        database_session(deployment, owner), unattended_consent(deployment.shown, confirm=confirm), request
     )
 
 
 def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = grown(deployment)
-    todo = run(deployment, CompactRequest(900))
-    assert [step.host for stage in todo.stages for step in stage.steps] == ["n1", "n2", "n3"]
+    world = add_history(deployment)
+    plan = run(deployment, CompactRequest(900))
+    assert [step.host for stage in plan.stages for step in stage.steps] == ["n1", "n2", "n3"]
     assert world.compacted == 900
     assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
     assert run(deployment, CompactRequest(900)).notes == (
@@ -51,7 +51,7 @@ def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: De
 
 def test_revision_beyond_the_current_revision_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = grown(deployment)
+    world = add_history(deployment)
     with pytest.raises(UsageError, match=f"the cluster is only at revision {REVISION}"):
         run(deployment, CompactRequest(REVISION + 1))
     assert world.compacted == 0
@@ -61,7 +61,7 @@ def test_cluster_compacted_by_kube_apiserver_requires_the_cluster_name(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
-    world = grown(deployment)
+    world = add_history(deployment)
     with pytest.raises(UsageError, match="nobody to ask"):
         run(deployment, CompactRequest(900), owner="850")
     assert world.compacted == 0
@@ -72,18 +72,18 @@ def test_cluster_compacted_by_kube_apiserver_requires_the_cluster_name(
 
 def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = grown(deployment)
-    young = database_session(deployment, registry=True)
+    world = add_history(deployment)
+    session = database_session(deployment, registry=True)
     with pytest.raises(UsageError, match="nobody to ask"):
-        compact(young, unattended_consent(deployment.shown), CompactRequest(900))
+        compact(session, unattended_consent(deployment.shown), CompactRequest(900))
     assert world.compacted == 0
-    notes = compact(young, unattended_consent(deployment.shown, confirm="demo"), CompactRequest(900)).notes
+    notes = compact(session, unattended_consent(deployment.shown, confirm="demo"), CompactRequest(900)).notes
     assert "a kube-apiserver uses this cluster (/registry/ exists)" in notes[0]
 
 
 def test_compact_by_age_needs_a_recorded_revision_of_that_age(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = grown(deployment)
+    world = add_history(deployment)
     with pytest.raises(Refused, match="there is no record of which revision was current 1d ago") as caught:
         run(deployment, CompactRequest(older_than=DAY))
     assert "except a dry run records the current revision, and so does a drilled backup" in caught.value.hint
@@ -93,8 +93,8 @@ def test_compact_by_age_needs_a_recorded_revision_of_that_age(make_deployment: D
     journal.write_text(
         "".join(f"{json.dumps({**line, 'at': yesterday, 'revision': 700})}\n" for line in lines)
     )
-    todo = run(deployment, CompactRequest(older_than=DAY))
-    assert todo.title.startswith("compact demo to revision 700, reached by ")
+    plan = run(deployment, CompactRequest(older_than=DAY))
+    assert plan.title.startswith("compact demo to revision 700, reached by ")
     assert world.compacted == 700
 
 
@@ -102,9 +102,9 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     deployment = make_deployment()
-    world = grown(deployment)
+    world = add_history(deployment)
     run(deployment, CompactRequest(1))
-    noted = beside(deployment.cluster.source).read_text().count('"event": "revision"')
+    record_count = beside(deployment.cluster.source).read_text().count('"event": "revision"')
     set_node_clocks(deployment, monkeypatch, *(-9e7,) * 3)
     with pytest.raises(
         Refused, match="this clock decides which history is old enough; nothing was discarded"
@@ -113,30 +113,30 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
     assert world.compacted == 0
     run(deployment, CompactRequest(900))
     assert world.compacted == 900
-    assert beside(deployment.cluster.source).read_text().count('"event": "revision"') == noted
+    assert beside(deployment.cluster.source).read_text().count('"event": "revision"') == record_count
 
 
-def manifest(folder: Path, taken: datetime, revision: int | None, cluster_id: int = 0xC1) -> None:
+def write_backup(folder: Path, taken: datetime, revision: int | None, cluster_id: int = 0xC1) -> None:
     """Write a backup and its manifest."""
     content = Content(revision, 1, 5, 7) if revision else None
     name = f"demo-{taken:%Y%m%dT%H%M%SZ}.db"
-    sum_ = "0" * 64
-    found = Manifest(
-        name, "demo", cluster_id, "n1", 1, "3.6.14", taken, 1, sum_, 1, sum_, content, seconds=30.0
+    checksum = "0" * 64
+    manifest = Manifest(
+        name, "demo", cluster_id, "n1", 1, "3.6.14", taken, 1, checksum, 1, checksum, content, seconds=30.0
     )
     (folder / name).touch()
-    (folder / f"{name}.json").write_bytes(found.encode())
+    (folder / f"{name}.json").write_bytes(manifest.encode())
 
 
 def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactory) -> None:
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
-    manifest(folder, NOW - 3 * DAY, 100)
-    manifest(folder, NOW - 2 * DAY, 200)
-    manifest(folder, NOW - DAY, 300)
-    manifest(folder, NOW - 4 * DAY, None)
-    manifest(folder, NOW - 5 * DAY, 900, cluster_id=0xC2)
+    write_backup(folder, NOW - 3 * DAY, 100)
+    write_backup(folder, NOW - 2 * DAY, 200)
+    write_backup(folder, NOW - DAY, 300)
+    write_backup(folder, NOW - 4 * DAY, None)
+    write_backup(folder, NOW - 5 * DAY, 900, cluster_id=0xC2)
     (folder / "other.json").write_text("{}")
     marks = revision_times.read_marks(cluster, 0xC1)
     assert [mark.revision for mark in marks] == [100, 200, 300]
@@ -150,7 +150,7 @@ def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deploymen
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
-    manifest(folder, NOW - 3 * DAY, 100)
+    write_backup(folder, NOW - 3 * DAY, 100)
     (mark,) = revision_times.read_marks(cluster, 0xC1)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
@@ -168,9 +168,9 @@ def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment:
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
-    manifest(folder, NOW - 2 * DAY, 200)
-    manifest(folder, NOW - DAY / 2, 300)
-    manifest(folder, NOW - 1000 * DAY, 400)
+    write_backup(folder, NOW - 2 * DAY, 200)
+    write_backup(folder, NOW - DAY / 2, 300)
+    write_backup(folder, NOW - 1000 * DAY, 400)
     assert revision_times.choose_mark(revision_times.read_marks(cluster, 0xC1), DAY, NOW).revision == 200
 
 
@@ -182,7 +182,7 @@ def test_revision_records_from_before_a_manual_restore_are_ignored(
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
     for days, revision in ((5, 100), (4, 900), (3, 120), (1, 150)):
-        manifest(folder, NOW - days * DAY, revision)
+        write_backup(folder, NOW - days * DAY, revision)
     marks = revision_times.read_marks(cluster, 0xC1, current=160)
     assert [mark.revision for mark in marks] == [120, 150]
 

@@ -18,23 +18,23 @@ from tests.simulation.databases import Database, DatabaseWorld, add_databases, d
 from tests.simulation.deployment import Deployment, DeploymentFactory
 
 
-def ragged(**more: int) -> Database:
+def sparse_database(**fields: int) -> Database:
     """Return a database of which three quarters are free."""
-    return Database(**{"file": 400, "keys": 100, **more})  # type: ignore[arg-type]
+    return Database(**{"file": 400, "keys": 100, **fields})  # type: ignore[arg-type]
 
 
 def run(
     deployment: Deployment, *nodes: str, budget: float = 10, confirm: str = "", dry_run: bool = False
 ) -> Plan:
-    agreed = unattended_consent(deployment.shown, confirm=confirm, dry_run=dry_run)
-    return defrag(database_session(deployment), agreed, Thresholds(), budget, nodes)
+    consent = unattended_consent(deployment.shown, confirm=confirm, dry_run=dry_run)
+    return defrag(database_session(deployment), consent, Thresholds(), budget, nodes)
 
 
-def turns(todo: Plan) -> list[str]:
-    return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, Defragment)]
+def defrag_order(plan: Plan) -> list[str]:
+    return [step.host for stage in plan.stages for step in stage.steps if isinstance(step, Defragment)]
 
 
-def files(world: DatabaseWorld) -> dict[str, int]:
+def file_sizes(world: DatabaseWorld) -> dict[str, int]:
     return {name: database.file for name, database in world.databases.items()}
 
 
@@ -43,11 +43,11 @@ def test_every_member_is_defragmented_and_the_leader_last(
     make_deployment: DeploymentFactory, size: int
 ) -> None:
     deployment = make_deployment(size)
-    world = add_databases(deployment, **{f"n{n}": ragged() for n in range(1, size + 1)})
+    world = add_databases(deployment, **{f"n{n}": sparse_database() for n in range(1, size + 1)})
     leader = world.leader
-    todo = run(deployment, confirm="demo")
-    assert turns(todo)[-1] == leader
-    assert set(files(world).values()) == {100}
+    plan = run(deployment, confirm="demo")
+    assert defrag_order(plan)[-1] == leader
+    assert set(file_sizes(world).values()) == {100}
     assert world.lowest_alive == size - 1
     assert world.leading == (["n1"] if size == 1 else [])
     assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.messages
@@ -62,7 +62,9 @@ def test_the_directory_is_synced_where_etcd_does_not(
     make_deployment: DeploymentFactory, version: str, sync: bool
 ) -> None:
     deployment = make_deployment(3)
-    add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged()).version = version
+    add_databases(
+        deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database()
+    ).version = version
     assert [step.sync for step in steps(run(deployment, dry_run=True))] == [sync] * 3
 
 
@@ -72,102 +74,102 @@ def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: D
         deployment,
         n1=Database(90, 10),
         n2=Database(1000, 600),
-        n3=ragged(),
+        n3=sparse_database(),
         n4=Database(1700, 1500),
         n5=Database(2000, 1800),
     )
     world.quota = 2048
-    todo = run(deployment, budget=60)
-    assert turns(todo) == ["n3", "n4"]
+    plan = run(deployment, budget=60)
+    assert defrag_order(plan) == ["n3", "n4"]
     assert (
         "n1: 90 MiB, 88 % of it free: not worth defragmenting (needs at least 100 MiB and 45 % free)"
-        in todo.notes
+        in plan.notes
     )
-    assert files(world) == {"n1": 90, "n2": 1000, "n3": 100, "n4": 1500, "n5": 2000}
+    assert file_sizes(world) == {"n1": 90, "n2": 1000, "n3": 100, "n4": 1500, "n5": 2000}
 
 
 def test_only_the_named_members_are_defragmented(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    add_databases(deployment, n1=ragged(), n2=ragged())
-    assert turns(run(deployment, "n2", "n3")) == ["n2"]
+    add_databases(deployment, n1=sparse_database(), n2=sparse_database())
+    assert defrag_order(run(deployment, "n2", "n3")) == ["n2"]
 
 
 def test_member_whose_data_was_removed_is_refused(make_deployment: DeploymentFactory) -> None:
     """It serves only from its open files, and has no directory for a copy. It must be replaced instead."""
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged(), n2=ragged())
-    opened = database_session(deployment)
-    now = world.observe()
-    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})
+    world = add_databases(deployment, n1=sparse_database(), n2=sparse_database())
+    session = database_session(deployment)
+    state = world.observe()
+    state = replace(state, hosts={**state.hosts, "n2": replace(state.hosts["n2"], data=Data.ABSENT)})
     with pytest.raises(Refused, match="the data of n2 was removed while etcd was running") as caught:
-        observe_databases(opened, now, ["n1", "n2"], DefragLimits(()))
+        observe_databases(session, state, ["n1", "n2"], DefragLimits(()))
     assert (
         "/var/lib/etcd does not exist. Do not restart it: it will not come back" in caught.value.hosts["n2"]
     )
     assert "`replace-node --name n2`" in caught.value.hint
-    assert list(observe_databases(opened, now, ["n1"], DefragLimits(())).copies) == ["n1"]
+    assert list(observe_databases(session, state, ["n1"], DefragLimits(())).copies) == ["n1"]
 
 
 def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged(), n2=ragged(file=2000, keys=900))
+    world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(file=2000, keys=900))
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
         run(deployment)
     assert caught.value.hosts == {"n2": "900 MiB to copy: up to 25 s"}
     assert "a little below the slowest speed seen" in caught.value.hint
     assert "`defrag --budget 25`" in caught.value.hint
-    assert files(world) == {"n1": 400, "n2": 2000, "n3": 1}
+    assert file_sizes(world) == {"n1": 400, "n2": 2000, "n3": 1}
 
 
 def test_slow_first_member_stops_the_run_before_the_next(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
+    world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
     world.speed = 5.0
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
         run(deployment)
     assert "the last run on n2 (20 s for 100 MiB), times 1.5" in caught.value.hint
-    assert files(world) == {"n1": 400, "n2": 100, "n3": 400}
+    assert file_sizes(world) == {"n1": 400, "n2": 100, "n3": 400}
     with pytest.raises(Refused, match="longer than the allowed 10 s"):
         run(deployment)
     run(deployment, budget=40)
-    assert set(files(world).values()) == {100}
+    assert set(file_sizes(world).values()) == {100}
 
 
-def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
+def test_defrag_killed_after_any_step_is_finished_by_a_rerun(make_deployment: DeploymentFactory) -> None:
     steps = 4
     for cut in range(steps):
         deployment = make_deployment()
-        world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
+        world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
         world.budget = cut
         with pytest.raises(Crash):
             run(deployment)
         world.budget = None
-        half = [name for name, size in files(world).items() if size == 400]
-        assert sorted(turns(run(deployment))) == half
-        assert set(files(world).values()) == {100}
+        remaining = [name for name, size in file_sizes(world).items() if size == 400]
+        assert sorted(defrag_order(run(deployment))) == remaining
+        assert set(file_sizes(world).values()) == {100}
 
 
 def test_defrag_is_refused_if_it_would_cost_the_quorum(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
+    world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
     world.stop("n3")
     with pytest.raises(
         Refused, match="without n2, only 1 of 3 voters would be available, but a quorum needs 2"
     ):
         run(deployment)
-    assert files(world) == {"n1": 400, "n2": 400, "n3": 400}
+    assert file_sizes(world) == {"n1": 400, "n2": 400, "n3": 400}
 
 
 def test_defrag_is_refused_without_disk_space_for_the_copy(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged(room=100), n2=ragged(room=120, left=300))
+    world = add_databases(deployment, n1=sparse_database(room=100), n2=sparse_database(room=120, left=300))
     with pytest.raises(
         Refused, match="has 100 MiB free, but the database copy and the log need up to 164 MiB"
     ):
         run(deployment)
-    assert files(world)["n2"] == 400
-    todo = run(deployment, "n2")
-    assert [type(step) for stage in todo.stages for step in stage.steps] == [RemoveCopies, Defragment]
+    assert file_sizes(world)["n2"] == 400
+    plan = run(deployment, "n2")
+    assert [type(step) for stage in plan.stages for step in stage.steps] == [RemoveCopies, Defragment]
     assert world.databases["n2"].left == 0
 
 
@@ -177,8 +179,8 @@ def test_leftover_copies_are_removed_even_without_a_defrag(
     """etcd 3.7 never removes them."""
     deployment = make_deployment()
     world = add_databases(deployment, n2=Database(5, 5, left=800))
-    todo = run(deployment)
-    assert [str(step) for step in todo.stages[0].steps] == [
+    plan = run(deployment)
+    assert [str(step) for step in plan.stages[0].steps] == [
         "remove the files left by an interrupted defragmentation (800 MiB)"
     ]
     assert world.databases["n2"].left == 0
@@ -188,41 +190,41 @@ def test_leftover_copies_are_removed_even_without_a_defrag(
 def test_releases_with_the_defrag_inconsistency_bug_are_refused(make_deployment: DeploymentFactory) -> None:
     """A member of 3.5.0 to 3.5.5 that is killed during a defragmentation may lose its position in the log."""
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged())
+    world = add_databases(deployment, n1=sparse_database())
     world.version = "3.5.5"
     with pytest.raises(Refused, match="#14685"):
         run(deployment)
     world.version = "3.5.6"
-    assert turns(run(deployment)) == ["n1"]
+    assert defrag_order(run(deployment)) == ["n1"]
 
 
-@pytest.mark.parametrize("added", ["+dfsg", "-rc.1", "-1+deb12u1"])
+@pytest.mark.parametrize("suffix", ["+dfsg", "-rc.1", "-1+deb12u1"])
 def test_vendor_suffix_in_the_version_is_ignored_for_the_release_check(
-    make_deployment: DeploymentFactory, added: str
+    make_deployment: DeploymentFactory, suffix: str
 ) -> None:
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged())
-    world.version = f"3.5.5{added}"
+    world = add_databases(deployment, n1=sparse_database())
+    world.version = f"3.5.5{suffix}"
     with pytest.raises(Refused, match="#14685") as caught:
         run(deployment)
-    assert caught.value.hosts["n1"] == f"etcd 3.5.5{added}"
-    world.version = f"3.5.16{added}"
-    assert turns(run(deployment, dry_run=True)) == ["n1"]
+    assert caught.value.hosts["n1"] == f"etcd 3.5.5{suffix}"
+    world.version = f"3.5.16{suffix}"
+    assert defrag_order(run(deployment, dry_run=True)) == ["n1"]
     world.version = ""
-    assert turns(run(deployment)) == ["n1"]
+    assert defrag_order(run(deployment)) == ["n1"]
 
 
 def test_a_dry_run_touches_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = add_databases(deployment, n1=ragged(), n2=ragged(left=7))
-    todo = run(deployment, dry_run=True)
-    assert (turns(todo), files(world)["n1"], world.databases["n2"].left) == (["n2", "n1"], 400, 7)
+    world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(left=7))
+    plan = run(deployment, dry_run=True)
+    assert (defrag_order(plan), file_sizes(world)["n1"], world.databases["n2"].left) == (["n2", "n1"], 400, 7)
 
 
 def test_unhealthy_member_is_skipped_and_reported(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment(5)
-    world = add_databases(deployment, n2=ragged(), n4=ragged())
+    world = add_databases(deployment, n2=sparse_database(), n4=sparse_database())
     world.stop("n4")
-    todo = run(deployment, confirm="demo")
-    assert (turns(todo), todo.left_out, todo.incomplete) == (["n2"], ("n4",), True)
-    assert "n4 is skipped: etcd is inactive (dead, success)" in todo.notes
+    plan = run(deployment, confirm="demo")
+    assert (defrag_order(plan), plan.left_out, plan.incomplete) == (["n2"], ("n4",), True)
+    assert "n4 is skipped: etcd is inactive (dead, success)" in plan.notes

@@ -28,27 +28,27 @@ MEASURED = (
 """Sizes in use and their times: the slowest that we measured for each minor version, and reports of others."""
 
 
-@pytest.mark.parametrize(("who", "used", "took"), MEASURED, ids=[who for who, *_ in MEASURED])
+@pytest.mark.parametrize(("source", "used", "took"), MEASURED, ids=[source for source, *_ in MEASURED])
 def test_estimate_without_measurements_uses_the_slowest_known_speed(
-    who: str, used: float, took: float
+    source: str, used: float, took: float
 ) -> None:
-    found = estimate("n1", int(used), ())
-    assert took <= found.seconds == START + used / MIN_BYTES_PER_SECOND
-    assert "40 MB a second" in found.by
+    prediction = estimate("n1", int(used), ())
+    assert took <= prediction.seconds == START + used / MIN_BYTES_PER_SECOND
+    assert "40 MB a second" in prediction.by
 
 
 def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
-    known = (
+    measurements = (
         Measurement("n1", MIN_SAMPLE_BYTES * 10, 100.0),
         Measurement("n1", MIN_SAMPLE_BYTES * 10, 2.0),
         Measurement("n2", MIN_SAMPLE_BYTES * 10, 4.0),
         Measurement("n1", 1000, 5.0),
     )
-    assert estimate("n1", MIN_SAMPLE_BYTES * 20, known).seconds == pytest.approx(START + MARGIN * 4)
-    assert estimate("n2", MIN_SAMPLE_BYTES * 20, known).seconds == pytest.approx(START + MARGIN * 8)
-    found = estimate("n3", MIN_SAMPLE_BYTES * 20, known)
-    assert found.seconds == pytest.approx(START + MARGIN * 8)
-    assert found.by == "the last run on n2 (4.0 s for 320 MiB), times 1.5"
+    assert estimate("n1", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(START + MARGIN * 4)
+    assert estimate("n2", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(START + MARGIN * 8)
+    prediction = estimate("n3", MIN_SAMPLE_BYTES * 20, measurements)
+    assert prediction.seconds == pytest.approx(START + MARGIN * 8)
+    assert prediction.by == "the last run on n2 (4.0 s for 320 MiB), times 1.5"
 
 
 def test_measurements_are_read_from_the_journal() -> None:

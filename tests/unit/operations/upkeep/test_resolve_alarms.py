@@ -1,4 +1,4 @@
-"""NOSPACE is resolved in the only order that lasts, and CORRUPT only once all data is equal. A kill does no harm."""
+"""NOSPACE is disarmed only after space is freed, and CORRUPT only once all data is equal. A kill does no harm."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.simulation.deployment import Deployment, DeploymentFactory
 ORDER = ["Compact", "Defragment", "MoveLeader", "DisarmAlarms", "ProveWrites"]
 
 
-def full(deployment: Deployment, keys: int = 500) -> DatabaseWorld:
+def fill_databases(deployment: Deployment, keys: int = 500) -> DatabaseWorld:
     """Fill the databases with history, and raise NOSPACE."""
     world = add_databases(
         deployment, **{name: Database(2050, keys, 2050 - keys) for name in deployment.world.machines}
@@ -41,17 +41,17 @@ def run(deployment: Deployment, confirm: str = "", *, dry_run: bool = False, own
     )
 
 
-def kinds(todo: Plan) -> list[str]:
-    return list(dict.fromkeys(type(step).__name__ for stage in todo.stages for step in stage.steps))
+def step_kinds(resolution: Plan) -> list[str]:
+    return list(dict.fromkeys(type(step).__name__ for stage in resolution.stages for step in stage.steps))
 
 
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, size: int) -> None:
     deployment = make_deployment(size)
-    world = full(deployment)
-    todo = run(deployment, "demo")
-    assert kinds(todo) == [kind for kind in ORDER if size > 1 or kind != "MoveLeader"]
-    assert any("must list their keys again" in note for note in todo.notes)
+    world = fill_databases(deployment)
+    resolution = run(deployment, "demo")
+    assert step_kinds(resolution) == [kind for kind in ORDER if size > 1 or kind != "MoveLeader"]
+    assert any("must list their keys again" in note for note in resolution.notes)
     assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
     assert world.lowest_alive == size - 1
     assert run(deployment).notes == (
@@ -60,25 +60,25 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
 
 
 @pytest.mark.slow
-def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
+def test_resolve_killed_after_any_step_is_finished_by_a_rerun(make_deployment: DeploymentFactory) -> None:
     steps = 3 + 4 + 1 + 3
     for cut in range(steps):
         deployment = make_deployment()
-        world = full(deployment)
+        world = fill_databases(deployment)
         world.budget = cut
         with pytest.raises(Crash):
             run(deployment)
         world.budget = None
         small = all(each.file == 500 for each in world.databases.values())
         rest = run(deployment)
-        assert not small or kinds(rest) in (["DisarmAlarms", "ProveWrites"], [])
+        assert not small or step_kinds(rest) in (["DisarmAlarms", "ProveWrites"], [])
         assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
 
 
 def test_cluster_used_by_kube_apiserver_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     """Its clients have to list their keys again, so --yes is not enough."""
     deployment = make_deployment()
-    world = full(deployment)
+    world = fill_databases(deployment)
     with pytest.raises(UsageError, match="nobody to ask"):
         run(deployment, owner="850")
     assert world.alarms
@@ -90,7 +90,7 @@ def test_cluster_used_by_kube_apiserver_requires_the_cluster_name(make_deploymen
 
 def test_alarm_stays_if_the_keys_alone_fill_the_quota(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = full(deployment, keys=2049)
+    world = fill_databases(deployment, keys=2049)
     with pytest.raises(Failed, match="the keys fill the whole quota") as caught:
         run(deployment)
     assert caught.value.hosts == {"n2": "2 GiB of 2 GiB"}
@@ -107,10 +107,10 @@ def test_alarm_is_disarmed_without_compaction_if_there_is_room_again(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
-    world = full(deployment)
+    world = fill_databases(deployment)
     for each in world.databases.values():
         each.file = 300
-    assert kinds(run(deployment)) == ["DisarmAlarms", "ProveWrites"]
+    assert step_kinds(run(deployment)) == ["DisarmAlarms", "ProveWrites"]
     assert world.databases["n1"].history
 
 
@@ -122,8 +122,8 @@ def test_corrupt_alarm_is_disarmed_if_all_members_hold_the_same_data(
     world = add_databases(deployment)
     for accused in (0, 77, world.id("n2")):
         world.alarms = [(accused, "CORRUPT")]
-        todo = run(deployment)
-        assert (kinds(todo), world.alarms) == (["DisarmAlarms", "ProveWrites"], [])
+        resolution = run(deployment)
+        assert (step_kinds(resolution), world.alarms) == (["DisarmAlarms", "ProveWrites"], [])
     assert "n1, n2, n3 hold the same data at revision 1000" in deployment.messages
 
 
@@ -216,17 +216,21 @@ def test_corrupt_alarm_of_a_silent_member_is_not_disarmed(make_deployment: Deplo
 
 def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    world = full(deployment)
+    world = fill_databases(deployment)
     world.stop("n3")
     with pytest.raises(Refused, match="n3 does not respond") as caught:
         run(deployment, "demo")
     assert caught.value.hint == "run `start`; then run `alarms.resolve`"
-    now = world.observe({})
-    gone = replace(now, hosts={n: h for n, h in now.hosts.items() if n != "n3"}, unreachable={"n3": "late"})
-    at = DefragState(gone, {}, DefragLimits(()))
+    state = world.observe({})
+    gone = replace(
+        state, hosts={n: h for n, h in state.hosts.items() if n != "n3"}, unreachable={"n3": "late"}
+    )
+    defrag_state = DefragState(gone, {}, DefragLimits(()))
     with pytest.raises(Refused, match="n3 does not respond") as caught:
         refuse_missing_voters(
-            deployment.cluster, gone, plan(deployment.cluster, at, find_alarm_case(deployment.cluster, gone))
+            deployment.cluster,
+            gone,
+            plan(deployment.cluster, defrag_state, find_alarm_case(deployment.cluster, gone)),
         )
     assert caught.value.hint.endswith("`remove-node --name n3`); then run `alarms.resolve`")
     assert (world.alarms, world.done) == ([(world.id("n1"), "NOSPACE")], [])
@@ -235,10 +239,10 @@ def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment
 def test_corrupt_alarm_is_resolved_before_nospace(make_deployment: DeploymentFactory) -> None:
     """etcd does not compact during a CORRUPT alarm, so that alarm must go before any space can be freed."""
     deployment = make_deployment()
-    world = full(deployment)
+    world = fill_databases(deployment)
     world.alarms.append((0, "CORRUPT"))
-    todo = run(deployment)
-    assert kinds(todo)[0] == "DisarmAlarms"
+    resolution = run(deployment)
+    assert step_kinds(resolution)[0] == "DisarmAlarms"
     assert (world.alarms, world.databases["n1"].file) == ([], 500)
 
 
@@ -246,12 +250,12 @@ def test_alarms_are_listed_by_member_with_advice(make_deployment: DeploymentFact
     deployment = make_deployment()
     world = add_databases(deployment)
     world.alarms = [(world.id("n2"), "NOSPACE"), (0, "CORRUPT"), (0xFF, "CORRUPT")]
-    seen = alarms(database_session(deployment))
-    assert [(each.kind, each.who) for each in seen.standing] == [
+    report = alarms(database_session(deployment))
+    assert [(each.kind, each.who) for each in report.standing] == [
         ("NOSPACE", "n2"),
         ("CORRUPT", "the cluster"),
         ("CORRUPT", "member ff"),
     ]
-    assert all("`alarms.resolve`" in each.fix for each in seen.standing)
+    assert all("`alarms.resolve`" in each.fix for each in report.standing)
     world.stop_all()
     assert not replace(alarms(database_session(deployment))).known
