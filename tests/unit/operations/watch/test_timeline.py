@@ -1,4 +1,4 @@
-"""From readings to the view and its events."""
+"""How `watch` turns the members' readings into its view and its events."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ STOPPED = MemberReading(0, error="etcd does not listen", down=True)
 SILENT = MemberReading(0, error="no answer")
 
 
-def up(number, at=0, leader=1, writes=0, started=1, **more):
-    status = replace(Endpoint(7, number, "3.6.18", leader, 2, 10, 10, 500, 100, False, 1), **more)
+def up(number, at=0, leader=1, writes=0, started=1, **endpoint_fields):
+    status = replace(Endpoint(7, number, "3.6.18", leader, 2, 10, 10, 500, 100, False, 1), **endpoint_fields)
     return MemberReading(at, status, MEMBERS, Counters(at, started, writes, {}, {}, 1000))
 
 
@@ -74,7 +74,7 @@ def test_a_restart_is_a_gap_in_the_rate_and_no_negative_one():
     assert timeline.view.members[0].writes == [5, None, 2, 2]
 
 
-def test_what_is_kept_is_bounded_over_an_hour():
+def test_events_and_history_stay_bounded_over_an_hour():
     timeline = Timeline()
     for at in range(3600):
         advance(timeline, at, up(1, at, leader=1 + at % 2))
