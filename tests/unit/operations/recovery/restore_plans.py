@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from itertools import repeat
 from pathlib import Path
 
@@ -35,6 +35,7 @@ from tests.simulation.snapshots import SnapshotWorld
 
 BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
+LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
 
 
 def survivor(node: str, index: int, term: int = 2) -> Survivor:
@@ -47,24 +48,24 @@ def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
     return (len(world.machines), 1) if token else (8 + len(log or ()), 2)
 
 
-def survivor_logs(world: SnapshotWorld, now: ClusterState) -> dict[str, Survivor]:
+def survivor_logs(world: SnapshotWorld, state: ClusterState) -> dict[str, Survivor]:
     """Return where the log of each member with data ends."""
     return {
         name: survivor(name, *log_end(world, name, host.installed.data))
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if host.data is Data.MEMBER and host.installed
     }
 
 
-def observe_for_restore(want: DesiredState, world: SnapshotWorld) -> ClusterState:
+def observe_for_restore(desired: DesiredState, world: SnapshotWorld) -> ClusterState:
     """Observe the paths that a restore reads, and raise its refusals."""
     paths = {
-        name: (*known, want.cluster.paths.restore_note, *_moved_aside(world, name))
-        for name, known in paths_to_observe(want).items()
+        name: (*host_paths, desired.cluster.paths.restore_note, *_moved_aside(world, name))
+        for name, host_paths in paths_to_observe(desired).items()
     }
-    now = world.observe(paths)
-    refuse_unrestorable(want, now)
-    return now
+    state = world.observe(paths)
+    refuse_unrestorable(desired, state)
+    return state
 
 
 def _moved_aside(world: SnapshotWorld, name: str) -> list[str]:
@@ -72,40 +73,44 @@ def _moved_aside(world: SnapshotWorld, name: str) -> list[str]:
 
 
 def rebuild_job(
-    want: DesiredState, now: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore"
+    desired: DesiredState, state: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore"
 ) -> Rebuild:
     """Set up a rebuild as the operations do when no log can be read."""
-    command = restore_command_with_bump(want.cluster, now, None, at)
-    installation = seen_as(want, now)
-    return Rebuild(task, installation, now, snapshot, command, at, note_to_continue(installation, now, {}))
-
-
-def plan_restore(want: DesiredState, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
-    return restore.plan(rebuild_job(want, now, backup.path, at), backup, None)
-
-
-def ours(want: DesiredState, world: SnapshotWorld) -> OurInstallation:
-    return OurInstallation(
-        SimulatedSession(want.cluster, Fleet({}), None, UserInterface(), world=world), want
+    command = restore_command_with_bump(desired.cluster, state, None, at)
+    installation = installation_observing(desired, state)
+    return Rebuild(
+        task, installation, state, snapshot, command, at, note_to_continue(installation, state, {})
     )
 
 
-def seen_as(want: DesiredState, now: ClusterState) -> OurInstallation:
-    """Return our installation, with a session that always observes `now`."""
-    return OurInstallation(replace(replay_session(want), states=repeat(now)), want)
+def plan_restore(
+    desired: DesiredState, state: ClusterState, backup: FetchedBackup, at: datetime = AT
+) -> Plan:
+    return restore.plan(rebuild_job(desired, state, backup.path, at), backup, None)
 
 
-def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
+def ours(desired: DesiredState, world: SnapshotWorld) -> OurInstallation:
+    return OurInstallation(
+        SimulatedSession(desired.cluster, Fleet({}), None, UserInterface(), world=world), desired
+    )
+
+
+def installation_observing(desired: DesiredState, state: ClusterState) -> OurInstallation:
+    """Return our installation, with a session that always observes `state`."""
+    return OurInstallation(replace(replay_session(desired), states=repeat(state)), desired)
+
+
+def plan_undo(desired: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     """Plan as `undo` does."""
-    cluster = want.cluster
-    now = observe_for_restore(want, world)
-    note = read_note(cluster, now)
-    if note and is_back(note, now):
-        return with_restore_ended(ours(want, world), now, plan_start(cluster, now, want.generation))
-    before = old_members(now, note, read_moved_aside(cluster, note, world.observe)) if note else None
+    cluster = desired.cluster
+    state = observe_for_restore(desired, world)
+    note = read_note(cluster, state)
+    if note and is_back(note, state):
+        return with_restore_ended(ours(desired, world), state, plan_start(cluster, state, desired.generation))
+    before = old_members(state, note, read_moved_aside(cluster, note, world.observe)) if note else None
     if note is None or before is None:
-        return undo_renames.plan(ours(want, world), now, at)
-    again = replace(rebuild_job(want, now, Path(f"undone {at}.db"), at, note.task), earlier=note)
+        return undo_renames.plan(ours(desired, world), state, at)
+    again = replace(rebuild_job(desired, state, Path(f"undone {at}.db"), at, note.task), earlier=note)
     return plan(again, before, furthest(survivor_logs(world, before)))
 
 
@@ -118,20 +123,32 @@ def close_run(installation: OurInstallation, world: SnapshotWorld) -> None:
     run(Plan("close", (installation.close(note),)), world)
 
 
-def run_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> None:
+def run_undo(desired: DesiredState, world: SnapshotWorld, at: datetime) -> None:
     """Run the undo, and start the members whose data it has put back."""
-    run(plan_undo(want, world, at), world)
-    close_run(ours(want, world), world)
-    assert read_note(want.cluster, observe_for_restore(want, world)) is None
+    run(plan_undo(desired, world, at), world)
+    close_run(ours(desired, world), world)
+    assert read_note(desired.cluster, observe_for_restore(desired, world)) is None
     if any(world.holds()):
-        run(plan_start(want.cluster, observe_for_restore(want, world), want.generation), world)
+        run(plan_start(desired.cluster, observe_for_restore(desired, world), desired.generation), world)
 
 
-def world_with_backup(want: DesiredState, *, live: bool = True) -> SnapshotWorld:
+def world_with_backup(desired: DesiredState, *, live: bool = True) -> SnapshotWorld:
     """Return a cluster that wrote `second` after a backup of `first`. Without `live`, its hosts are blank."""
     world = SnapshotWorld(
-        **vars(deployed_world(want) if live else blank_world(want)), snapshots={BACKUP.path: ["first"]}
+        **vars(deployed_world(desired) if live else blank_world(desired)), snapshots={BACKUP.path: ["first"]}
     )
     if live:
         world.write("second")
+    return world
+
+
+def observe_and_plan(desired: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
+    return plan_restore(desired, observe_for_restore(desired, world), BACKUP, at)
+
+
+def restored_world(desired: DesiredState) -> SnapshotWorld:
+    """Return a cluster that was restored, and has taken a write since."""
+    world = world_with_backup(desired)
+    run(observe_and_plan(desired, world), world)
+    world.write("third")
     return world

@@ -1,4 +1,4 @@
-"""Whatever has become of three members, obeying `status` ends with the newest state that any copy can give."""
+"""After any damage to three members, following the advice of `status` brings back the newest state of any copy."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ NEWER = STALE_WRITES + 1
 NEWEST = STALE_WRITES + 2
 FEWER_THAN_LOST = len(WRITES) - STALE_WRITES - 1
 BACKUPS = ((0, 0), (OLDER, 0), (NEWER, 0), (0, NEWER), (NEWER, NEWEST), (NEWEST, OLDER))
-"""The writes in the stored backup and in the timer's."""
+"""Pairs of how many writes the stored backup and the timer's backup have."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ class Disaster:
 
     @property
     def timer_host(self):
-        """A host that can have taken the timer's backup, and still has it."""
+        """A host that could have taken the timer's backup, and still has it."""
         able = (n for n, fate in enumerate(self.fates, 1) if fate is not GONE and fate.writes >= self.timed)
         return next((f"n{number}" for number in able), "")
 
@@ -80,8 +80,8 @@ class Disaster:
     def may_overlook_backup(self):
         """Whether older data can serve without a sign of the loss. Copies are ranked only after such a sign.
 
-        A fall is not measured against a timer's backup, or one of ours without a quorum. And a member that alone was
-        restored applies the others' log again, which raises its revision.
+        A fall in the revision is not measured against a timer's backup, or against one of ours taken without a quorum.
+        If only one member was restored, it applies the others' log again, which raises its revision.
         """
         older = [fate for fate in self.fates if fate in (STALE, ROLLED_BACK, RESTORED_BY_HAND)]
         serves = sum(bool(fate.started_by) for fate in older) > 1
@@ -90,7 +90,7 @@ class Disaster:
 
     @property
     def is_possible(self):
-        """Only our hosts have timers, and only attached members start empty. Some host is left."""
+        """Only our hosts have timers, and only attached members start empty. At least one host must be left."""
         if self.installation == "ours":
             fits = STARTED_EMPTY not in self.fates and bool(self.timer_host)
         else:
@@ -99,7 +99,7 @@ class Disaster:
 
 
 def all_disasters():
-    """List each mix with each pair of backups. If a member is newer than all of them, one pair stands for all."""
+    """Combine each mix of fates with each pair of backups. If a member is newer than all backups, two pairs suffice."""
     for installation, mix, stopped in product(WORLDS, combinations_with_replacement(Fate, 3), (False, True)):
         beats_all_backups = any(fate.gives > NEWEST for fate in mix)
         # n1 and n2 elect a leader before n3 starts, so the worst members come first.
@@ -131,11 +131,11 @@ QUICK = {
     ): ["recover"],
 }
 ALL = list(all_disasters())
-EVERY_SO_MANY = 37
+SAMPLE_STRIDE = 37
 NUMBERS = itertools.count()
 
 
-def strike(disaster, folder, monkeypatch):
+def cause_disaster(disaster, folder, monkeypatch):
     rescuer = new_rescuer(disaster.installation, folder, monkeypatch)
     if disaster.stored:
         rescuer.back_up(disaster.stored, agreement=WITHOUT_QUORUM if disaster.unconfirmed else None)
@@ -175,7 +175,7 @@ def obey(rescuer, command, disaster):
 
 def rescue(disaster, folder, monkeypatch):
     """Obey `status` until it advises no more, check the result, and return the plan of each command."""
-    rescuer = strike(disaster, folder, monkeypatch)
+    rescuer = cause_disaster(disaster, folder, monkeypatch)
     plans = {}
     written = []
     if disaster.outage:
@@ -246,7 +246,7 @@ def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_pa
 @pytest.mark.parametrize(
     "disaster",
     [
-        pytest.param(each, marks=pytest.mark.long if number % EVERY_SO_MANY else pytest.mark.slow)
+        pytest.param(each, marks=pytest.mark.long if number % SAMPLE_STRIDE else pytest.mark.slow)
         for number, each in enumerate(ALL)
     ],
     ids=str,

@@ -49,7 +49,7 @@ def test_a_cluster_with_a_quorum_is_not_salvaged(operator):
 
 
 @pytest.mark.parametrize("task", [Operator.restore, lambda operator: operator.recover("n1"), salvage])
-def test_the_lost_undo_stands_with_the_losses_and_before_the_loss_of_data(operator, task):
+def test_the_lost_undo_is_listed_among_the_losses_before_the_loss_of_data(operator, task):
     assert "no undo reaches" not in str(operator.restore("other").notes)
     operator.world.stop("n1")
     *earlier_losses, last_loss = losses(task(operator))

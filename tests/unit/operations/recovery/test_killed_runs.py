@@ -146,7 +146,7 @@ def test_a_rerun_restores_again_if_the_restored_data_was_lost_before_the_ending(
     operator.assert_serves("first")
 
 
-def test_repairs_may_run_while_a_restore_owes_only_its_ending(operator):
+def test_repairs_may_run_while_only_the_ending_of_a_restore_is_missing(operator):
     operator.kill_before("Record that the task has finished", Operator.restore)
     operator.restart()
     assert "Run `start`" in advice(operator.note())
@@ -215,7 +215,7 @@ def test_recover_uses_no_other_survivor_than_the_plan_names(operator, monkeypatc
     lose_data(operator.world, "n3", "n4", "n5")
     with monkeypatch.context() as during_question:
         during_question.setattr(
-            Consent, "obtain", lambda *given: operator.world.machines["n1"].log.append("late")
+            Consent, "obtain", lambda *args: operator.world.machines["n1"].log.append("late")
         )
         with pytest.raises(Failed, match="run `recover --node n1`"):
             operator.recover()
@@ -226,7 +226,7 @@ def test_recover_uses_no_other_survivor_than_the_plan_names(operator, monkeypatc
 
 @only_attached
 def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(operator):
-    """0.4.0 wrote its record first of all."""
+    """Version 0.4.0 wrote its record before any other step."""
     operator.restore()
     for machine in operator.world.machines.values():
         last = json.loads(machine.paths[RECORD.replace("unfinished", "last")].text)

@@ -1,4 +1,4 @@
-"""Which keys a restore writes, and what it needs to be confirmed."""
+"""Which keys a restore writes, and when it needs the cluster's name as confirmation."""
 
 from __future__ import annotations
 
@@ -34,51 +34,52 @@ def plan(request, former, present, patroni_keys=()):
     return KeyPlanner(request, former, {}, present, WriteKeys("n1", "", (), None), None, patroni_keys).plan()
 
 
-def planned(former=FORMER, source=5, overwrite=False):
-    both = ({each.key: each for each in some} for some in (former, PRESENT))
+def plan_all_keys(former=FORMER, source=5, overwrite=False):
+    both = ({each.key: each for each in entries} for entries in (former, PRESENT))
     return plan(KeyRequest(Selection(), source, overwrite), *both)
 
 
 def test_by_default_only_missing_keys_without_a_lease_are_created():
-    todo = planned()
-    assert [step.keys for step in todo.steps] == [(KeyValue(b"gone", b"1", modified=0),)]
-    assert todo.dangers == ()
+    key_plan = plan_all_keys()
+    assert [step.keys for step in key_plan.steps] == [(KeyValue(b"gone", b"1", modified=0),)]
+    assert key_plan.dangers == ()
     assert (
-        todo.notes[0] == "missing: 1; with another value: 1; unchanged: 1; only in the cluster, and kept: 1"
+        key_plan.notes[0]
+        == "missing: 1; with another value: 1; unchanged: 1; only in the cluster, and kept: 1"
     )
-    assert todo.notes[1].endswith("`--overwrite`: changed")
-    assert todo.notes[2].endswith(": had-lease has-lease")
+    assert key_plan.notes[1].endswith("`--overwrite`: changed")
+    assert key_plan.notes[2].endswith(": had-lease has-lease")
 
 
 def test_overwriting_needs_the_name_and_compares_the_present_revision():
-    todo = planned(overwrite=True)
-    assert todo.steps[1].keys == (KeyValue(b"changed", b"1", modified=9),)
-    assert [danger.code for danger in todo.dangers] == ["loses-writes"]
+    key_plan = plan_all_keys(overwrite=True)
+    assert key_plan.steps[1].keys == (KeyValue(b"changed", b"1", modified=9),)
+    assert [danger.code for danger in key_plan.dangers] == ["loses-writes"]
 
 
 def test_a_backup_of_unknown_origin_needs_the_name():
-    todo = planned(source=FetchedBackup(Path(), "x.db", doubt="it has no manifest"))
-    assert [danger.code for danger in todo.dangers] == ["unverified-backup"]
+    key_plan = plan_all_keys(source=FetchedBackup(Path(), "x.db", doubt="it has no manifest"))
+    assert [danger.code for danger in key_plan.dangers] == ["unverified-backup"]
 
 
 def test_a_mistyped_key_beside_a_good_one_is_named():
     request = KeyRequest(Selection((b"go", b"/x/"), (b"gone", b"typo")), 5)
-    todo = plan(request, {b"gone": FORMER[0]}, {})
-    assert todo.notes[1] == "revision 5 has nothing for /x/ typo: check the spelling"
+    key_plan = plan(request, {b"gone": FORMER[0]}, {})
+    assert key_plan.notes[1] == "revision 5 has nothing for /x/ typo: check the spelling"
 
 
 def test_a_selection_that_matches_nothing_is_an_error():
     with pytest.raises(UsageError, match="revision 5 has none of these keys"):
-        planned(former=[])
+        plan_all_keys(former=[])
 
 
 @pytest.mark.parametrize("width", [None, 80])
 def test_the_question_lists_the_first_keys(width):
-    todo = planned([KeyValue(b"k%03d" % number, b"") for number in range(100)])
-    shown = PlanView(todo, diffs=False).text(width=width)
+    key_plan = plan_all_keys([KeyValue(b"k%03d" % number, b"") for number in range(100)])
+    shown = PlanView(key_plan, diffs=False).text(width=width)
     assert shown.count("+k") == MAX_LISTED_LINES
     assert f"and {100 - MAX_LISTED_LINES} more" in shown
-    assert PlanView(todo, diffs=True).text(width=width).count("+k") == 100
+    assert PlanView(key_plan, diffs=True).text(width=width).count("+k") == 100
 
 
 @pytest.mark.parametrize(
@@ -94,5 +95,5 @@ def test_no_key_comes_back_that_could_change_patronis_primary(running, config, r
         each.key: each for each in keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"})
     }
     own = set(risky_patroni_keys(former, scopes({"b": member()}) if running else {}))
-    todo = plan(KeyRequest(Selection(), 5), former, {}, own)
-    assert {each.key.removeprefix(PREFIX) for step in todo.steps for each in step.keys} == restored
+    key_plan = plan(KeyRequest(Selection(), 5), former, {}, own)
+    assert {each.key.removeprefix(PREFIX) for step in key_plan.steps for each in step.keys} == restored

@@ -36,7 +36,7 @@ from tests.unit.operations.recovery.restore_plans import (
 
 
 @dataclass
-class Ageing(SnapshotWorld):
+class TimedWorld(SnapshotWorld):
     """A world whose logs record when their member last had a leader."""
 
     at: datetime = AT
@@ -49,31 +49,31 @@ class Ageing(SnapshotWorld):
             self.led_at[machine.name, machine.token] = self.at
 
     def logs(self) -> dict[str, Survivor]:
-        found = {}
+        logs = {}
         for name, machine in self.machines.items():
             written = self.led_at.get((name, machine.token))
             term = RESTORED + bool(written)
             if machine.log is not None:
                 tail = Tail(term, 9, HardState(term, 0, 1), 100, 0, 7)
-                found[name] = Survivor(name, tail, "0.wal", written or self.at, 1)
-        return found
+                logs[name] = Survivor(name, tail, "0.wal", written or self.at, 1)
+        return logs
 
 
 @dataclass
 class Story:
     """An operator's actions, and the data that an undo has been promised to bring back."""
 
-    want: DesiredState
-    world: Ageing
+    desired: DesiredState
+    world: TimedWorld
     promised: list[str] | None = None
-    """What an undo puts back, by the plan of the last restore."""
+    """The keys that an undo must bring back, according to the plan of the last restore."""
     count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))
 
-    def ends(self, todo: Plan, cut: int | None) -> bool:
+    def completes(self, action_plan: Plan, cut: int | None) -> bool:
         """Run a plan, and return whether it completed without being killed."""
         self.world.budget = cut
         try:
-            run(todo, self.world)
+            run(action_plan, self.world)
         except Crash:
             return False
         finally:
@@ -81,38 +81,43 @@ class Story:
         return True
 
     def restore(self, cut: int | None) -> None:
-        now = observe_for_restore(self.want, self.world)
+        state = observe_for_restore(self.desired, self.world)
         at = self.world.at
-        earlier = note_to_continue(ours(self.want, self.world), now, self.world.logs())
-        todo = plan(replace(rebuild_job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
-        before = list(self.world.acknowledged) if now.has_quorum else None
-        goes_on = any("was interrupted" in note for note in todo.notes)
-        ended = self.ends(todo, cut)
-        self.promised = (self.promised if goes_on else before) if ended else None
+        earlier = note_to_continue(ours(self.desired, self.world), state, self.world.logs())
+        restore_plan = plan(
+            replace(rebuild_job(self.desired, state, BACKUP.path, at), earlier=earlier), BACKUP, None
+        )
+        before = list(self.world.acknowledged) if state.has_quorum else None
+        resumes = any("was interrupted" in note for note in restore_plan.notes)
+        ended = self.completes(restore_plan, cut)
+        self.promised = (self.promised if resumes else before) if ended else None
 
     def undo(self, cut: int | None) -> None:
-        cluster = self.want.cluster
-        todo = plan_undo(self.want, self.world, self.world.at)
-        back, last = todo.stages[:-1], todo.stages[-1:]
-        if not self.ends(replace(todo, stages=back), cut):
+        cluster = self.desired.cluster
+        undo_plan = plan_undo(self.desired, self.world, self.world.at)
+        back, last = undo_plan.stages[:-1], undo_plan.stages[-1:]
+        if not self.completes(replace(undo_plan, stages=back), cut):
             return
-        run(plan_start(cluster, observe_for_restore(self.want, self.world), self.want.generation), self.world)
-        run(replace(todo, stages=last), self.world)
-        close_run(ours(self.want, self.world), self.world)
+        run(
+            plan_start(cluster, observe_for_restore(self.desired, self.world), self.desired.generation),
+            self.world,
+        )
+        run(replace(undo_plan, stages=last), self.world)
+        close_run(ours(self.desired, self.world), self.world)
         assert len({machine.token for machine in self.world.machines.values()}) == 1
         if self.promised and back:
             assert self.world.acknowledged[: len(self.promised)] == self.promised
         self.promised = None
 
     def start(self, cut: int | None) -> None:
-        cluster = self.want.cluster
-        now = observe_for_restore(self.want, self.world)
-        refuse_half_swapped(ours(self.want, self.world), now)
-        todo = with_restore_ended(
-            ours(self.want, self.world), now, plan_start(cluster, now, self.want.generation)
+        cluster = self.desired.cluster
+        state = observe_for_restore(self.desired, self.world)
+        refuse_half_swapped(ours(self.desired, self.world), state)
+        start_plan = with_restore_ended(
+            ours(self.desired, self.world), state, plan_start(cluster, state, self.desired.generation)
         )
         before = {name for name, machine in self.world.machines.items() if machine.running}
-        self.ends(todo, cut)
+        self.completes(start_plan, cut)
         machines = self.world.machines.values()
         running = [each for each in machines if each.running and (each.ready or each.name not in before)]
         assert len({machine.token for machine in running}) <= 1, "it starts no member of a second cluster"
@@ -131,31 +136,31 @@ class Story:
             self.world.write(f"key {next(self.count)}")
 
 
-DEEDS = st.sampled_from(("restore", "restore", "undo", "undo", "start", "boot", "stop", "write"))
+ACTIONS = st.sampled_from(("restore", "restore", "undo", "undo", "start", "boot", "stop", "write"))
 MINUTES = st.sampled_from((1, 50, 90, 3000))
 
 
 @pytest.fixture(scope="module")
-def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
-    folder: Path = tmp_path_factory.mktemp("wish")
+def desired(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
+    folder: Path = tmp_path_factory.mktemp("desired")
     return desired_cluster(folder)
 
 
 @pytest.mark.long
 @settings(max_examples=600)
 @example(
-    deeds=[("restore", 1, 21), ("restore", 1, 7), ("boot", 1, None), ("restore", 1, 7), ("start", 1, None)]
+    actions=[("restore", 1, 21), ("restore", 1, 7), ("boot", 1, None), ("restore", 1, 7), ("start", 1, None)]
 )
-@given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 27)), min_size=3, max_size=10))
+@given(actions=st.lists(st.tuples(ACTIONS, MINUTES, st.none() | st.integers(0, 27)), min_size=3, max_size=10))
 def test_no_write_is_lost_in_any_sequence_of_restores_undos_and_kills(
-    want: DesiredState, deeds: list[tuple[str, int, int | None]]
+    desired: DesiredState, actions: list[tuple[str, int, int | None]]
 ) -> None:
-    story = Story(want, Ageing(**vars(world_with_backup(want))))
+    story = Story(desired, TimedWorld(**vars(world_with_backup(desired))))
     written = {"first", "second"}
-    for deed, minutes, cut in deeds:
+    for action, minutes, cut in actions:
         story.world.at += timedelta(minutes=minutes)
         try:
-            getattr(story, deed)(cut)
+            getattr(story, action)(cut)
         except Refused:
             continue
         written |= set(story.world.acknowledged)

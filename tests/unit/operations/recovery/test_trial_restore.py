@@ -22,7 +22,7 @@ from tests.simulation.builders import blank_world, deployed_world, desired_clust
 from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import manifest
 
-Try = Callable[..., DrillResult | None]
+Trial = Callable[..., DrillResult | None]
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def events() -> list[Event]:
 
 
 @pytest.fixture
-def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) -> Try:
+def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) -> Trial:
     """Return a function that tries a backup whose test restore has a given outcome."""
     desired = desired_cluster(tmp_path)
     (tmp_path / "x.db").touch()
@@ -39,18 +39,18 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
     live = deployed_world(desired).observe()
 
     def run(
-        ends: Manifest | Problem,
-        known: Manifest | None = None,
+        outcome: Manifest | Problem,
+        recorded: Manifest | None = None,
         *,
         running: bool = True,
         dry_run: bool = False,
         doubt: str = "it is not signed",
     ) -> DrillResult | None:
         def restore(at: DrillSite, snapshot: Path, sent: object) -> DrillResult:
-            if isinstance(ends, Problem):
-                raise ends
-            assert ends.content
-            return DrillResult(ends.content, (), False, "laptop", 1.0)
+            if isinstance(outcome, Problem):
+                raise outcome
+            assert outcome.content
+            return DrillResult(outcome.content, (), False, "laptop", 1.0)
 
         monkeypatch.setattr(DrillSite, "restore", restore)
         monkeypatch.setattr(DrillSite, "possible", True)
@@ -58,71 +58,79 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
         session = replace(fake_session(), ui=UserInterface(listen=events.append))
         site = DrillSite(session, state, desired.cluster.version)
         return trial_restore(
-            site, FetchedBackup(tmp_path / "x.db", "x.db", known, doubt=doubt), dry_run=dry_run
+            site, FetchedBackup(tmp_path / "x.db", "x.db", recorded, doubt=doubt), dry_run=dry_run
         )
 
     return run
 
 
-def test_backup_that_does_not_match_its_manifest_is_refused(trial: Try) -> None:
-    known = manifest()
-    assert known.content
-    for result in (trial(known, known), trial(known, replace(known, content=None)), trial(known)):
+def test_backup_that_does_not_match_its_manifest_is_refused(trial: Trial) -> None:
+    recorded = manifest()
+    assert recorded.content
+    for result in (
+        trial(recorded, recorded),
+        trial(recorded, replace(recorded, content=None)),
+        trial(recorded),
+    ):
         assert result
-        assert result.content == known.content
-    for lie in (
-        replace(known.content, keys=57),
-        replace(known.content, revision=1),
-        replace(known.content, hash=1),
+        assert result.content == recorded.content
+    for false_content in (
+        replace(recorded.content, keys=57),
+        replace(recorded.content, revision=1),
+        replace(recorded.content, hash=1),
     ):
         with pytest.raises(
             Refused, match=r"x\.db does not match its manifest: it has 56 keys at revision 1234"
         ):
-            trial(known, replace(known, content=lie))
+            trial(recorded, replace(recorded, content=false_content))
 
 
-def test_drill_is_not_repeated_for_our_own_backup_of_this_version(trial: Try, events: list[Event]) -> None:
-    known = manifest()
-    result = trial(Refused("no drill may run"), known, doubt="")
+def test_drill_is_not_repeated_for_our_own_backup_of_this_version(trial: Trial, events: list[Event]) -> None:
+    recorded = manifest()
+    result = trial(Refused("no drill may run"), recorded, doubt="")
     assert result
-    assert result.content == known.content
+    assert result.content == recorded.content
     assert not events
 
 
 @pytest.mark.parametrize(
-    "known",
+    "recorded",
     [manifest(drilled=None), manifest(drilled=False), replace(manifest(), version="3.5.16")],
     ids=["never tested", "failed its drill", "another version"],
 )
-def test_our_own_backup_is_tested_if_its_manifest_proves_too_little(trial: Try, known: Manifest) -> None:
+def test_our_own_backup_is_tested_if_its_manifest_proves_too_little(trial: Trial, recorded: Manifest) -> None:
     with pytest.raises(Refused, match="the drill ran"):
-        trial(Refused("the drill ran"), known, doubt="")
+        trial(Refused("the drill ran"), recorded, doubt="")
 
 
-def test_backup_with_an_alarm_is_tested_again_so_that_the_plan_names_it(trial: Try, tmp_path: Path) -> None:
+def test_backup_with_an_alarm_is_tested_again_so_that_the_plan_names_it(trial: Trial, tmp_path: Path) -> None:
     write_database(tmp_path / "x.db", {b"alarm": [(b"\x08\x01\x10\x01", b"")]})
     with pytest.raises(Refused, match="the drill ran"):
         trial(Refused("the drill ran"), manifest(), doubt="")
 
 
-def test_hash_mismatch_is_tolerated_for_a_backup_of_another_release(trial: Try) -> None:
+def test_hash_mismatch_is_tolerated_for_a_backup_of_another_release(trial: Trial) -> None:
     """The file's checksum has proved its bytes, so a later upgrade is no reason to refuse the last backup."""
-    known = manifest()
-    assert known.content
-    older = replace(known, version="3.5.16", content=replace(known.content, hash=1))
-    assert trial(known, older)
+    recorded = manifest()
+    assert recorded.content
+    older = replace(recorded, version="3.5.16", content=replace(recorded.content, hash=1))
+    assert trial(recorded, older)
     with pytest.raises(Refused):
-        trial(known, replace(older, content=replace(known.content, hash=1, keys=57)))
+        trial(recorded, replace(older, content=replace(recorded.content, hash=1, keys=57)))
 
 
-@pytest.mark.parametrize("none", [Refused("there is no etcd 3.6.14 to restore it with"), NoRoom("no room")])
-def test_impossible_trial_is_an_error_only_if_running_members_would_stop(trial: Try, none: Problem) -> None:
-    with pytest.raises(type(none)):
-        trial(none)
-    assert trial(none, dry_run=True) is None
-    assert trial(none, running=False) is None
+@pytest.mark.parametrize(
+    "problem", [Refused("there is no etcd 3.6.14 to restore it with"), NoRoom("no room")]
+)
+def test_impossible_trial_is_an_error_only_if_running_members_would_stop(
+    trial: Trial, problem: Problem
+) -> None:
+    with pytest.raises(type(problem)):
+        trial(problem)
+    assert trial(problem, dry_run=True) is None
+    assert trial(problem, running=False) is None
 
 
-def test_trial_that_could_not_run_is_not_reported_as_done(trial: Try, events: list[Event]) -> None:
+def test_trial_that_could_not_run_is_not_reported_as_done(trial: Trial, events: list[Event]) -> None:
     trial(NoRoom("no room"), running=False)
     assert events[-1] == StepFailed("laptop", "test restore, before anything is changed", "no room")

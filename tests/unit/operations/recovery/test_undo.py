@@ -20,7 +20,7 @@ from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.end_restore import with_restore_ended
 from etcdctl_remote.operations.patroni import old_keys, patroni
 from etcdctl_remote.operations.patroni.old_keys import OldKeys
-from etcdctl_remote.operations.recovery import undo as module
+from etcdctl_remote.operations.recovery import undo
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
@@ -40,13 +40,13 @@ from tests.unit.operations.recovery.restore_plans import (
 
 
 @dataclass
-class Damaged(SnapshotWorld):
+class DamagedWorld(SnapshotWorld):
     """A world in which some hosts' old data is too damaged for etcd to start."""
 
     damaged: set[str] = field(default_factory=set)
     fails: dict[type[Step], Problem] = field(default_factory=dict)
     torn: str = ""
-    """The host on which the program is killed in the middle of the swap: it has its marker, but no data."""
+    """The host whose swap is interrupted by a kill: it then has its marker, but no data."""
 
     def _do(self, step: Step) -> None:
         if isinstance(step, SnapshotFromData) and step.host in self.damaged:
@@ -60,56 +60,58 @@ class Damaged(SnapshotWorld):
             raise Crash
 
 
-def restored(
+def restored_deployment(
     folder: Path, monkeypatch: pytest.MonkeyPatch, *damaged: str, size: int = 3, empty: Collection[str] = ()
-) -> tuple[Deployment, Damaged]:
+) -> tuple[Deployment, DamagedWorld]:
     """Return a cluster that was restored from an empty backup and written to since. The hosts in `empty` had no old data."""
-    found = new_deployment(folder, size)
-    world = Damaged(**vars(found.world), snapshots={BACKUP.path: []}, damaged=set(damaged))
-    found.world = world
+    deployment = new_deployment(folder, size)
+    world = DamagedWorld(**vars(deployment.world), snapshots={BACKUP.path: []}, damaged=set(damaged))
+    deployment.world = world
     for name in empty:
         world.stop(name)
         world.machines[name].log = None
 
-    def read(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
-        return survivor_logs(world, now)
+    def read(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
+        return survivor_logs(world, state)
 
-    monkeypatch.setattr(module, "read_logs", read)
-    monkeypatch.setattr(module.resume, "read_logs", read)
-    monkeypatch.setattr(old_keys, "on_host", lambda *given: OldKeys(revision=2))
-    monkeypatch.setattr(module.rebuild, "verify_members", lambda *given: None)
-    want = DesiredState(found.cluster, found.session().certs.prepare(), {})
-    run(plan_restore(want, world.observe(), BACKUP), world)
+    monkeypatch.setattr(undo, "read_logs", read)
+    monkeypatch.setattr(undo.resume, "read_logs", read)
+    monkeypatch.setattr(old_keys, "on_host", lambda *args: OldKeys(revision=2))
+    monkeypatch.setattr(undo.rebuild, "verify_members", lambda *args: None)
+    desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    run(plan_restore(desired, world.observe(), BACKUP), world)
     world.write("since")
-    return found, world
+    return deployment, world
 
 
 def test_undo_uses_another_members_data_if_one_copy_is_damaged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found, world = restored(tmp_path, monkeypatch, "n3")
-    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+    deployment, world = restored_deployment(tmp_path, monkeypatch, "n3")
+    undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
-    assert any("n3: its data is damaged; using the data of n2 instead" in line for line in found.messages)
+    assert any(
+        "n3: its data is damaged; using the data of n2 instead" in line for line in deployment.messages
+    )
 
 
 def test_undo_changes_nothing_if_a_majority_of_copies_is_damaged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found, world = restored(tmp_path, monkeypatch, "n2", "n3")
+    deployment, world = restored_deployment(tmp_path, monkeypatch, "n2", "n3")
     with pytest.raises(Unreadable) as caught:
-        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert "backup.list" in caught.value.hint
     assert world.holds() == [["since"]] * 3
     assert world.has_quorum()
 
 
 def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    found, world = restored(tmp_path, monkeypatch)
-    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
-    close_run(OurInstallation(found.session()), world)
+    deployment, world = restored_deployment(tmp_path, monkeypatch)
+    undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
+    close_run(OurInstallation(deployment.session()), world)
     with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
-        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     (stamp,) = {stamp for _, stamp in world.kept if stamp.endswith("-undone")}
     assert caught.value.hint.endswith(f"run `restore --from n1:moved-aside.{stamp}`")
     assert world.holds() == [["first"]] * 3
@@ -119,32 +121,32 @@ def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two of five may both lack an acknowledged write that only the third remaining log has."""
-    found, world = restored(tmp_path, monkeypatch, size=5, empty=("n4", "n5"))
-    read = module.read_logs
+    deployment, world = restored_deployment(tmp_path, monkeypatch, size=5, empty=("n4", "n5"))
+    read = undo.read_logs
     monkeypatch.setattr(
-        module, "read_logs", lambda *given: {n: one for n, one in read(*given).items() if n != "n3"}
+        undo, "read_logs", lambda *args: {n: log for n, log in read(*args).items() if n != "n3"}
     )
     with pytest.raises(Refused, match="could not be read on a majority") as caught:
-        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert list(caught.value.hosts) == ["n3"]
     assert world.holds() == [["since"]] * 5
 
 
-def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, Damaged]:
+def kill_undo_during_swap(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, DamagedWorld]:
     """Kill an undo when the last host has its marker, but no data yet."""
-    found, world = restored(folder, monkeypatch)
+    deployment, world = restored_deployment(folder, monkeypatch)
     world.torn = "n3"
     with pytest.raises(Crash):
-        module.undo(found.session(), unattended_consent([], confirm="demo"), folder)
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), folder)
     assert world.holds() == [["first"], ["first"], None]
-    return found, world
+    return deployment, world
 
 
 def test_undo_killed_during_the_swap_is_finished_by_a_rerun(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found, world = torn(tmp_path, monkeypatch)
-    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+    deployment, world = kill_undo_during_swap(tmp_path, monkeypatch)
+    undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
 
@@ -153,14 +155,14 @@ def test_undo_killed_during_the_swap_is_finished_by_a_rerun(
 def test_rerun_of_an_undo_killed_during_the_swap_keeps_new_writes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serves: bool
 ) -> None:
-    found, world = torn(tmp_path, monkeypatch)
+    deployment, world = kill_undo_during_swap(tmp_path, monkeypatch)
     for name in ("n1", "n2"):
         world.start(name)
     world.write("fourth")
     if not serves:
         world.stop_all()
-        monkeypatch.setattr(module.resume, "read_logs", lambda *given: {"n1": survivor("n1", 9)})
-    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+        monkeypatch.setattr(undo.resume, "read_logs", lambda *args: {"n1": survivor("n1", 9)})
+    undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first", "fourth"], ["first", "fourth"], None]
     assert world.has_quorum()
 
@@ -168,24 +170,24 @@ def test_rerun_of_an_undo_killed_during_the_swap_keeps_new_writes(
 def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found, world = restored(tmp_path, monkeypatch)
-    world.budget = 1 + 3 * 3  # take out; prepare, note and stop on each host
+    deployment, world = restored_deployment(tmp_path, monkeypatch)
+    world.budget = 1 + 3 * 3  # copy the old data; then prepare, record and stop on each host
     with pytest.raises(Crash):
-        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     world.budget = None
     assert world.holds() == [["since"]] * 3
-    session = found.session()
-    path = found.cluster.paths.restore_note
+    session = deployment.session()
+    path = deployment.cluster.paths.restore_note
 
-    def now() -> ClusterState:
+    def observe() -> ClusterState:
         return world.observe(dict.fromkeys(world.machines, (path,)))
 
-    past = read_note(found.cluster, now())
-    assert past
-    start = with_restore_ended(OurInstallation(session), now(), Plan("start demo", ()))
+    note = read_note(deployment.cluster, observe())
+    assert note
+    start = with_restore_ended(OurInstallation(session), observe(), Plan("start demo", ()))
     assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that started on")
     run(start, world)
-    assert read_note(found.cluster, now()) == replace(past, undone=0, serving=True)
+    assert read_note(deployment.cluster, observe()) == replace(note, undone=0, serving=True)
 
 
 @pytest.mark.parametrize(
@@ -202,38 +204,38 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
 def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: type[Step], problem: Problem
 ) -> None:
-    found, world = restored(tmp_path, monkeypatch)
+    deployment, world = restored_deployment(tmp_path, monkeypatch)
     world.fails[step] = problem
     shown: list[Plan] = []
-    module.undo(found.session(), unattended_consent(shown, confirm="demo"), tmp_path)
+    undo.undo(deployment.session(), unattended_consent(shown, confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
-    first, second = ("\n".join(todo.notes) for todo in shown)
+    first, second = ("\n".join(plan.notes) for plan in shown)
     assert "restart every client that watches keys" not in first
     assert "restart every client that watches keys" in second
     assert problem.message.partition(": ")[2] in second
-    assert "restart every client that watches keys" in found.messages[-1]
+    assert "restart every client that watches keys" in deployment.messages[-1]
 
 
 @pytest.mark.parametrize("with_patroni", [False, True])
 def test_a_release_that_cannot_raise_revisions_renames_unless_patroni_uses_it(
     tmp_path, monkeypatch, with_patroni
 ):
-    found, _ = restored(tmp_path, monkeypatch)
-    monkeypatch.setattr(module.revisions, "can_raise", lambda version: False)
+    deployment, _ = restored_deployment(tmp_path, monkeypatch)
+    monkeypatch.setattr(undo.revisions, "can_raise", lambda version: False)
     monkeypatch.setattr(
         patroni, "read_scopes", lambda session: scopes({"a": member()}) if with_patroni else {}
     )
-    todo = module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
-    assert any(isinstance(step, SwapData) for step in todo.steps) == with_patroni
+    plan = undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
+    assert any(isinstance(step, SwapData) for step in plan.steps) == with_patroni
 
 
 def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeypatch):
-    found, world = restored(tmp_path, monkeypatch)
+    deployment, world = restored_deployment(tmp_path, monkeypatch)
     world.fails[PrepareData] = Refused("n1: there is no room")
     monkeypatch.setattr(patroni, "read_scopes", lambda session: scopes({"a": member()}))
     with pytest.raises(Refused, match=r"no room.*promote a replica"):
-        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["since"]] * 3
 
 
@@ -246,11 +248,11 @@ def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeyp
     ],
 )
 def test_data_that_may_be_outdated_is_not_renamed_back(tmp_path, monkeypatch, old, reason):
-    found, world = restored(tmp_path, monkeypatch)
+    deployment, world = restored_deployment(tmp_path, monkeypatch)
     world.fails[SnapshotFromData] = Refused("n1: there is no room")
-    monkeypatch.setattr(old_keys, "on_host", lambda *given: old)
+    monkeypatch.setattr(old_keys, "on_host", lambda *args: old)
     monkeypatch.setattr(ClusterSpec, "knows_certificates", False)
     with pytest.raises(Refused, match=reason):
-        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["since"]] * 3
     assert world.has_quorum()

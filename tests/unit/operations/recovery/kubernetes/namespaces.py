@@ -25,12 +25,12 @@ KINDS = [
 ]
 
 
-def after_the_plan(kube, happen):
-    """Let something happen between the plan and its writes."""
+def after_the_plan(kube, action):
+    """Call `action` when the plan is shown, before its writes."""
 
     class Shown(list):
         def append(self, plan):
-            happen()
+            action()
 
     kube.deployment.shown = Shown()
 

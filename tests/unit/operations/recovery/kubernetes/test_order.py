@@ -1,4 +1,4 @@
-"""The rules of the order, on generated namespaces."""
+"""The order in which Kubernetes objects are written, tested on generated namespaces."""
 
 from __future__ import annotations
 
@@ -15,23 +15,23 @@ from tests.unit.operations.recovery.kubernetes.namespaces import BASE, generated
 
 def in_waves(objects, others=()):
     entries = {each.key: each for each in (*(each.entry for each in objects), *others)}
-    found = waves(entries, read_objects(entries.values()))
-    return [[[entry.key for entry in batch] for batch in wave] for wave in found]
+    entry_waves = waves(entries, read_objects(entries.values()))
+    return [[[entry.key for entry in batch] for batch in wave] for wave in entry_waves]
 
 
-def ordered(objects, others=()):
+def in_batches(objects, others=()):
     return [batch for wave in in_waves(objects, others) for batch in wave]
 
 
 def transaction_of(objects):
-    return {key: number for number, batch in enumerate(ordered(objects)) for key in batch}
+    return {key: number for number, batch in enumerate(in_batches(objects)) for key in batch}
 
 
 def test_the_phases_follow_each_other():
     web = Stored("Deployment", "web")
     widget = Stored("Widget", "z")
     claim, volume = claim_and_volume("data")
-    wanted = [
+    phases = [
         [definition(), *BASE, Stored("ServiceAccount", "builder")],
         [claim, service("web", "10.96.0.9"), Stored("Endpoints", "web")],
         [volume],
@@ -39,15 +39,15 @@ def test_the_phases_follow_each_other():
         [Stored("Secret", "web", encrypted="key1")],
         [web, Stored("ReplicaSet", "web-1", owners=(web,))],
     ]
-    found = ordered([each for batch in reversed(wanted) for each in batch], [KeyValue(b"/z", b"")])
-    assert [set(batch) for batch in found] == [{b"/z"}, *({each.key for each in batch} for batch in wanted)]
+    batches = in_batches([each for batch in reversed(phases) for each in batch], [KeyValue(b"/z", b"")])
+    assert [set(batch) for batch in batches] == [{b"/z"}, *({each.key for each in batch} for batch in phases)]
 
 
 @given(generated_objects(encrypted=st.just("")))
-def test_nothing_comes_before_what_it_needs(objects):
+def test_no_object_is_written_before_its_owners_or_its_namespace(objects):
     claim, volume = claim_and_volume("data", owners=tuple(objects[-1:]))
     objects = [*objects, claim, volume]
-    flat = [key for batch in ordered(objects) for key in batch]
+    flat = [key for batch in in_batches(objects) for key in batch]
     assert sorted(flat) == sorted(each.key for each in objects)
     place = {key: number for number, key in enumerate(flat)}
     assert place[claim.key] < place[volume.key]
@@ -79,11 +79,11 @@ def test_a_workload_shares_a_transaction_with_its_replica_sets_within_the_limits
     number = transaction_of(objects)
     assert all(number[each.key] == number[owner.key] for each in objects for owner in each.owners)
     entries = {each.key: each.entry for each in objects}
-    assert all(fits([entries[key] for key in batch]) for batch in ordered(objects))
+    assert all(fits([entries[key] for key in batch]) for batch in in_batches(objects))
 
 
-def test_what_controllers_make_at_once_stays_with_a_namespace_of_many_accounts():
-    (batch,) = ordered([*(Stored("ServiceAccount", f"a{number}") for number in range(3 * KEYS)), *BASE])
+def test_default_objects_are_written_right_after_their_namespace_despite_many_accounts():
+    (batch,) = in_batches([*(Stored("ServiceAccount", f"a{number}") for number in range(3 * KEYS)), *BASE])
     assert set(batch[:3]) == {each.key for each in BASE}
 
 
@@ -91,7 +91,7 @@ def test_an_encrypted_owner_is_known_by_its_name_and_its_resource():
     secret = Stored("Secret", "web", encrypted="key1")
     of_secret = Stored("ConfigMap", "a", owners=(secret,))
     of_another_kind = Stored("ConfigMap", "b", owners=(Stored("Tenant", "web"),))
-    assert ordered([secret, of_secret, of_another_kind]) == [
+    assert in_batches([secret, of_secret, of_another_kind]) == [
         [of_another_kind.key],
         [secret.key, of_secret.key],
     ]
@@ -101,12 +101,12 @@ def test_an_encrypted_owner_is_known_by_its_name_and_its_resource():
 def test_owners_in_cycles_lose_no_object(owners):
     plain = [Stored("ConfigMap", str(number)) for number in range(6)]
     objects = [
-        each.but(owners=tuple(plain[n] for n in some)) for each, some in zip(plain, owners, strict=True)
+        each.but(owners=tuple(plain[n] for n in indexes)) for each, indexes in zip(plain, owners, strict=True)
     ]
-    assert sorted(key for batch in ordered(objects) for key in batch) == [each.key for each in plain]
+    assert sorted(key for batch in in_batches(objects) for key in batch) == [each.key for each in plain]
 
 
 def test_a_long_chain_of_owners_needs_no_recursion():
     plain = [Stored("Widget", str(number)) for number in range(1500)]
     chain = [each.but(owners=(owner,)) for owner, each in zip(plain[1:], plain, strict=False)]
-    assert [key for batch in ordered(chain) for key in batch] == [each.key for each in reversed(chain)]
+    assert [key for batch in in_batches(chain) for key in batch] == [each.key for each in reversed(chain)]

@@ -43,7 +43,7 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
     plan = kube.restore(backup, b"/registry/", dry_run=True)
     assert {each.key for each in plan.steps[0].keys} == {each.key for each in gone}
     assert (plan.dangers, plan.incomplete) == ((), False)
-    wanted = [
+    expected = [
         "the namespace shop is terminating",
         "the namespace nowhere does not exist",
         "Service/shop/web: the Service bank/new has the address 10.96.0.9 now",
@@ -57,7 +57,7 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
         "their owners are gone: ConfigMap/shop/a",
         "another Kubernetes cluster",
     ]
-    assert [words for words, line in zip(wanted, losses(plan), strict=True) if words not in line] == []
+    assert [words for words, line in zip(expected, losses(plan), strict=True) if words not in line] == []
 
 
 def test_keys_that_a_terminating_namespace_loses_again_fail_the_task(kube):
@@ -114,9 +114,12 @@ def test_a_volume_whose_claim_will_be_deleted_again_is_warned_of(kube, cause):
     backup = kube.start(*OUTSIDE, *BASE, WEB, *pair)
     kube.etcd.delete(*pair)
     assert losses(kube.restore(backup, b"/registry/persistentvolume", dry_run=True)) == []
-    kube.etcd.delete(WEB) if cause == "owner" else kube.etcd.put(BASE[0].but(deleting=True))
-    said = losses(kube.restore(backup, b"/registry/persistentvolume", dry_run=True))
-    assert any(line.startswith("the PersistentVolume disk-data will have no claim") for line in said)
+    if cause == "owner":
+        kube.etcd.delete(WEB)
+    else:
+        kube.etcd.put(BASE[0].but(deleting=True))
+    warnings = losses(kube.restore(backup, b"/registry/persistentvolume", dry_run=True))
+    assert any(line.startswith("the PersistentVolume disk-data will have no claim") for line in warnings)
 
 
 def test_other_keys_need_no_wait(kube):

@@ -1,0 +1,129 @@
+"""A restore and its undo raise the revision, or warn if the release cannot."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.restore_state import (
+    MovedAside,
+    read_note,
+)
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.recovery import undo_renames
+from etcdctl_remote.operations.recovery.revisions import JUMP, restore_command_with_bump
+from etcdctl_remote.operations.recovery.undo import old_members
+from tests.simulation.builders import desired_cluster
+from tests.simulation.snapshots import restored_revision
+from tests.unit.operations.recovery.restore_plans import (
+    AT,
+    BACKUP,
+    LATER,
+    observe_for_restore,
+    ours,
+    plan_restore,
+    plan_undo,
+    restored_world,
+    run_undo,
+    world_with_backup,
+)
+
+
+def test_an_undo_raises_revisions(tmp_path: Path) -> None:
+    """They must exceed the restored cluster's, or API servers keep serving from their caches. The plan says what is lost."""
+    desired = desired_cluster(tmp_path)
+    world = restored_world(desired)
+    before = world.raised[world.machines["n1"].token]
+    notes = plan_undo(desired, world, LATER).notes
+    assert any(note.startswith("all data written to demo since the restore that started") for note in notes)
+    run_undo(desired, world, LATER)
+    assert world.raised[world.machines["n1"].token] >= before + JUMP
+
+
+def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Path) -> None:
+    desired = desired_cluster(tmp_path)
+    old = replace(desired, cluster=replace(desired.cluster, version=Version.parse("3.4.26")))
+    state = observe_for_restore(desired, restored_world(desired))
+    last_restore = read_note(desired.cluster, state)
+    assert last_restore
+    moved_aside = {name: MovedAside(member=True, cluster_id=1) for name in state.hosts}
+    assert old_members(state, last_restore, moved_aside)
+    notes = undo_renames.plan(ours(old, restored_world(desired)), state, LATER).notes
+    assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
+
+
+def first_revision(desired: DesiredState, state: ClusterState, revision: int | None, at: datetime) -> int:
+    """Return the revision at which a restored cluster begins."""
+    command = restore_command_with_bump(desired.cluster, state, revision, at)
+    assert command[-1] == "--mark-compacted"
+    return restored_revision(command, revision or 0)
+
+
+def test_revisions_only_go_up(tmp_path: Path) -> None:
+    desired = desired_cluster(tmp_path)
+    state = world_with_backup(desired).observe()
+    down = replace(state, hosts={name: replace(host, endpoint=None) for name, host in state.hosts.items()})
+    first = first_revision(desired, state, 1000, AT)
+    written = first + 2 * 3600 * 1500
+    assert first_revision(desired, down, 1000, LATER) > written
+    assert first_revision(desired, down, written, LATER) >= written + JUMP
+
+    host = state.hosts["n1"]
+    assert host.endpoint
+    far = replace(host, endpoint=replace(host.endpoint, revision=1 << 51))
+    assert (
+        first_revision(desired, replace(state, hosts={**state.hosts, "n1": far}), 1000, AT)
+        == (1 << 51) + JUMP
+    )
+    assert first_revision(desired, state, 1000, AT + timedelta(seconds=10)) >= first + JUMP, (
+        "the first was undone"
+    )
+    assert (
+        first_revision(desired, state, None, AT + timedelta(seconds=10))
+        >= first_revision(desired, state, None, AT) + JUMP
+    )
+
+
+def test_implausible_revision_reported_by_one_member_is_ignored(tmp_path: Path) -> None:
+    """etcd panics at the highest revision. So a reported revision near it is ignored, and the plan says so."""
+    desired = desired_cluster(tmp_path)
+    state = world_with_backup(desired).observe()
+    host = state.hosts["n1"]
+    assert host.endpoint
+    odd = replace(host, endpoint=replace(host.endpoint, revision=(1 << 63) - 8))
+    claimed = replace(state, hosts={**state.hosts, "n1": odd})
+    assert first_revision(desired, claimed, 1000, AT) == first_revision(desired, state, 1000, AT)
+    assert first_revision(desired, claimed, None, AT) == first_revision(desired, state, None, AT)
+    plan = plan_restore(desired, claimed, BACKUP)
+    assert any(
+        note.startswith("n1 reports revision 9223372036854775800, which is impossibly") for note in plan.notes
+    )
+
+
+@pytest.mark.parametrize(
+    ("version", "tool", "can_raise"),
+    [
+        ("3.4.26", "etcdctl", False),
+        ("3.4.27", "etcdctl", True),
+        ("3.5.9", "etcdutl", False),
+        ("3.6.0", "etcdutl", True),
+    ],
+)
+def test_plan_warns_when_the_release_cannot_raise_revisions(
+    tmp_path: Path, version: str, tool: str, can_raise: bool
+) -> None:
+    desired = desired_cluster(tmp_path)
+    old = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
+    command = restore_command_with_bump(old.cluster, ClusterState({}), 1, AT)
+    assert command[0] == f"/opt/etcd/v{version}/{tool}"
+    assert ("--mark-compacted" in command) == can_raise
+    plan = plan_restore(old, world_with_backup(desired).observe(), BACKUP)
+    assert (
+        any("cannot raise revisions: restart every client that watches keys" in note for note in plan.notes)
+        != can_raise
+    )
