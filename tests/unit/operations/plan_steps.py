@@ -11,13 +11,13 @@ from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd
 
 
-def restart_order(todo: Plan) -> list[str]:
-    return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)]
+def restart_order(plan: Plan) -> list[str]:
+    return [step.host for stage in plan.stages for step in stage.steps if isinstance(step, RestartEtcd)]
 
 
-def moves_and_restarts(todo: Plan) -> list[tuple[str, str]]:
+def moves_and_restarts(plan: Plan) -> list[tuple[str, str]]:
     """List each step that moves or restarts a member, with its node, in the plan's order."""
-    steps = [step for stage in todo.stages for step in stage.steps]
+    steps = [step for stage in plan.stages for step in stage.steps]
     return [
         (type(step).__name__, step.target if isinstance(step, MoveMember) else step.host)
         for step in steps
@@ -25,5 +25,5 @@ def moves_and_restarts(todo: Plan) -> list[tuple[str, str]]:
     ]
 
 
-def plan_restart(want, state, nodes):
-    return restart.plan(OurInstallation(SimpleNamespace(cluster=want.cluster), want), state, nodes)
+def plan_restart(desired, state, nodes):
+    return restart.plan(OurInstallation(SimpleNamespace(cluster=desired.cluster), desired), state, nodes)
