@@ -1,4 +1,4 @@
-"""Take a host away when a change is killed, end the change without it, bring it back, and judge where the advice leads."""
+"""Kill a change, take a host away, and end the change without it. Then bring the host back and follow the advice."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from tests.simulation.endings import (
     MOST_FAILURES,
     Change,
     commands_in,
-    tells_of_record,
-    tells_of_unfinished,
+    mentions_open_record,
+    mentions_unfinished,
 )
 from tests.simulation.terminal import Answer, Moment
 
 ONCE_IT_IS_BACK = ("reachable", "when that is fixed", "fix that, or", "once all members are healthy")
-"""The words with which a message puts off its command until the host has returned."""
+"""Phrases that mark an advised command as one to run only after the host has returned."""
 GIVING_UP = "lost permanently"
-"""The words before the advice for a host that does not return. Here it does."""
+"""The phrase before the advice for a host that never returns. That advice is ignored, because this host does return."""
 
 
 def assert_ends_well_without(host: str, change: Change, moments: Iterable[Moment]) -> None:
@@ -47,55 +47,55 @@ class Absence:
     change: Change
     host: str
     unfinished: list[str] = field(default_factory=list)
-    """What `status` last said of unfinished changes."""
-    put_off: list[str] = field(default_factory=list)
+    """The lines about unfinished changes in the last output of `status`."""
+    postponed: list[str] = field(default_factory=list)
     """The commands that tasks have advised for the time when the host is back."""
 
     def run(self) -> None:
         change = self.change
         terminal = change.terminal
         terminal.world.take_away(self.host)
-        was_open = self._look()
+        was_open = self._read_status()
         self._follow_advice()
-        is_open = any(map(tells_of_record, self.unfinished))
+        is_open = any(map(mentions_open_record, self.unfinished))
         change.write_meanwhile(was_unfinished=is_open)
         change.has_ended = was_open and not is_open
 
         terminal.world.bring_back(self.host)
         terminal.transcript.append(f"({self.host} is back)")
-        change.follow_status([], put_off=self.put_off)
+        change.follow_status([], put_off=self.postponed)
 
-    def _look(self) -> bool:
-        """Ask `status` whether a change is unfinished."""
-        self.unfinished = [line for line in self.change.advice() if tells_of_unfinished(line)]
-        return any(map(tells_of_record, self.unfinished))
+    def _read_status(self) -> bool:
+        """Run `status`, store its lines about unfinished changes, and return whether a change's record is still open."""
+        self.unfinished = [line for line in self.change.advice() if mentions_unfinished(line)]
+        return any(map(mentions_open_record, self.unfinished))
 
     def _follow_advice(self) -> None:
         """Run the first command that each message names, until one has to wait for the host."""
         lines = self.unfinished
-        done: list[str] = []
-        while commands := commands_in(line for line in lines if not _is_put_off(line)):
+        commands_run: list[str] = []
+        while commands := commands_in(line for line in lines if not _is_postponed(line)):
             command = commands[0]
-            assert command not in done, f"the advice is a circle: {[*done, command]}"
-            assert len(done) < MOST_COMMANDS, f"the advice does not end: {done}"
-            done.append(command)
+            assert command not in commands_run, f"the advice is a circle: {[*commands_run, command]}"
+            assert len(commands_run) < MOST_COMMANDS, f"the advice does not end: {commands_run}"
+            commands_run.append(command)
             answer = self.change.terminal.run(command)
             if answer.code == Unreachable.exit_code:
                 return
             if answer.code != Refused.exit_code:
-                self._look()
-                self.put_off += commands_in(filter(_is_put_off, f"{answer.out}{answer.err}".splitlines()))
+                self._read_status()
+                self.postponed += commands_in(filter(_is_postponed, f"{answer.out}{answer.err}".splitlines()))
             lines = _error_lines(answer) or self.unfinished
-            if answer.code and any(map(_is_put_off, lines[:1])):
+            if answer.code and any(map(_is_postponed, lines[:1])):
                 return
 
 
-def _is_put_off(line: str) -> bool:
+def _is_postponed(line: str) -> bool:
     return any(words in line for words in ONCE_IT_IS_BACK)
 
 
 def _error_lines(answer: Answer) -> list[str]:
     """Return the lines of the error, its hint first."""
-    _, found, error = answer.err.rpartition("error:")
-    lines = [line.partition(GIVING_UP)[0] for line in error.splitlines()] if found else []
+    _, separator, error = answer.err.rpartition("error:")
+    lines = [line.partition(GIVING_UP)[0] for line in error.splitlines()] if separator else []
     return sorted(lines, key=lambda line: not line.lstrip().startswith("→"))

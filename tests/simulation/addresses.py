@@ -37,13 +37,13 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
     world = deployment.world = AddressWorld(**vars(deployment.world))
     monkeypatch.setattr(settle, "SETTLE", 0.0)
     monkeypatch.setattr(settle, "INTERVAL", 0.0)
-    monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
-    monkeypatch.setattr(from_survivor, "refuse_full", lambda *given: None)
-    given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
-    monkeypatch.setattr(apply, "acquire_archives", lambda *asked: given)
+    monkeypatch.setattr(rebuild, "verify_members", lambda *_: None)
+    monkeypatch.setattr(from_survivor, "refuse_full", lambda *_: None)
+    archives = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
+    monkeypatch.setattr(apply, "acquire_archives", lambda *_: archives)
     for module in (from_survivor, recover, readdress_rebuild, resume):
-        monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
-    monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
+        monkeypatch.setattr(module, "read_logs", lambda session, state: world.logs(state))
+    monkeypatch.setattr(other_members, "refuse_running", lambda *_: None)
     change_addresses(deployment)
     return deployment
 
@@ -63,8 +63,8 @@ def change_addresses(deployment: Deployment) -> None:
 
 def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
     """Run `readdress`, as the advice says."""
-    agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm="demo")
-    return follow_inventory(proven_session(deployment), agreed, folder, "")
+    consent = unattended_consent(deployment.shown, dry_run=dry_run, confirm="demo")
+    return follow_inventory(proven_session(deployment), consent, folder, "")
 
 
 def proven_session(deployment: Deployment) -> Session:

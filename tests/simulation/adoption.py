@@ -98,13 +98,13 @@ class AdoptionWorld(SiteWorld):
         self.start(name)
 
     def _host(self, machine, dialled):
-        seen = super()._host(machine, dialled)
+        host = super()._host(machine, dialled)
         if unit := machine.paths.get(Layout.UNIT) or machine.paths.get(Layout.STAGED_UNIT):
             installed = replace(machine, paths=machine.paths | {Layout.UNIT: unit}).installed()
             installed = replace(installed, config=Layout().config)  # no flag names a certificate
-            return replace(seen, installed=installed, old_unit="" if machine.unit else OLD_UNIT)
-        theirs = Foreign(DATA, runs=machine.running, version=VERSION, unit=OLD_UNIT)
-        return replace(seen, foreign=(theirs,), endpoint=None, members=None)
+            return replace(host, installed=installed, old_unit="" if machine.unit else OLD_UNIT)
+        old_etcd = Foreign(DATA, runs=machine.running, version=VERSION, unit=OLD_UNIT)
+        return replace(host, foreign=(old_etcd,), endpoint=None, members=None)
 
     def running_etcd(self, name):
         """Describe a member as `adopt` finds it."""
@@ -137,8 +137,8 @@ def adoptable_site(folder, monkeypatch) -> Terminal:
     monkeypatch.setattr(
         read_hosts, "read_running_etcd", lambda host, root: host.world.running_etcd(host.name)
     )
-    monkeypatch.setattr(installation_checks, "_host_obstacles", lambda *given: ())
+    monkeypatch.setattr(installation_checks, "_host_obstacles", lambda *_: ())
     monkeypatch.setattr(adoption, "_take_backup", lambda session: None)
-    described = merged({SshTarget(f"10.0.0.{name[1:]}"): world.running_etcd(name) for name in names})
-    (terminal.folder / "inventory.yaml").write_text(inventory_text("demo", described, SshFlags()))
+    description = merged({SshTarget(f"10.0.0.{name[1:]}"): world.running_etcd(name) for name in names})
+    (terminal.folder / "inventory.yaml").write_text(inventory_text("demo", description, SshFlags()))
     return terminal

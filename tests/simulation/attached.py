@@ -53,7 +53,7 @@ class AttachedWorld(SnapshotWorld):
         super().start(name)
 
     def marker(self, name, token):
-        """Return the IDs in a log of the cluster with this token."""
+        """Return the cluster and member IDs that this member's log has under this cluster token."""
         token = token or self.machines[name].flag("initial-cluster-token")
         ids = {each.name: member_id([each.peer], token) for each in self.machines.values()}
         return Marker("demo", cluster_id(ids.values()), ids[name], name)
@@ -120,13 +120,13 @@ class AttachedHost:
     def run(self, command):
         if command.script == scripts.load("attach/read"):
             files = map(self.world.machines[self.name].paths.get, command.args[3:])
-            return command_result("\n".join(_encoded(file.text if file else "") for file in files))
+            return command_result("\n".join(_base64(file.text if file else "") for file in files))
         if command.script == scripts.load("data/list_aside"):
             return list_aside(command, self.name, self.world.kept)
         assert command.script == scripts.load("attach/before_restore")
         stopped = self.name in self.world.stopped_api_servers
         manifest = API_SERVER.stopped_manifest if stopped else API_SERVER.manifest
-        return command_result(f"kubelet={_encoded('runs')}\napi_server={_encoded(manifest)}")
+        return command_result(f"kubelet={_base64('runs')}\napi_server={_base64(manifest)}")
 
 
 @dataclass(frozen=True)
@@ -141,9 +141,9 @@ class AttachedSession(SimulatedSession):
     @property
     def observer(self):
         members = {name: found_member(machine) for name, machine in self.world.machines.items()}
-        usual = vars(super().observer)
+        observer_fields = vars(super().observer)
         return SimulatedAttachedObserver(
-            **usual, connections=AttachedConnections(members, None), world=self.world
+            **observer_fields, connections=AttachedConnections(members, None), world=self.world
         )
 
 
@@ -161,5 +161,5 @@ def found_member(machine):
     return AttachedMember(FoundEtcd(RUNNER, flags), urlsplit("http://127.0.0.1:2379"), Access())
 
 
-def _encoded(text):
+def _base64(text):
     return b64encode(text.encode()).decode()

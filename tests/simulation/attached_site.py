@@ -54,25 +54,25 @@ def attached_site(world, folder, monkeypatch):
 def _connect_members(terminal, patch):
     def read_host(cluster, member, host):
         folder = member.data.removeprefix(DATA).lstrip("/")
-        seen = (terminal.world.data_in(folder) if folder else terminal.world.observe().hosts)[host.name]
-        if seen.marker:
-            observer._refuse_other_cluster(cluster, host, seen.marker.cluster_id)
-        return seen
+        host_state = (terminal.world.data_in(folder) if folder else terminal.world.observe().hosts)[host.name]
+        if host_state.marker:
+            observer._refuse_other_cluster(cluster, host, host_state.marker.cluster_id)
+        return host_state
 
-    def observe(looking, paths=None, dials=()):
-        seen = terminal.world.observe(None, dials).hosts
-        hosts = {name: seen[name] for name in looking.fleet.hosts}
-        looking.contact.listening.update(hosts)
-        return without_split(looking._cluster_state(hosts, {}, clock()))
+    def observe(self, paths=None, dials=()):
+        all_hosts = terminal.world.observe(None, dials).hosts
+        hosts = {name: all_hosts[name] for name in self.fleet.hosts}
+        self.contact.listening.update(hosts)
+        return without_split(self._cluster_state(hosts, {}, clock()))
 
     patch(session, "locate", lambda cluster, host: found_member(host.machine))
     patch(session, "with_access", lambda cluster, host, member: member)
     for module in (session, observer):
         patch(module, "read_host", read_host)
     patch(AttachedObserver, "observe", observe)
-    patch(AttachedObserver, "examine", lambda looking, state: state)
-    patch(AttachedObserver, "member_setup", lambda *given: None)
-    patch(AttachedObserver, "address_faults", lambda *given: [])
+    patch(AttachedObserver, "examine", lambda self, state: state)
+    patch(AttachedObserver, "member_setup", lambda *_: None)
+    patch(AttachedObserver, "address_faults", lambda *_: [])
     patch(
         AttachedConnections, "open", lambda _, host, wait: EtcdConnection(terminal.world, host.name, "root")
     )

@@ -37,26 +37,26 @@ def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> Desire
     return DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
 
 
-def blank_world(want: DesiredState) -> ClusterWorld:
+def blank_world(desired: DesiredState) -> ClusterWorld:
     return ClusterWorld(
-        {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}
+        {node.name: Machine(node.name, desired.cluster.peer_url(node)) for node in desired.cluster.nodes}
     )
 
 
-def deployed_world(want: DesiredState) -> ClusterWorld:
+def deployed_world(desired: DesiredState) -> ClusterWorld:
     """Return a world after a deploy, with one acknowledged write."""
-    world = blank_world(want)
-    run(plan(want, world.observe()), world)
+    world = blank_world(desired)
+    run(plan(desired, world.observe()), world)
     world.write("first")
     return world
 
 
-def first_stage_done(want: DesiredState) -> tuple[ClusterWorld, Plan]:
+def first_stage_done(desired: DesiredState) -> tuple[ClusterWorld, Plan]:
     """Return a world after the first stage of a deploy, and the rest of the plan."""
-    world = blank_world(want)
-    todo = plan(want, world.observe())
-    run(replace(todo, stages=todo.stages[:1]), world)
-    return world, replace(todo, stages=todo.stages[1:])
+    world = blank_world(desired)
+    deploy_plan = plan(desired, world.observe())
+    run(replace(deploy_plan, stages=deploy_plan.stages[:1]), world)
+    return world, replace(deploy_plan, stages=deploy_plan.stages[1:])
 
 
 def foreign_world(tmp_path: Path) -> ClusterWorld:

@@ -15,12 +15,12 @@ def set_node_clocks(deployment: Deployment, monkeypatch: pytest.MonkeyPatch, *ah
     """Make each node's clock this many seconds ahead of this computer's."""
     observe = deployment.world.observe
 
-    def observed(*asked: Any) -> ClusterState:
-        now = observe(*asked)
+    def observe_with_clocks(*arguments: Any) -> ClusterState:
+        state = observe(*arguments)
         hosts = {
             name: replace(host, clock=1e9 + seconds, asked_at=1e9)
-            for (name, host), seconds in zip(now.hosts.items(), ahead, strict=True)
+            for (name, host), seconds in zip(state.hosts.items(), ahead, strict=True)
         }
-        return replace(now, hosts=hosts)
+        return replace(state, hosts=hosts)
 
-    monkeypatch.setattr(deployment.world, "observe", observed)
+    monkeypatch.setattr(deployment.world, "observe", observe_with_clocks)

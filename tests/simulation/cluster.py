@@ -1,9 +1,11 @@
 """The simulated cluster: hosts that hold files, members that need a quorum, data that can be lost.
 
-Steps are applied to the world instead of being run over SSH. What etcd and systemd would do
-is modelled where planners depend on it: readiness needs a majority, a process keeps the
-digest it started with, the unit's assertion refuses a member without its data, and a member
-that starts as `new` a second time has forgotten its votes, which fails the test.
+Steps are applied to the world instead of being run over SSH.
+The world models etcd and systemd where planners depend on them:
+- A member is ready only with a majority.
+- A process keeps the digest that it started with.
+- The unit's assertion refuses to start a member without its data.
+- A member that starts as `new` a second time has forgotten its votes, which fails the test.
 """
 
 from __future__ import annotations
@@ -54,12 +56,14 @@ class ClusterWorld:
     machines: dict[str, Machine]
     acknowledged: list[str] = field(default_factory=list)
     led: bool = False
+    """Whether the cluster has ever had a leader."""
     leader: str | None = None
     budget: int | None = None
     """How many more steps run before the program is killed; None for no kill."""
     torn: int = 0
     """How many paths a `Remove` step still deletes if the program is killed during it."""
     done: list[tuple[str, str]] = field(default_factory=list)
+    """The host and the title of each step that has run."""
     history: set[str] = field(default_factory=set)
     """The members that have ever had data. None of them may start as a new member again."""
     lowest_alive: int | None = None
@@ -106,9 +110,9 @@ class ClusterWorld:
 
     def _link(self) -> None:
         """Connect every pair of members that can connect. Existing connections need no new handshake."""
-        for one, other in itertools.combinations(self.members(), 2):
-            pair = frozenset((one.name, other.name))
-            if pair not in self.links and can_link(one, other, self.clock):
+        for first, second in itertools.combinations(self.members(), 2):
+            pair = frozenset((first.name, second.name))
+            if pair not in self.links and can_link(first, second, self.clock):
                 self.links.add(pair)
 
     def cut_links(self) -> None:
@@ -118,9 +122,9 @@ class ClusterWorld:
 
     def settle(self) -> None:
         """Let elections and replication happen."""
-        able = self._electable()
-        if self.leader not in able:
-            self.leader = able[0] if able else None
+        candidates = self._electable()
+        if self.leader not in candidates:
+            self.leader = candidates[0] if candidates else None
         serving = self._met(self.leader) if self.leader else []
         for machine in serving:
             self.led = machine.ready = True
@@ -156,8 +160,8 @@ class ClusterWorld:
         machine.running = True
         machine.starts += 1
         machine.load()
-        found = re.search(r"ETCDCTL_REMOTE_DIGEST=(\w+)", machine.unit)
-        machine.digest = found[1] if found else None
+        digest_match = re.search(r"ETCDCTL_REMOTE_DIGEST=(\w+)", machine.unit)
+        machine.digest = digest_match[1] if digest_match else None
         machine.flags = tuple(re.findall(r"^  (--.*?)(?: \\)?$", machine.unit, re.MULTILINE))
         self.settle()
 
@@ -173,15 +177,15 @@ class ClusterWorld:
     # -- what steps do -------------------------------------------------------------------------
 
     def apply(self, step: Step) -> None:
-        self._note(step)
+        self._record_step(step)
         self._do(step)
         self.strangers += [
-            f"{one.name} to {other.name} after: {step.host}: {step}"
-            for one, other in itertools.combinations(self.members(), 2)
-            if not can_link(one, other, self.clock)
+            f"{first.name} to {second.name} after: {step.host}: {step}"
+            for first, second in itertools.combinations(self.members(), 2)
+            if not can_link(first, second, self.clock)
         ]
 
-    def _note(self, step: Step) -> None:
+    def _record_step(self, step: Step) -> None:
         """Record the next step, or raise Crash if the budget is used up."""
         if self.budget is not None:
             if self.budget == 0:
@@ -271,14 +275,16 @@ class ClusterWorld:
     # -- what an observation sees --------------------------------------------------------------
 
     def observe(
-        self, asked: Mapping[str, Collection[str]] | None = None, dials: Collection[str] = ()
+        self, wanted_paths: Mapping[str, Collection[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        """Return the cluster's state. With `asked`, it has only those paths, as a real observation does."""
+        """Return the cluster's state. With `wanted_paths`, it has only those paths, as a real observation does."""
         self.settle()
         hosts = {name: self._host(machine, name in dials) for name, machine in self.machines.items()}
-        if asked is not None:
+        if wanted_paths is not None:
             for name, host in hosts.items():
-                paths = {path: state for path, state in host.paths.items() if path in asked.get(name, ())}
+                paths = {
+                    path: state for path, state in host.paths.items() if path in wanted_paths.get(name, ())
+                }
                 hosts[name] = replace(host, paths=paths)
         return ClusterState(hosts, {}, clock())
 
@@ -287,12 +293,12 @@ class ClusterWorld:
         machine = next((m for m in self.machines.values() if m.peer.startswith(f"https://{address}:")), None)
         if machine is None:
             return Served(error="no route to host")
-        which, stem = ("peer", "peer") if machine.peer.endswith(f":{port}") else ("client", "server")
-        shown = machine.file(f"{stem}.crt").encode()
+        port_kind, stem = ("peer", "peer") if machine.peer.endswith(f":{port}") else ("client", "server")
+        served_certificate = machine.file(f"{stem}.crt").encode()
         if not machine.running:
             return Served(error="connection refused")
-        accepted = bool(shown) and machine.takes(which, certificate, self.clock)
-        return Served(shown, accepted, "" if accepted else "tls alert bad certificate")
+        accepted = bool(served_certificate) and machine.takes(port_kind, certificate, self.clock)
+        return Served(served_certificate, accepted, "" if accepted else "tls alert bad certificate")
 
     def _wire(self, machine: Machine, ids: Mapping[str, int]) -> Wire:
         address = machine.peer.removeprefix("https://").rpartition(":")[0]
@@ -313,7 +319,7 @@ class ClusterWorld:
             arch="amd64",
             user_exists=machine.user,
             releases=frozenset(machine.releases),
-            paths=machine.seen(),
+            paths=machine.visible_paths(),
             unit=machine.unit_state(),
             data=machine.data(),
             marker=machine.marker,
@@ -368,12 +374,12 @@ def run(
     from etcdctl_remote.plan.execute import Executor
     from etcdctl_remote.plan.permit import disturbance, refuse_unpermitted
 
-    def explain(now: ClusterState, reason: str) -> Problem:
+    def explain(state: ClusterState, reason: str) -> Problem:
         return Problem(reason)
 
     refuse_unpermitted(plan)
     fleet: Any = SimulatedFleet(order, tuple(world.machines))
-    look = observe or (lambda dials: world.observe({}, dials))
+    observe_world = observe or (lambda dials: world.observe({}, dials))
 
     def disturbs(step: Step) -> object:
         assert isinstance(step, SimulatedStep)
@@ -382,7 +388,7 @@ def run(
     time = SimulatedClock()
     executor = Executor(
         fleet,
-        lambda dials: replace(look(dials), taken_at=time()),
+        lambda dials: replace(observe_world(dials), taken_at=time()),
         lambda event: None,
         explain,
         disturbs=disturbs,

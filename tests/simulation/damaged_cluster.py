@@ -55,19 +55,19 @@ class Fate(Enum):
 
 
 def time_of(writes):
-    """Return when the cluster had so many writes."""
+    """Return the time at which the cluster had this number of writes."""
     return datetime.now(UTC).replace(microsecond=0) - timedelta(hours=1 + max(0, len(WRITES) - writes))
 
 
 @dataclass(frozen=True)
 class Base:
-    """A member's keys that did not come through the leader's log. Raft copies only that log, so it never notices them."""
+    """A member's keys that are not in the leader's log. Raft replicates only that log, so it never notices these keys."""
 
     keys: tuple[str, ...] = ()
     restored: bool = False
     """Whether they come from a restore by hand. Otherwise the member had committed them in another history."""
     skipped: int = 0
-    """How many of the leader's writes the member takes for applied."""
+    """How many of the leader's writes the member wrongly treats as already applied."""
 
 
 @dataclass
@@ -92,7 +92,7 @@ class WithFiles:
         base = self.bases.get(name, Base()) if place == DATA else Base()
         restored = base.keys if base.restored else ()
         log = log[len(restored) :]
-        birth = 0 if name in self.unled else 1 if self.is_true(log) else 2
+        birth = 0 if name in self.unled else 1 if self.is_original_history(log) else 2
         return MemberData(
             tuple(log), member, founders, cluster, birth, lost=self.lost.get(name, ""), restored=restored
         )
@@ -102,7 +102,7 @@ class WithFiles:
         return marker.cluster_id, marker.member_id
 
     @staticmethod
-    def is_true(log):
+    def is_original_history(log):
         return log[:1] == [WRITES[0]]
 
     def start(self, name):
@@ -110,7 +110,7 @@ class WithFiles:
             super().start(name)
 
     def settle(self):
-        """Replicate the logs, and leave each member its base."""
+        """Replicate the logs. Each member keeps the keys of its `Base`."""
         keys = {machine.name: machine.log for machine in self.members()}
         logs = {name: keys[name][len(self.bases.get(name, Base()).keys) :] for name in keys}
         for name, log in logs.items():
@@ -165,9 +165,9 @@ class WithFiles:
         return replace(endpoint, raft_index=index, raft_applied=index, revision=revision)
 
     def _members(self, ids):
-        """A cluster that has begun anew knows only the members that have served in it."""
+        """Return the member list. In a cluster that started again empty, only members that have served have client URLs."""
         members = super()._members(ids)
-        if self.is_true(self.acknowledged):
+        if self.is_original_history(self.acknowledged):
             return members
         return tuple(
             member if self.machines[member.name].ready else replace(member, client_urls=())

@@ -51,6 +51,7 @@ class Database:
     room: int = 10_000
     """The free space on its disk."""
     holds: str = "the same"
+    """A text that stands for its keys, from which its hash is computed."""
 
     @property
     def used(self) -> int:
@@ -103,18 +104,18 @@ class DatabaseWorld(ClusterWorld):
             raise CommandFailed(name, "write", 1, "Error: etcdserver: mvcc: database space exceeded")
 
     def id(self, name: str) -> int:
-        found = self.observe({}).hosts[name].endpoint
-        assert found
-        return found.member_id
+        endpoint = self.observe({}).hosts[name].endpoint
+        assert endpoint
+        return endpoint.member_id
 
     def _endpoint(self, machine: Machine, ids: Mapping[str, int], led: bool) -> Endpoint:
-        seen = super()._endpoint(machine, ids, led)
+        endpoint = super()._endpoint(machine, ids, led)
         database = self.databases[machine.name]
         errors = tuple(f"memberID:{id} alarm:{kind}" if id else f"alarm:{kind}" for id, kind in self.alarms)
         size = database.file * MIB
         used = database.used * MIB
         return replace(
-            seen, db_size=size, db_in_use=used, errors=errors, version=self.version, revision=REVISION
+            endpoint, db_size=size, db_in_use=used, errors=errors, version=self.version, revision=REVISION
         )
 
 
@@ -157,8 +158,8 @@ class DatabaseHost:
             raise CommandFailed(
                 self.name, "read", 1, "Error: etcdserver: mvcc: required revision has been compacted"
             )
-        found = self.registry if "--prefix" in words else self.owner
-        return command_result(json.dumps({"header": {}, "count": 1} if found else {"header": {}}))
+        has_keys = self.registry if "--prefix" in words else self.owner
+        return command_result(json.dumps({"header": {}, "count": 1} if has_keys else {"header": {}}))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -167,8 +168,8 @@ class DatabaseSession(SimulatedSession):
 
     world: DatabaseWorld
 
-    def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
-        super().execute(plan, seen)
+    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> None:
+        super().execute(plan, planned_from)
         for step in (step for stage in plan.stages for step in stage.steps):
             took = step.used / MIB / self.world.speed if isinstance(step, Defragment) else 0.0
             self.announce(StepDone(step.host, str(step), took))
@@ -176,9 +177,9 @@ class DatabaseSession(SimulatedSession):
 
 def add_databases(deployment: Deployment, **databases: Database) -> DatabaseWorld:
     """Give the members of a deployment databases."""
-    world = {each.name: getattr(deployment.world, each.name) for each in fields(ClusterWorld)}
-    given = {name: databases.get(name, Database(1, 1)) for name in deployment.world.machines}
-    deployment.world = DatabaseWorld(**world, databases=given)
+    world_fields = {each.name: getattr(deployment.world, each.name) for each in fields(ClusterWorld)}
+    by_node = {name: databases.get(name, Database(1, 1)) for name in deployment.world.machines}
+    deployment.world = DatabaseWorld(**world_fields, databases=by_node)
     return deployment.world
 
 

@@ -71,7 +71,7 @@ class HashingHost(NamedHost):
         return 1
 
     def run(self, command: Command) -> Result:
-        """Answer the few commands that are no steps of a plan."""
+        """Answer the few commands that tasks run outside of a plan."""
         if command.args[-2:] == ("user", "list"):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
@@ -94,10 +94,10 @@ class SimulatedSession(PermissiveSession):
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        now = self.world.observe(paths or {}, dials)
-        hosts = {name: host for name, host in now.hosts.items() if name not in self.unreachable}
+        state = self.world.observe(paths or {}, dials)
+        hosts = {name: host for name, host in state.hosts.items() if name not in self.unreachable}
         return replace(
-            now,
+            state,
             hosts=hosts,
             unreachable={name: errors.message_without_host(name, e) for name, e in self.unreachable.items()},
         )
@@ -106,7 +106,7 @@ class SimulatedSession(PermissiveSession):
     def observer(self):
         return SimulatedObserver(**vars(super().observer))
 
-    def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
+    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> None:
         plan = self.confirmed.admit(plan)
         run(plan, self.world, observe=lambda dials: self.observe({}, dials))
 
@@ -131,9 +131,10 @@ class Deployment:
 
     @property
     def held(self) -> Generation:
-        found = self.store.load()
-        assert found
-        return found
+        """The certificates that the store holds now."""
+        generation = self.store.load()
+        assert generation
+        return generation
 
     def session(self) -> SimulatedSession:
         hosts: dict[str, Any] = {
@@ -146,24 +147,24 @@ class Deployment:
         return SimulatedSession(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
 
     def rotate(self, due: Due = ALL, *, back: bool = False, dry_run: bool = False, confirm: str = "") -> Plan:
-        agreed = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
-        return roll_back(self.session(), agreed) if back else rotate(self.session(), agreed, due)
+        consent = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
+        return roll_back(self.session(), consent) if back else rotate(self.session(), consent, due)
 
     def replace_ca(
         self, *, dry_run: bool = False, confirm: str = "", asker: Asker | None = None, **task: Any
     ) -> Plan:
-        agreed = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
-        return replace_ca(self.session(), replace(agreed, asker=asker or agreed.asker), CaRequest(**task))
+        consent = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
+        return replace_ca(self.session(), replace(consent, asker=asker or consent.asker), CaRequest(**task))
 
     def deploy(self) -> Plan:
         """Plan and execute a deploy, without the preflight checks."""
         session = self.session()
         generation = session.certs.prepare()
-        todo = planner.plan(DesiredState(self.cluster, generation, {}), self.world.observe())
-        if todo:
+        plan = planner.plan(DesiredState(self.cluster, generation, {}), self.world.observe())
+        if plan:
             session.certs.save(generation)
-            session.execute(todo)
-        return todo
+            session.execute(plan)
+        return plan
 
     def lose(self, name: str) -> None:
         self.lost[name] = Unreachable(f"{name}: no route to host")
@@ -182,10 +183,10 @@ class Deployment:
     def assert_converged(self) -> None:
         """Assert that all members serve over new connections and have every write, and that nothing is left to do."""
         self.world.cut_links()
-        now = self.world.observe()
-        assert all(host.health.serves_reads for host in now.hosts.values())
+        state = self.world.observe()
+        assert all(host.health.serves_reads for host in state.hosts.values())
         assert all(machine.log == self.world.acknowledged for machine in self.world.machines.values())
-        assert not planner.plan(DesiredState(self.cluster, self.session().certs.prepare(), {}), now)
+        assert not planner.plan(DesiredState(self.cluster, self.session().certs.prepare(), {}), state)
         for name, machine in self.world.machines.items():
             for file, content in self.held.node_files(name).items():
                 if isinstance(content, bytes):
@@ -207,10 +208,10 @@ def new_deployment(
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, born or now))
     generation = store.prepare(cluster, born or now)
-    want = DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
-    world = blank_world(want)
+    desired = DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+    world = blank_world(desired)
     world.clock = born or now
-    run(planner.plan(want, world.observe()), world)
+    run(planner.plan(desired, world.observe()), world)
     world.write("first")
     world.clock = now
     world.done.clear()
@@ -225,10 +226,10 @@ def days_ago(days: int) -> datetime:
 def simulated_handshake(world: ClusterWorld) -> Any:
     """Return a replacement for `request_port` that connects in the world instead of over SSH."""
 
-    def shown(host: Any, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
+    def handshake(host: Any, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
         return world.dial(address, port, own.certificate_pem.decode()), ""
 
-    return shown
+    return handshake
 
 
 def remove_pki_file(world: ClusterWorld, node: str, file: str) -> None:
@@ -243,8 +244,8 @@ def change_pki_file(world: ClusterWorld, node: str, file: str, **change: Any) ->
     machine.paths[path] = replace(machine.paths[path], **change)
 
 
-def step_hosts(todo: Plan) -> list[str]:
-    return [step.host for stage in todo.stages for step in stage.steps]
+def step_hosts(plan: Plan) -> list[str]:
+    return [step.host for stage in plan.stages for step in stage.steps]
 
 
 def ca_state(deployment: Deployment) -> State | None:

@@ -49,24 +49,26 @@ _COMMAND = re.compile(r"`((?:backup --accept|start|recover|restore|replace-node|
 
 @dataclass
 class Rescuer(Operator):
+    """An operator who also takes backups, and runs the commands that `status` advises."""
+
     backups: dict[str, FetchedBackup] = field(default_factory=dict)
     """The backups, by the name that `restore --from` takes."""
 
     def session(self):
-        usual = super().session()
-        listed = [node.name for node in usual.cluster.nodes]
+        base_session = super().session()
+        listed = [node.name for node in base_session.cluster.nodes]
         unreachable = {name: why for name, why in self.deployment.lost.items() if name in listed}
         hosts = {
             name: HostWithFiles(host, self.world)
-            for name, host in usual.fleet.hosts.items()
+            for name, host in base_session.fleet.hosts.items()
             if name not in self.deployment.lost
         }
-        journal = Journal(beside(usual.cluster.source))
-        session = replace(usual, fleet=Fleet(hosts), unreachable=unreachable, journal=journal)
-        return _seeing_only(hosts, session)
+        journal = Journal(beside(base_session.cluster.source))
+        session = replace(base_session, fleet=Fleet(hosts), unreachable=unreachable, journal=journal)
+        return _session_limited_to(hosts, session)
 
     def befall(self, *fates):
-        """Stop all members, and leave each as its fate says."""
+        """Stop all members, and apply one `Fate` to each, in the order of the nodes."""
         world = self.world
         world.stop_all()
         for (name, machine), fate in zip(world.machines.items(), fates, strict=True):
@@ -83,7 +85,7 @@ class Rescuer(Operator):
                 world.start(name)
 
     def back_up(self, writes, node="", **changes):
-        """Store a backup with so many writes, or have the timer of a `node` take it. Return its name."""
+        """Store a backup with this number of writes, and return its name. With `node`, that node's timer has taken it."""
         cluster = self.deployment.cluster
         content = Content(1 + writes, 0, writes, 0)
         taken_at = changes.get("taken_at", time_of(writes))
@@ -116,7 +118,7 @@ class Rescuer(Operator):
         return save.backup(session, [store], Path(mkdtemp(dir=self.folder)), request)
 
     def advised(self):
-        """Return the first task that `status` advises; empty if there is none. A host that is gone stays so."""
+        """Return the first task that `status` advises; empty if there is none. A lost host never returns."""
         advice = "\n".join(self.status().advice)
         if "If a host is permanently lost" in advice:
             self._give_up_hosts()
@@ -132,17 +134,17 @@ class Rescuer(Operator):
     def obey(self, command):
         """Run a task. If it refuses because of a host that is gone, take that host out of the inventory."""
         try:
-            return self._type(command)
+            return self._run_command(command)
         except Unreachable:
             self._give_up_hosts()
-            return self._type(command)
+            return self._run_command(command)
 
     def _give_up_hosts(self):
         cluster = self.deployment.cluster
         reachable = tuple(node for node in cluster.nodes if node.name not in self.deployment.lost)
         self.deployment.cluster = replace(cluster, nodes=reachable)
 
-    def _type(self, command):
+    def _run_command(self, command):
         match command.split():
             case ["backup", "--accept"]:
                 self.save_backup(accept=True)
@@ -151,7 +153,7 @@ class Rescuer(Operator):
                 return self.start()
             case ["stop", *next_task]:
                 self.world.stop_all()
-                return self._type(" ".join(next_task))
+                return self._run_command(" ".join(next_task))
             case ["recover"]:
                 return self.recover()
             case ["recover", "--node", node]:
@@ -174,7 +176,7 @@ class Rescuer(Operator):
         return plan
 
 
-def _seeing_only(hosts, session):
+def _session_limited_to(hosts, session):
     """Return a session that observes only these hosts, and remembers them as the real observers do."""
 
     class Seeing(type(session)):
@@ -217,15 +219,15 @@ def new_rescuer(installation, folder, monkeypatch):
         return old_keys.OldKeys(1 + keys, keys, cluster=StoredCluster(peer_urls=peers))
 
     etcd = TemporaryEtcd(replay_log, prove)
-    monkeypatch.setattr(damaged_members, "choose_temporary_etcd", lambda *given, dry_run: etcd)
+    monkeypatch.setattr(damaged_members, "choose_temporary_etcd", lambda *_, dry_run: etcd)
     monkeypatch.setattr(old_keys, "on_host", read_database)
     for module in LOG_READERS:
         monkeypatch.setattr(module, "read_logs", surviving_logs.read_logs)
-    monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
+    monkeypatch.setattr(other_members, "refuse_running", lambda *_: None)
     monkeypatch.setattr(patroni, "serving", lambda session: [])
-    monkeypatch.setattr(status_module, "write_faults", lambda *given: [])
-    monkeypatch.setattr(status_module, "read_recent_logs", lambda *given: {})
-    monkeypatch.setattr(status_module, "_read_evidence", lambda *given: None)
+    monkeypatch.setattr(status_module, "write_faults", lambda *_: [])
+    monkeypatch.setattr(status_module, "read_recent_logs", lambda *_: {})
+    monkeypatch.setattr(status_module, "_read_evidence", lambda *_: None)
     _connect_health(monkeypatch.setattr)
     _connect_backups(world, monkeypatch.setattr)
     return Rescuer(deployment, folder)
@@ -238,7 +240,7 @@ def _connect_health(patch):
 
     patch(health_module, "_ask", ask)
     patch(health_module, "_ask_directly", ask)
-    patch(health_faults, "write_faults", lambda *given: [])
+    patch(health_faults, "write_faults", lambda *_: [])
 
 
 def _connect_backups(world, patch):
@@ -260,4 +262,4 @@ def _connect_backups(world, patch):
         return backup
 
     patch(save, "_take_snapshot", take_snapshot)
-    patch(other_sides, "back_up_stopped_member", lambda *given: None)
+    patch(other_sides, "back_up_stopped_member", lambda *_: None)

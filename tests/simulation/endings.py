@@ -1,4 +1,4 @@
-"""Follow every command that the program advises after a kill, and judge where that ends."""
+"""Follow every command that the program advises after a kill, and check the state in which that ends."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def node_line(name: str) -> str:
 
 
 def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
-    """Describe a site without what differs between two good runs: IDs, secrets, dates, the leader."""
+    """Describe a site for comparison. Leave out what differs between two good runs: IDs, secrets, dates, the leader."""
     world = terminal.world
     members = world.members()
     accounts = accounts_in(world.acknowledged)
@@ -80,15 +80,17 @@ def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
         "serving": {name: host.endpoint.version for name, host in world.observe().serving.items()},
         "units": {machine.name: machine.flag("initial-cluster") for machine in installed},
         "inventory's version": str(cluster.version),
-        "CAs": {machine.name: _trusted(machine, first_ca) for machine in members},
+        "CAs": {machine.name: _trusted_cas(machine, first_ca) for machine in members},
         "auth": accounts.enabled,
         "users": sorted((_without_suffix(name), sorted(user.roles)) for name, user in users.items()),
         "clients": {name: _access(client, world) for name, client in world.clients.items()},
-        "schedule": {machine.name: _script(machine) for machine in installed if has_timer(machine)},
+        "schedule": {
+            machine.name: _backup_script_hash(machine) for machine in installed if has_timer(machine)
+        },
     }
 
 
-def _trusted(machine: Machine, first_ca: str) -> tuple[int, bool]:
+def _trusted_cas(machine: Machine, first_ca: str) -> tuple[int, bool]:
     bundle = machine.trusts["client"]
     return bundle.count("BEGIN CERTIFICATE"), first_ca in bundle
 
@@ -97,7 +99,7 @@ def _without_suffix(user: str) -> str:
     return re.sub(r"\.[0-9a-f]+$", "", user)
 
 
-def _script(machine: Machine) -> str:
+def _backup_script_hash(machine: Machine) -> str:
     return machine.paths[Layout().backup_script].sha256
 
 
@@ -136,13 +138,13 @@ def advice_of_status(terminal: Terminal) -> list[str]:
     return advice
 
 
-def tells_of_unfinished(line: str) -> bool:
+def mentions_unfinished(line: str) -> bool:
     return "unfinished" in line or "has not finished" in line
 
 
-def tells_of_record(line: str) -> bool:
-    """Whether a line tells of an unfinished change, other than an old password that waits for a client's host."""
-    return tells_of_unfinished(line) and "old password" not in line
+def mentions_open_record(line: str) -> bool:
+    """Whether a line reports an unfinished change. An old password that waits for a client's host does not count."""
+    return mentions_unfinished(line) and "old password" not in line
 
 
 @dataclass
@@ -156,12 +158,12 @@ class Change:
     plans_nothing: list[bool] = field(default_factory=list)
     """For each outcome, whether `plan` is empty. Before a change, the inventory may already ask for it."""
     usual_advice: set[str] = field(default_factory=set)
-    """What `status` says in these two states."""
+    """The advice that `status` gives before the change and after an uninterrupted run."""
     written_to: tuple[str, ...] | None = None
     """The keys that the cluster had when a client wrote after the kill; None if it took no writes."""
 
     was_unfinished: bool = False
-    """Whether `status` told of an unfinished change at the time of that write."""
+    """Whether `status` reported an unfinished change at the time of that write."""
     has_ended: bool = False
     """Whether that write came after a command had ended the change. Then no command may discard it."""
 
@@ -171,7 +173,7 @@ class Change:
         self.start = self.terminal.save()
         self.kill_points = self.terminal.kill_points(self.command)
         assert "unfinished: " not in self.terminal.transcript[-1]
-        assert not any(map(tells_of_unfinished, self._note_outcome()))
+        assert not any(map(mentions_unfinished, self._note_outcome()))
 
     def outcome(self) -> dict[str, object]:
         return outcome(self.terminal, self.first_ca)
@@ -196,17 +198,17 @@ class Change:
         self.outcomes.append(self.outcome())
         self.plans_nothing.append(self.terminal.run("plan").code == 0)
         advice = self.advice()
-        self.usual_advice |= {line for line in advice if not tells_of_unfinished(line)}
+        self.usual_advice |= {line for line in advice if not mentions_unfinished(line)}
         return advice
 
     def assert_ends_well(self, moments: Iterable[Moment], mishap=lambda terminal: None) -> None:
-        """Try the killed command again, as an interrupted run advises, and each command that `status` advises."""
+        """From each kill point, try the killed command again and each command that `status` advises. All must end well."""
         failures = []
         for moment in moments:
             self.terminal.return_to(moment)
             self.terminal.transcript = []
             mishap(self.terminal)
-            self.write_meanwhile(was_unfinished=any(map(tells_of_unfinished, self.advice())))
+            self.write_meanwhile(was_unfinished=any(map(mentions_unfinished, self.advice())))
             try:
                 self.follow_status([], also=[self.command])
             except AssertionError as failure:
@@ -220,10 +222,10 @@ class Change:
             pytest.fail("\n".join([*titles, "", failures[0]]), pytrace=False)
 
     def follow_status(self, done: list[str], also: Collection[str] = (), put_off: Sequence[str] = ()) -> None:
-        """Try each advised command, and `also` these. When `status` is content, run those that were `put_off`."""
+        """Try each advised command and those in `also`. Once `status` advises nothing, run those in `put_off`."""
         terminal = self.terminal
         advice = [line for line in self.advice() if line not in self.usual_advice]
-        assert not (self.has_ended and any(map(tells_of_record, advice))), "the change is open again"
+        assert not (self.has_ended and any(map(mentions_open_record, advice))), "the change is open again"
         commands = commands_in(advice)
         if put_off and not commands:
             self.follow_status([*done, self._run_or_follow_refusal(put_off[0])], put_off=put_off[1:])
@@ -238,10 +240,10 @@ class Change:
         assert len(done) < MOST_COMMANDS, f"the advice does not end: {done}"
         if all("has missed the last steps" in line for line in advice):
             also = ()  # the change itself has finished
-        here = terminal.save()
+        moment = terminal.save()
         transcript = terminal.transcript
         for command in dict.fromkeys([*commands, *also]):
-            terminal.return_to(here)
+            terminal.return_to(moment)
             terminal.transcript = list(transcript)
             self.follow_status([*done, self._run_or_follow_refusal(command)], put_off=put_off)
 
@@ -260,24 +262,25 @@ class Change:
         return command
 
     def judge(self, done: list[str]) -> None:
-        seen = self.outcome()
-        lacking = [name for name, keys in seen["data"].items() if MEANWHILE not in keys]
+        """Assert that the commands in `done` have led to an allowed outcome, and have lost no write that must stay."""
+        actual = self.outcome()
+        lacking = [name for name, keys in actual["data"].items() if MEANWHILE not in keys]
         may_lose_write = not self.has_ended and self.may_lose_write(done)
         if lacking and self.written_to is not None and not may_lose_write:
             raise AssertionError(f"after {done}, {lacking} lack the write that came after the kill")
-        seen["data"] = {
-            name: tuple(key for key in keys if key != MEANWHILE) for name, keys in seen["data"].items()
+        actual["data"] = {
+            name: tuple(key for key in keys if key != MEANWHILE) for name, keys in actual["data"].items()
         }
         before, after = (
-            {key: seen[key] for key in seen if seen[key] != other[key]}
+            {key: actual[key] for key in actual if actual[key] != other[key]}
             for other in (self.outcomes[0], self.outcomes[-1])
         )
-        if seen not in self.outcomes:
+        if actual not in self.outcomes:
             differences = (
                 f"{list(before)} differ from before, and {list(after)} from after\n{before}\n{after}"
             )
             raise AssertionError(f"nothing is advised after {done}, but {differences}")
-        if self.terminal.world.returned and self.plans_nothing[self.outcomes.index(seen)]:
+        if self.terminal.world.returned and self.plans_nothing[self.outcomes.index(actual)]:
             self.terminal.must("plan")
 
 
@@ -291,7 +294,7 @@ class Rebuild(Change):
 
 
 def take_simulated_backups(terminal: Terminal, folder: Path, monkeypatch) -> Callable[[str], None]:
-    """Return a function that takes a backup, under the name that `restore --from` then takes."""
+    """Return a function that takes a backup under a given name, for use with `restore --from NAME`."""
 
     def back_up(name: str) -> None:
         (folder / name).write_text(name)
@@ -302,5 +305,5 @@ def take_simulated_backups(terminal: Terminal, folder: Path, monkeypatch) -> Cal
 
     read_simulated_data(monkeypatch, lambda session: terminal.world)
     monkeypatch.setattr(recovery, "choose_backup", fetch)
-    monkeypatch.setattr(restore, "accept", lambda *given: "")
+    monkeypatch.setattr(restore, "accept", lambda *_: "")
     return back_up

@@ -94,13 +94,13 @@ class LocalHost:
         data = stdin if isinstance(stdin, bytes) else stdin.read()  # type: ignore[attr-defined]
         if sent:
             sent(len(data))
-        done = subprocess.run(
+        process = subprocess.run(
             sh(command.script, *map(self.rename, command.args)),
             input=data, capture_output=True, check=False, env={"PATH": self.path, "LC_ALL": "C"},
         )  # fmt: skip
-        if check and done.returncode:
-            raise CommandFailed(self.name, command.about, done.returncode, done.stderr.decode())
-        return Result(done.returncode, done.stdout, done.stderr)
+        if check and process.returncode:
+            raise CommandFailed(self.name, command.about, process.returncode, process.stderr.decode())
+        return Result(process.returncode, process.stdout, process.stderr)
 
     def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
         return stream_result(self.run(command, stdin or b"", check=False), out, err)
@@ -137,8 +137,8 @@ class SimulatedObserver(OfflineObserver):
     def certificates(self):
         return {}
 
-    def examine(self, now):
-        return now
+    def examine(self, state):
+        return state
 
 
 class AnyPlan(ConfirmedPlan):
@@ -170,5 +170,5 @@ class ReplaySession(PermissiveSession):
         return SimulatedObserver(**vars(super().observer))
 
 
-def replay_session(want: DesiredState, *states: ClusterState) -> ReplaySession:
-    return ReplaySession(want.cluster, Fleet({}), None, UserInterface(), states=iter(states))
+def replay_session(desired: DesiredState, *states: ClusterState) -> ReplaySession:
+    return ReplaySession(desired.cluster, Fleet({}), None, UserInterface(), states=iter(states))

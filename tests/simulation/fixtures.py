@@ -40,12 +40,12 @@ def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
     """Return a factory of deployments whose TLS handshakes happen in the world."""
     numbers = itertools.count()
 
-    def build(size: int = 3, **wishes: Any) -> Deployment:
+    def build(size: int = 3, **options: Any) -> Deployment:
         folder = tmp_path / f"deployment-{next(numbers)}"
         folder.mkdir()
-        made = new_deployment(folder, size, **wishes)
-        monkeypatch.setattr(new_certificates, "request_port", simulated_handshake(made.world))
-        return made
+        deployment = new_deployment(folder, size, **options)
+        monkeypatch.setattr(new_certificates, "request_port", simulated_handshake(deployment.world))
+        return deployment
 
     return build
 
@@ -58,9 +58,9 @@ def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
     count = iter(range(1000))
 
-    def build(version: str, **more: object) -> Deployment:
+    def build(version: str, **options: object) -> Deployment:
         folder = tmp_path / str(next(count))
         folder.mkdir()
-        return release_deployment(folder, version, **more)  # type: ignore[arg-type]
+        return release_deployment(folder, version, **options)  # type: ignore[arg-type]
 
     return build

@@ -116,12 +116,12 @@ def definition(plural: str = "widgets", version: str = "v1") -> Stored:
     )
 
 
-def service(name: str, ip: str, port: int = 0, **more: Any) -> Stored:
+def service(name: str, ip: str, port: int = 0, **fields: Any) -> Stored:
     spec = {"clusterIP": ip, "clusterIPs": [ip], "ports": [{"nodePort": port}]}
-    return Stored("Service", name, body={"spec": spec}, **more)
+    return Stored("Service", name, body={"spec": spec}, **fields)
 
 
-def claim_and_volume(name: str, **more: Any) -> tuple[Stored, Stored]:
-    claim = Stored("PersistentVolumeClaim", name, body={"spec": {"volumeName": f"disk-{name}"}}, **more)
+def claim_and_volume(name: str, **fields: Any) -> tuple[Stored, Stored]:
+    claim = Stored("PersistentVolumeClaim", name, body={"spec": {"volumeName": f"disk-{name}"}}, **fields)
     reference = {"namespace": claim.namespace, "name": name, "uid": claim.uid}
     return claim, Stored("PersistentVolume", f"disk-{name}", body={"spec": {"claimRef": reference}})

@@ -41,31 +41,33 @@ MAX_BYTES = 3 << 19
 
 
 class KubeEtcd:
-    """The keys, as a connection to a member."""
+    """A fake connection to a member, which holds the keys and runs the controllers on them."""
 
     def __init__(self):
         self.history = [{}, {}]
         """For each revision: the value, the last revision and the first revision of each key."""
-        self.known = {}
-        """The object behind each value, which the controllers see through any encryption."""
+        self.by_value = {}
+        """The object that each stored value encodes. The controllers can read it even if the value is encrypted."""
         self.transactions = []
         self.budget = None
         """How many more transactions arrive before the task is killed."""
         self.deleted_owners = set()
         self.overwritten = set()
-        """The UIDs that a transaction has replaced. The garbage collector still takes them for living owners."""
+        """The UIDs that a transaction has replaced. The garbage collector still treats them as existing owners."""
         self.unseen = []
-        """What has come since the last pause. The garbage collector may see that in any order."""
+        """The objects written since the last pause. The garbage collector may see them in any order."""
         self.collected = []
 
     @property
     def objects(self):
         return {
-            key: self.known[value] for key, (value, _, _) in self.history[-1].items() if value in self.known
+            key: self.by_value[value]
+            for key, (value, _, _) in self.history[-1].items()
+            if value in self.by_value
         }
 
     def put(self, *objects):
-        self.known |= {each.value: each for each in objects}
+        self.by_value |= {each.value: each for each in objects}
         self.commit({each.key: each.value for each in objects})
 
     def delete(self, *objects):
@@ -90,7 +92,7 @@ class KubeEtcd:
     def _range(self, body):
         keys = self.history[body["revision"] or -1]
         start, end = b64decode(body["key"]), b64decode(body["range_end"])
-        found = sorted(key for key in keys if start <= key and (key < end or end == b"\0"))
+        matching = sorted(key for key in keys if start <= key and (key < end or end == b"\0"))
         page = [
             {
                 "key": to_base64(key),
@@ -98,9 +100,9 @@ class KubeEtcd:
                 "mod_revision": keys[key][1],
                 "create_revision": keys[key][2],
             }
-            for key in found[: body["limit"]]
+            for key in matching[: body["limit"]]
         ]
-        return {"kvs": page, "more": len(found) > len(page)}
+        return {"kvs": page, "more": len(matching) > len(page)}
 
     def _transaction(self, body):
         if self.budget == 0:
@@ -122,11 +124,11 @@ class KubeEtcd:
             each.uid for each in self.objects.values()
         }
         header = {"revision": len(self.history) - 1}
-        self.control([self.known[value] for value in puts.values() if value in self.known])
+        self.control([self.by_value[value] for value in puts.values() if value in self.by_value])
         return {"header": header, "succeeded": True}
 
     def control(self, arrived=()):
-        """Give the controllers their turn. Without new objects, some time has passed."""
+        """Run the controllers once. A call without new objects stands for a pause."""
         self.unseen = [*self.unseen, *arrived] if arrived else []
         examined = {owner.uid for each in arrived for owner in each.owners}
         doomed = [
@@ -134,18 +136,18 @@ class KubeEtcd:
             for each in self.unseen
             if each.uid in examined and {owner.uid for owner in each.owners} & self.deleted_owners
         ]
-        while doomed := doomed or self._unwanted():
+        while doomed := doomed or self._garbage():
             self.collected += doomed
             self.delete(*doomed)
             doomed = []
-        if missing := self._missing():
+        if missing := self._missing_defaults():
             self.put(*missing)
 
     def restart_controllers(self):
         self.overwritten.clear()
         self.control()
 
-    def _unwanted(self):
+    def _garbage(self):
         objects = self.objects.values()
         uids = {each.uid for each in objects}
         terminating = {each.name for each in objects if each.kind == "Namespace" and each.deleting}
@@ -161,20 +163,20 @@ class KubeEtcd:
             if is_abandoned(each) or (each.home in terminating and not each.finalizers)
         ]
 
-    def _missing(self):
+    def _missing_defaults(self):
         objects = self.objects
         alive = [each for each in objects.values() if not each.deleting]
-        made = [
+        defaults = [
             Stored("ServiceAccount", "default", each.name, root=each.root)
             for each in alive
             if each.kind == "Namespace"
         ]
-        made += [
+        defaults += [
             Stored("Endpoints", each.name, each.namespace, root=each.root)
             for each in alive
             if each.kind == "Service"
         ]
-        return [each.but(life="made by a controller") for each in made if each.key not in objects]
+        return [each.but(life="made by a controller") for each in defaults if each.key not in objects]
 
 
 @dataclass
@@ -237,12 +239,12 @@ class Kubernetes:
 
     def restore(self, source, wanted="shop", *, overwrite=False, **consent):
         """`wanted` is a namespace, or a prefix in bytes."""
-        chosen = NamespaceKeys(wanted.encode()) if isinstance(wanted, str) else Selection((wanted,))
+        selection = NamespaceKeys(wanted.encode()) if isinstance(wanted, str) else Selection((wanted,))
         self.etcd.unseen = []
-        agreed = unattended_consent(self.deployment.shown, **consent)
+        unattended = unattended_consent(self.deployment.shown, **consent)
         session = self.deployment.session()
         session = replace(session, ui=replace(session.ui, warn=self.warnings.append, tell=self.told.append))
-        return restore_keys(session, agreed, KeyRequest(chosen, source, overwrite), self._wait)
+        return restore_keys(session, unattended, KeyRequest(selection, source, overwrite), self._wait)
 
     def _wait(self, seconds):
         self.waits.append(seconds)
@@ -252,10 +254,10 @@ class Kubernetes:
 
 
 def add_kubernetes(deployment, monkeypatch):
-    """Give a deployment empty keys. The same deployment can get new ones."""
+    """Give a deployment an etcd without keys. A second call for the same deployment starts empty again."""
     deployment.world = KeyWorld(
         **{each.name: getattr(deployment.world, each.name) for each in fields(ClusterWorld)}
     )
-    made = Kubernetes(deployment)
-    monkeypatch.setattr(admin, "connect_as_node", lambda session, node, limit: made.etcd)
-    return made
+    kubernetes = Kubernetes(deployment)
+    monkeypatch.setattr(admin, "connect_as_node", lambda session, node, limit: kubernetes.etcd)
+    return kubernetes

@@ -45,10 +45,11 @@ class Machine:
     stuck: bool = False
     """Whether a first start left a database on which etcd exits, so that systemd keeps restarting it."""
     looping: bool = False
+    """Whether systemd is restarting its etcd again and again."""
     loading: bool = False
     """Whether its process is still loading its data. systemd then shows it as active, but it does not serve."""
     halting: str = ""
-    """Who is about to shut this host down. The shutdown happens as soon as another member is down."""
+    """Why this host is about to shut down; empty if it is not. The shutdown happens as soon as another member is down."""
     foreign: bool = False
     ready: bool = False
     starts: int = 0
@@ -61,22 +62,22 @@ class Machine:
 
     @property
     def unit(self) -> str:
-        found = self.paths.get(Layout.UNIT)
-        return (found.text or "") if found else ""
+        file_state = self.paths.get(Layout.UNIT)
+        return (file_state.text or "") if file_state else ""
 
     def flag(self, name: str) -> str:
-        found = re.search(rf"--(?<!=--){name}=(\S+?)(?:\s|\\|$)", self.unit)
-        if found and self.unit.startswith(FOUNDING, found.start()):
+        match = re.search(rf"--(?<!=--){name}=(\S+?)(?:\s|\\|$)", self.unit)
+        if match and self.unit.startswith(FOUNDING, match.start()):
             return "existing" if MARKER in self.paths else "new"
-        return found[1] if found else ""
+        return match[1] if match else ""
 
     @property
     def marker(self) -> Marker | None:
         identity = self.paths.get(IDENTITY)
         if MARKER not in self.paths or identity is None or not identity.text:
             return None
-        found = Identity.decode(identity.text.encode())
-        return Marker(found.cluster, int(found.cluster_id, 16), int(found.member_id, 16), found.name)
+        ids = Identity.decode(identity.text.encode())
+        return Marker(ids.cluster, int(ids.cluster_id, 16), int(ids.member_id, 16), ids.name)
 
     def data(self) -> Data:
         """The state of the data directory."""
@@ -123,20 +124,22 @@ class Machine:
     def file(self, name: str) -> str:
         """Return the content of a file below `pki/current`; empty if it is missing."""
         link = self.paths.get(f"{PKI}/current")
-        found = self.paths.get(f"{PKI}/{link.target}/{name}") if link else None
-        return (found.text or "") if found else ""
+        file_state = self.paths.get(f"{PKI}/{link.target}/{name}") if link else None
+        return (file_state.text or "") if file_state else ""
 
-    def seen(self) -> dict[str, PathState]:
+    def visible_paths(self) -> dict[str, PathState]:
         """Return all paths, including those reached through the link `pki/current`."""
         link = self.paths.get(f"{PKI}/current")
         place = f"{PKI}/{link.target}/" if link else "none"
-        named = {p.replace(place, f"{PKI}/current/"): s for p, s in self.paths.items() if p.startswith(place)}
-        return self.paths | named
+        through_link = {
+            p.replace(place, f"{PKI}/current/"): s for p, s in self.paths.items() if p.startswith(place)
+        }
+        return self.paths | through_link
 
     def load(self) -> None:
         """Load the CA bundles. A real process does that only at its start."""
-        found = {"client": self.file("ca.crt"), "peer": self.file("peer-ca.crt")}
-        self.trusts = found if all(found.values()) else None
+        bundles = {"client": self.file("ca.crt"), "peer": self.file("peer-ca.crt")}
+        self.trusts = bundles if all(bundles.values()) else None
 
     def takes(self, port: str, certificate: str, clock: datetime | None) -> bool:
         """Whether the process accepts this certificate in a new handshake."""
@@ -146,8 +149,8 @@ class Machine:
         """Whether this host's etcdctl and its etcd accept each other's certificates."""
         if self.trusts is None:
             return True
-        shown = is_trusted(self.file("server.crt"), self.file("ca.crt"), clock)
-        return shown and self.takes("client", self.file("etcdctl.crt"), clock)
+        trusts_server = is_trusted(self.file("server.crt"), self.file("ca.crt"), clock)
+        return trusts_server and self.takes("client", self.file("etcdctl.crt"), clock)
 
 
 @cache
@@ -158,21 +161,20 @@ def is_trusted(certificate: str, bundle: str, clock: datetime | None) -> bool:
     leaf = x509.load_pem_x509_certificate(certificate.encode())
     return any(
         chain.leads_to(leaf, chain.load(certificate.encode()), [root])
-        and all(valid(each, clock) for each in (leaf, root))
+        and all(is_valid_at(each, clock) for each in (leaf, root))
         for root in x509.load_pem_x509_certificates(bundle.encode())
     )
 
 
-def valid(certificate: x509.Certificate, clock: datetime | None) -> bool:
+def is_valid_at(certificate: x509.Certificate, clock: datetime | None) -> bool:
     return clock is None or certificate.not_valid_before_utc <= clock < certificate.not_valid_after_utc
 
 
-def can_link(one: Machine, other: Machine, clock: datetime | None) -> bool:
+def can_link(first: Machine, second: Machine, clock: datetime | None) -> bool:
     """Whether two members can connect: they are in the same cluster, and accept each other's peer certificate."""
-    if one.token != other.token:
+    if first.token != second.token:
         return False
-    if one.trusts is None or other.trusts is None:
+    if first.trusts is None or second.trusts is None:
         return True
-    return one.takes("peer", other.file("peer.crt"), clock) and other.takes(
-        "peer", one.file("peer.crt"), clock
-    )
+    first_accepts = first.takes("peer", second.file("peer.crt"), clock)
+    return first_accepts and second.takes("peer", first.file("peer.crt"), clock)

@@ -45,7 +45,7 @@ def publish(request_id):
 
 @dataclass(frozen=True)
 class MemberData:
-    """One member. Its database lacks the last key, as etcd writes that file late."""
+    """One member's data. Its database lacks the last key, because etcd writes the database later than the log."""
 
     keys: tuple[str, ...] = ()
     member: int = 1

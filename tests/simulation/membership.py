@@ -48,6 +48,7 @@ class MembershipWorld(ClusterWorld):
     cluster: int = 0
     most_learners: int = 0
     removed_leading: list[str] = field(default_factory=list)
+    """The members that were the leader when their removal was requested."""
     slow: bool = False
     """Whether a process needs time to load its data."""
     forgets: bool = False
@@ -55,7 +56,7 @@ class MembershipWorld(ClusterWorld):
     outages: list[str] = field(default_factory=list)
     """The steps after which no leader could be elected."""
     numbers: Iterator[int] = field(default_factory=lambda: iter(range(0xABC0, 0xFFFF)))
-    """This is no `itertools.count`, because Python 3.14 cannot copy one."""
+    """The IDs for new members. An `itertools.count` would not do, because Python 3.14 cannot copy one."""
 
     # -- the member list -----------------------------------------------------------------------
 
@@ -75,8 +76,8 @@ class MembershipWorld(ClusterWorld):
         return {entry.name for entry in self.roster.values()} or super().listed()
 
     def votes(self, name: str) -> bool:
-        found = self.entry(name)
-        return found is not None and not found.learner
+        entry = self.entry(name)
+        return entry is not None and not entry.learner
 
     def voters(self) -> list[MemberEntry]:
         return [entry for entry in self.roster.values() if not entry.learner]
@@ -86,7 +87,7 @@ class MembershipWorld(ClusterWorld):
         return sum(self.votes(m.name) for m in self._met(self.leader)) if self.leader else 0
 
     def listing(self) -> tuple[Member, ...]:
-        found = (
+        members = (
             Member(
                 entry.id,
                 entry.name,
@@ -96,7 +97,7 @@ class MembershipWorld(ClusterWorld):
             )
             for entry in self.roster.values()
         )
-        return tuple(sorted(found, key=lambda member: member.id))
+        return tuple(sorted(members, key=lambda member: member.id))
 
     # -- what etcd does ------------------------------------------------------------------------
 
@@ -106,25 +107,25 @@ class MembershipWorld(ClusterWorld):
         # A member that is listed at a wrong address is unreachable. That does not matter in a cluster of one.
         awake = [m for m in super().members() if not m.loading]
         alone = len(self.roster) == 1
-        return [m for m in awake if (mine := self.entry(m.name)) and (alone or mine.peer == m.peer)]
+        return [m for m in awake if (own_entry := self.entry(m.name)) and (alone or own_entry.peer == m.peer)]
 
     def _electable(self) -> list[str]:
         if not self.roster:
             return super()._electable()
         self._link()
-        need = quorum(len(self.voters()))
+        majority = quorum(len(self.voters()))
         return [
             m.name
             for m in self.members()
-            if self.votes(m.name) and sum(self.votes(other.name) for other in self._met(m.name)) >= need
+            if self.votes(m.name) and sum(self.votes(other.name) for other in self._met(m.name)) >= majority
         ]
 
     def settle(self) -> None:
         super().settle()
         for machine in self._met(self.leader) if self.leader and self.roster else ():
-            if found := self.entry(machine.name):
-                found.started = True
-                found.name = machine.name
+            if entry := self.entry(machine.name):
+                entry.started = True
+                entry.name = machine.name
         if self.roster and self.led and not self.leader:
             self.outages.append(": ".join(self.done[-1]) if self.done else "before the first step")
 
@@ -159,12 +160,14 @@ class MembershipWorld(ClusterWorld):
         )
         urls = {pair.partition("=")[2] for pair in machine.flag("initial-cluster").split(",")}
         assert urls == {entry.peer for entry in self.roster.values()}, "etcd: member count is unequal"
-        mine = next(e for e in self.roster.values() if e.peer == machine.flag("initial-advertise-peer-urls"))
-        assert mine.id not in self.lived, f"{machine.name}: a member begins a second time"
+        own_entry = next(
+            e for e in self.roster.values() if e.peer == machine.flag("initial-advertise-peer-urls")
+        )
+        assert own_entry.id not in self.lived, f"{machine.name}: a member begins a second time"
         identity = machine.paths["/etc/etcd/identity"].text or ""
-        assert Identity.decode(identity.encode()).member_id == f"{mine.id:x}"
-        self.lived.add(mine.id)
-        self.who[machine.name] = mine.id
+        assert Identity.decode(identity.encode()).member_id == f"{own_entry.id:x}"
+        self.lived.add(own_entry.id)
+        self.who[machine.name] = own_entry.id
         machine.log = []
 
     # -- what steps do -------------------------------------------------------------------------
@@ -191,10 +194,10 @@ class MembershipWorld(ClusterWorld):
         machine = self.machines[step.host]
         assert machine.log is None, "added beside data that is there"
         assert not machine.running, "added beside an etcd that runs"
-        mine = next((entry for entry in self.roster.values() if entry.peer == step.peer_url), None)
-        mine = mine or self.enlist(step.peer_url, learner=True)
+        own_entry = next((entry for entry in self.roster.values() if entry.peer == step.peer_url), None)
+        own_entry = own_entry or self.enlist(step.peer_url, learner=True)
         self.most_learners = max(self.most_learners, sum(e.learner for e in self.roster.values()))
-        marker = Identity(step.cluster, f"{self.cluster:x}", f"{mine.id:x}", step.host)
+        marker = Identity(step.cluster, f"{self.cluster:x}", f"{own_entry.id:x}", step.host)
         self._write(machine, (FileSpec(step.identity, marker.encode()),))
 
     def enlist(self, url: str, *, learner: bool) -> MemberEntry:
@@ -202,10 +205,10 @@ class MembershipWorld(ClusterWorld):
         voters = len(self.voters())
         assert self.well() >= (quorum(voters + 1) if voters > 1 else 1), "etcdserver: unhealthy cluster"
         assert not any(entry.learner for entry in self.roster.values()), "too many learner members"
-        mine = MemberEntry(next(self.numbers), "", url, learner=learner, started=False)
-        self.roster[mine.id] = mine
+        own_entry = MemberEntry(next(self.numbers), "", url, learner=learner, started=False)
+        self.roster[own_entry.id] = own_entry
         self.settle()
-        return mine
+        return own_entry
 
     def _promote(self, entry: MemberEntry) -> None:
         """Promote a learner if its log is up to date. Like etcd, this does not check that it still runs."""
@@ -219,7 +222,7 @@ class MembershipWorld(ClusterWorld):
     def _remove_member(self, id: int) -> None:
         if id not in self.roster:
             return
-        name = next((name for name, mine in self.who.items() if mine == id), "")
+        name = next((name for name, owner_id in self.who.items() if owner_id == id), "")
         if name and self.leader == name:
             self.removed_leading.append(name)
             if self.forgets:
@@ -234,40 +237,44 @@ class MembershipWorld(ClusterWorld):
     # -- what an observation sees --------------------------------------------------------------
 
     def _host(self, machine: Machine, dialled: bool) -> HostState:
-        seen = super()._host(machine, dialled)
-        mine = self.entry(machine.name)
+        host = super()._host(machine, dialled)
+        own_entry = self.entry(machine.name)
         if not self.roster:
-            return seen
-        seen = replace(seen, halting=machine.halting)
-        if seen.written_by:  # a new peer URL changes no ID in a log
-            member = self.who.get(machine.name, seen.written_by[1])
-            seen = replace(seen, written_by=(self.cluster, member))
+            return host
+        host = replace(host, halting=machine.halting)
+        if host.written_by:  # a new peer URL changes no ID in a log
+            member = self.who.get(machine.name, host.written_by[1])
+            host = replace(host, written_by=(self.cluster, member))
         leader = self.entry(self.leader) if self.leader else None
-        if seen.endpoint and mine:
-            led = leader.id if leader and seen.endpoint.leader else 0
+        if host.endpoint and own_entry:
+            leader_id = leader.id if leader and host.endpoint.leader else 0
             endpoint = replace(
-                seen.endpoint, cluster_id=self.cluster, member_id=mine.id, leader=led, learner=mine.learner
+                host.endpoint,
+                cluster_id=self.cluster,
+                member_id=own_entry.id,
+                leader=leader_id,
+                learner=own_entry.learner,
             )
-            listed = self.listing() if seen.members is not None and not mine.learner else None
-            seen = replace(seen, endpoint=endpoint, members=listed)
+            listed = self.listing() if host.members is not None and not own_entry.learner else None
+            host = replace(host, endpoint=endpoint, members=listed)
         else:
-            seen = replace(seen, endpoint=None, members=None)
-        if seen.wire and seen.wire.links is not None:
-            met = {
-                found.id
+            host = replace(host, endpoint=None, members=None)
+        if host.wire and host.wire.links is not None:
+            linked_ids = {
+                peer_entry.id
                 for m in self._met(machine.name)
-                if (found := self.entry(m.name)) and found is not mine
+                if (peer_entry := self.entry(m.name)) and peer_entry is not own_entry
             }
-            seen = replace(seen, wire=replace(seen.wire, links=frozenset(met)))
-        return seen
+            host = replace(host, wire=replace(host.wire, links=frozenset(linked_ids)))
+        return host
 
 
-def membership_world(want: DesiredState, extra: Sequence[DesiredState] = ()) -> MembershipWorld:
+def membership_world(desired: DesiredState, extra: Sequence[DesiredState] = ()) -> MembershipWorld:
     """Return a deployed cluster with one acknowledged write, and blank hosts for the additional nodes in `extra`."""
     world = MembershipWorld(
-        {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}
+        {node.name: Machine(node.name, desired.cluster.peer_url(node)) for node in desired.cluster.nodes}
     )
-    run(deploy_plan(want, world.observe()), world)
+    run(deploy_plan(desired, world.observe()), world)
     world.list_founders()
     for wider in extra:
         for node in wider.cluster.nodes:

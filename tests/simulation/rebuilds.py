@@ -128,7 +128,7 @@ class Operator:
     def assert_serves(self, *keys, killed_at_end=False):
         """Assert that every member serves these keys, and that no run is unfinished.
 
-        A run that was `killed_at_end`, after one host had recorded its ending, leaves its programs to `start`.
+        With `killed_at_end`, one host had already recorded the run's ending. etcd's programs may then remain until `start`.
         """
         assert self.world.holds() == [list(keys)] * len(self.world.machines)
         assert self.world.observe().serving.keys() == self.world.machines.keys()
@@ -143,7 +143,7 @@ class Operator:
         if session.cluster.managed:
             session = replace(session, records=self._records(session.cluster.paths.restore_note))
         consent = unattended_consent([], confirm="demo")
-        return run_with_parts(session, consent, policy, lambda *given: operation(*given, *arguments))
+        return run_with_parts(session, consent, policy, lambda *shared: operation(*shared, *arguments))
 
     def _records(self, path):
         """Read the hosts' notes, as a login does."""
@@ -168,11 +168,11 @@ def read_simulated_data(monkeypatch, world_of, waits=()):
     for module in LOG_READERS:
         monkeypatch.setattr(module, "read_logs", lambda session, state, **_: world_of(session).logs(state))
     for reader in ("in_file", "on_host"):
-        monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))
+        monkeypatch.setattr(old_keys, reader, lambda *_: old_keys.OldKeys(revision=2))
     for module in (ending, rebuild):
-        monkeypatch.setattr(module, "verify_members", lambda *given: None)
+        monkeypatch.setattr(module, "verify_members", lambda *_: None)
     monkeypatch.setattr(drill.DrillSite, "possible", False)
-    monkeypatch.setattr(apply, "acquire_for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
+    monkeypatch.setattr(apply, "acquire_for_hosts", lambda *_: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
     skip_settling(monkeypatch)
     _advance_clocks(monkeypatch, waits)
 

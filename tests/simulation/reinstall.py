@@ -32,7 +32,7 @@ INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.
 
 @dataclass
 class OldInstallation:
-    """That of one host."""
+    """The other installation's etcd on one host."""
 
     data: MemberData | None
     running: bool = True
@@ -95,11 +95,11 @@ class ReinstallWorld(SiteWorld):
                 super()._do(step)
 
     def _host(self, machine, dialled):
-        seen = super()._host(machine, dialled)
+        host = super()._host(machine, dialled)
         old = self.old[machine.name]
         if old.data is None:
-            return seen
-        return replace(seen, data=Data.MEMBER, foreign=(Foreign(DATA, old.running, unit=OLD_UNIT.name),))
+            return host
+        return replace(host, data=Data.MEMBER, foreign=(Foreign(DATA, old.running, unit=OLD_UNIT.name),))
 
 
 def first_logs(state):
@@ -110,7 +110,7 @@ def first_logs(state):
 
 
 def failed_site(folder, monkeypatch) -> Terminal:
-    """Three members that have never had a leader, and an inventory of ours for their hosts."""
+    """Open a terminal with our inventory for three hosts, whose old members have never had a leader."""
     numbers = (1, 2, 3)
     world = ReinstallWorld(
         {f"n{number}": Machine(f"n{number}", f"https://10.0.0.{number}:2380") for number in numbers},

@@ -1,4 +1,4 @@
-"""An attached cluster whose member list changes. Each member's settings list only itself, as kubeadm's first does."""
+"""An attached cluster whose member list changes. Each member's settings list only itself, as on kubeadm's first node."""
 
 from __future__ import annotations
 
@@ -47,27 +47,27 @@ class RejoinWorld(MembershipWorld):
         else:
             super().start(name)
 
-    def observe(self, asked=None, dials=()):
+    def observe(self, wanted_paths=None, dials=()):
         return without_split(super().observe(None, dials))
 
     def _host(self, machine, dialled):
         name = machine.name
-        seen = super()._host(machine, dialled)
-        seen = replace(
-            seen,
+        host = super()._host(machine, dialled)
+        host = replace(
+            host,
             installed=UnitConfig(DATA, "", "", "", "", runner=RUNNER),
             releases=frozenset(),
-            unit=replace(seen.unit, flags=(f"--initial-cluster={name}={machine.peer}",)),
-            paths={path: file for path, file in seen.paths.items() if path == Layout.PENDING_CHANGE},
+            unit=replace(host.unit, flags=(f"--initial-cluster={name}={machine.peer}",)),
+            paths={path: file for path, file in host.paths.items() if path == Layout.PENDING_CHANGE},
             marker=None if machine.log is None else self.marker(name),
             written_by=None if machine.log is None else (self.cluster, self.who[name]),
-            own_members=seen.members or (),
+            own_members=host.members or (),
         )
         if not (name in self.alone and machine.running):
-            return seen
+            return host
         own = Member(self.who[name], name, (machine.peer,), (machine.peer,))
         endpoint = Endpoint(self.cluster, own.id, "3.6.14", own.id, 2, 4, 4, 1, 1, False, 1)
-        return replace(seen, endpoint=endpoint, members=(own,), own_members=(own,))
+        return replace(host, endpoint=endpoint, members=(own,), own_members=(own,))
 
     def _remove_member(self, id):
         """Remove a member. One that runs as a cluster of one does not notice, and keeps running."""

@@ -36,7 +36,7 @@ from tests.simulation.deployment import INVENTORY, Deployment
 from tests.simulation.machine import Machine
 
 LINK = "/usr/local/bin/etcd"
-ASKING = (
+RELEASE_STEPS = (
     TrialStart,
     CheckV2Store,
     SaveSnapshot,
@@ -76,10 +76,10 @@ class ReleaseWorld(ClusterWorld):
 
     def start(self, name: str) -> None:
         machine = self.machines[name]
-        new = self._linked(machine)
-        why = self._fatal(name, new, machine)
-        if why:
-            self.ends.append(f"{name} {new}: {why}")
+        new = self._linked_version(machine)
+        exit_reason = self._exit_reason(name, new, machine)
+        if exit_reason:
+            self.ends.append(f"{name} {new}: {exit_reason}")
             machine.failed = True
             machine.starts = machine.starts + 1
             self.settle()
@@ -97,7 +97,7 @@ class ReleaseWorld(ClusterWorld):
             self.learners.add(name)
         super().start(name)
 
-    def _fatal(self, name: str, new: Version, machine: Machine) -> str:
+    def _exit_reason(self, name: str, new: Version, machine: Machine) -> str:
         if str(new) not in machine.releases:
             return "there is no such program"
         if (name, str(new)) in self.broken:
@@ -119,10 +119,10 @@ class ReleaseWorld(ClusterWorld):
         return "unmarshal should never fail" if crashes else ""
 
     @staticmethod
-    def _linked(machine: Machine) -> Version:
-        found = re.search(r"/v([0-9.]+)/", machine.paths[LINK].target or "")
-        assert found
-        return Version.parse(found[1])
+    def _linked_version(machine: Machine) -> Version:
+        match = re.search(r"/v([0-9.]+)/", machine.paths[LINK].target or "")
+        assert match
+        return Version.parse(match[1])
 
     def settle(self) -> None:
         super().settle()
@@ -138,7 +138,7 @@ class ReleaseWorld(ClusterWorld):
             self.agreed = low if self.looks_to_agree < 0 else self.agreed
 
     def _do(self, step: Step) -> None:
-        if isinstance(step, ASKING):
+        if isinstance(step, RELEASE_STEPS):
             self._ask(step)
         else:
             super()._do(step)
@@ -178,26 +178,26 @@ class ReleaseWorld(ClusterWorld):
     # -- what an observation sees --------------------------------------------------------------
 
     def _endpoint(self, machine: Machine, ids: Mapping[str, int], led: bool) -> Endpoint:
-        seen = super()._endpoint(machine, ids, led)
+        endpoint = super()._endpoint(machine, ids, led)
         runs = self.runs[machine.name]
         if runs.minor < 6:
-            return replace(seen, version=str(runs))
+            return replace(endpoint, version=str(runs))
         downgrade = f"{self.downgrade}.0" if self.downgrade else ""
-        return replace(seen, version=str(runs), storage=f"{self.agreed}.0", downgrade=downgrade)
+        return replace(endpoint, version=str(runs), storage=f"{self.agreed}.0", downgrade=downgrade)
 
     def _wire(self, machine: Machine, ids: Mapping[str, int]) -> Wire:
         version = f"{self.agreed}.0" if machine.running else ""
         return replace(super()._wire(machine, ids), cluster_version=version)
 
     def _host(self, machine: Machine, dialled: bool) -> HostState:
-        seen = super()._host(machine, dialled)
+        host = super()._host(machine, dialled)
         program = f"/opt/etcd/v{self.runs[machine.name]}/etcd" if machine.running else None
-        return replace(seen, unit=replace(seen.unit, program=program))
+        return replace(host, unit=replace(host.unit, program=program))
 
     def observe(
-        self, asked: Mapping[str, Collection[str]] | None = None, dials: Collection[str] = ()
+        self, wanted_paths: Mapping[str, Collection[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        return super().observe(asked, dials)
+        return super().observe(wanted_paths, dials)
 
 
 def _flags(machine: Machine) -> list[str]:
@@ -216,11 +216,11 @@ def release_deployment(folder: Path, version: str, size: int = 3, settings: str 
     now = datetime.now(UTC)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, now))
-    want = DesiredState(
+    desired = DesiredState(
         cluster, store.prepare(cluster, now), {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)}
     )
-    world = ReleaseWorld(blank_world(want).machines, clock=now)
-    run(planner.plan(want, world.observe()), world)
+    world = ReleaseWorld(blank_world(desired).machines, clock=now)
+    run(planner.plan(desired, world.observe()), world)
     world.write("first")
     world.done.clear()
     world.forget()
@@ -234,7 +234,7 @@ def reload_inventory(deployment: Deployment) -> Deployment:
 
 
 def fake_archives(
-    session: Any, releases: Any, now: ClusterState, dry_run: bool, why: Any = None
+    session: Any, releases: Any, state: ClusterState, dry_run: bool, why: Any = None
 ) -> dict[tuple[str, Version], Archive]:
     """Return made-up archives instead of downloading them."""
     return {("amd64", version): Archive(Path("etcd.tar.gz"), "0" * 64, 1) for version in releases}

@@ -1,4 +1,4 @@
-"""A cluster with all that surrounds it: etcd's accounts, the hosts of clients, the backup timers, the hosts' records."""
+"""A cluster with its surroundings: etcd's accounts, the hosts of clients, the backup timers, the hosts' records."""
 
 from __future__ import annotations
 
@@ -96,16 +96,16 @@ class SiteWorld(ClusterWorld):
                 super()._do(step)
 
     def _host(self, machine, dialled):
-        seen = replace(super()._host(machine, dialled), scheduled=has_timer(machine))
+        host = replace(super()._host(machine, dialled), scheduled=has_timer(machine))
         accounts = accounts_in(machine.log)
         if (
-            seen.endpoint
+            host.endpoint
             and accounts.enabled
             and not accounts.is_root(common_name(machine.file("etcdctl.crt")))
         ):
             denial = "etcdserver: user name not found"
-            return replace(seen, endpoint=None, members=None, endpoint_error=denial, members_error=denial)
-        return seen
+            return replace(host, endpoint=None, members=None, endpoint_error=denial, members_error=denial)
+        return host
 
 
 def has_timer(machine: Machine) -> bool:

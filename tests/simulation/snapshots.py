@@ -21,7 +21,7 @@ from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapD
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine
 
-Held = tuple[str, list[str] | None]
+TokenAndLog = tuple[str, list[str] | None]
 """A cluster token, and a member's log or None if it has no data."""
 
 LINK = PathState("link", target="identity")
@@ -42,19 +42,19 @@ class SnapshotWorld(ClusterWorld):
     """A world with snapshots. The member with the longest log decides what counts as acknowledged."""
 
     snapshots: dict[Path, list[str]] = field(default_factory=dict)
-    restored: dict[str, Held] = field(default_factory=dict)
+    restored: dict[str, TokenAndLog] = field(default_factory=dict)
     """The restored data that waits to be swapped in, by host."""
-    kept: dict[tuple[str, str], Held] = field(default_factory=dict)
+    kept: dict[tuple[str, str], TokenAndLog] = field(default_factory=dict)
     """The data that was moved aside, by host and time stamp."""
     raised: dict[str | Path, int] = field(default_factory=dict)
     """By cluster token or snapshot file: how far its revision is above the length of its log."""
     terms: dict[str, int] = field(default_factory=dict)
     """By cluster token: the Raft term of each restored cluster that has had a leader."""
 
-    def logs(self, now: ClusterState) -> dict[str, Survivor]:
+    def logs(self, state: ClusterState) -> dict[str, Survivor]:
         """Return where each member's log ends, and which member it belongs to."""
-        found = {}
-        for name, host in now.hosts.items():
+        survivors = {}
+        for name, host in state.hosts.items():
             if host.data is Data.MEMBER and host.installed:
                 token, log = self.lying(name, host.installed.data)
                 term = self.terms.get(token, RESTORED) if token else 2
@@ -68,17 +68,17 @@ class SnapshotWorld(ClusterWorld):
                     cluster=hash(token) & 0xFFFF,
                     restored=bool(token),
                 )
-                found[name] = Survivor(name, tail, FIRST_FILE, datetime.now(UTC), 1000)
-        return found
+                survivors[name] = Survivor(name, tail, FIRST_FILE, datetime.now(UTC), 1000)
+        return survivors
 
     def holds(self) -> list[list[str] | None]:
         """Return the log in each host's data directory."""
         return [machine.log for machine in self.machines.values()]
 
     def settle(self) -> None:
-        able = self._electable()
-        if able and self.leader not in able:
-            self.acknowledged = max((each.log or [] for each in self._met(able[0])), key=len)
+        candidates = self._electable()
+        if candidates and self.leader not in candidates:
+            self.acknowledged = max((each.log or [] for each in self._met(candidates[0])), key=len)
         super().settle()
         if self.leader:
             self.terms.setdefault(self.machines[self.leader].token, 2)
@@ -98,9 +98,8 @@ class SnapshotWorld(ClusterWorld):
                 (token,) = (word.partition("=")[2] for word in words if "cluster-token=" in word)
                 log = list(self.snapshots[snapshot])
                 self.restored[step.host] = token, log
-                self.raised[token] = restored_revision(words, self.raised.get(snapshot, 0) + len(log)) - len(
-                    log
-                )
+                revision = restored_revision(words, self.raised.get(snapshot, 0) + len(log))
+                self.raised[token] = revision - len(log)
             case SwapData(places=places, mark=text):
                 key = step.host, places.old_data_stamp
                 key = (step.host, places.superseded_stamp) if key in self.kept else key
@@ -122,18 +121,18 @@ class SnapshotWorld(ClusterWorld):
             case _:
                 super()._do(step)
 
-    def _swap(self, machine: Machine, key: tuple[str, str], found: Held) -> None:
+    def _swap(self, machine: Machine, key: tuple[str, str], new_data: TokenAndLog) -> None:
         """Move a machine's data aside under `key`, and put `found` in its place."""
         assert not machine.running, "data was taken from under a running member"
         self.kept[key] = machine.token, machine.log
-        machine.token, machine.log = found
+        machine.token, machine.log = new_data
         self.history.add(machine.name)
         for name in ("whole", *(["member"] if self.kept[key][1] is not None else [])):
             machine.paths[f"{DATA}/{ASIDE}.{key[1]}/{name}"] = PathState("other")
         if MARKER in machine.paths:
             machine.paths[f"{DATA}/{ASIDE}.{key[1]}/{BESIDE}"] = machine.paths[IDENTITY]
 
-    def lying(self, name: str, place: str) -> Held:
+    def lying(self, name: str, place: str) -> TokenAndLog:
         """Return the data at a path, which is the data directory or a folder that was moved aside."""
         machine = self.machines[name]
         stamp = place.partition(f"/{ASIDE}.")[2]

@@ -90,11 +90,11 @@ class Terminal:
                 _call(line)
             except Exit as end:
                 code = end.code
-        shown = out.getvalue()
+        stdout = out.getvalue()
         messages = "".join(
             re.findall(r"^(?:error:(?s:.*)|warning: .*\n|unfinished: .*\n)", err.getvalue(), re.M)
         )
-        self.transcript.append(f"$ {line}\n{shown}{messages}[exit {code}]")
+        self.transcript.append(f"$ {line}\n{stdout}{messages}[exit {code}]")
         if "Traceback" in err.getvalue():
             raise AssertionError(f"`{line}` has crashed:\n{err.getvalue()[-1500:]}")
         return Answer(code, out.getvalue(), err.getvalue())
@@ -120,14 +120,14 @@ class Terminal:
         shutil.copytree(moment.folder, self.folder, symlinks=True)
 
     def kill_points(self, line: str) -> list[Moment]:
-        """Run a task to its end. Return what a kill would have left before and after each step, without repetitions."""
+        """Run a task to its end. Return the distinct states that a kill before or after each step would have left."""
         moments = []
-        seen = []
+        saved_states = []
 
         def save(title: str) -> None:
             files = {path: path.read_bytes() for path in self.folder.rglob("*") if _is_state(path)}
-            if (state := (len(self.world.done), files)) not in seen:
-                seen.append(state)
+            if (state := (len(self.world.done), files)) not in saved_states:
+                saved_states.append(state)
                 moments.append(self.save(title))
 
         self.at_step = save
@@ -180,15 +180,15 @@ def open_terminal(world: SiteWorld, folder: Path, monkeypatch: pytest.MonkeyPatc
 def _remember_certificates(patch) -> None:
     """Read the nodes' certificates of a generation once, because a task loads the store dozens of times."""
     read_pairs = reading._read_pairs
-    known = {}
+    cache = {}
 
-    def remembered(directory: Path):
+    def read_cached(directory: Path):
         key = directory, (directory / reading.META).stat().st_mtime_ns
-        if key not in known:
-            known[key] = list(read_pairs(directory))
-        return known[key]
+        if key not in cache:
+            cache[key] = list(read_pairs(directory))
+        return cache[key]
 
-    patch(reading, "_read_pairs", remembered)
+    patch(reading, "_read_pairs", read_cached)
 
 
 def _connect_hosts(terminal: Terminal, patch) -> None:
@@ -215,7 +215,7 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
     patch(Observer, "observe", observe)
     patch(Observer, "examine", lambda observer, state: state)
     patch(Observer, "certificates", lambda observer: {})
-    patch(apply, "acquire_for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
+    patch(apply, "acquire_for_hosts", lambda *_: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
 
 
 def _connect_steps(terminal: Terminal, patch) -> None:
@@ -266,8 +266,8 @@ def _connect_checks(terminal: Terminal, patch) -> None:
         return [Finding(host.name, "data", Grade.FAIL, advice.format(host.name)) for host in wiped]
 
     patch(checks, "run", check_data)
-    patch(Observer, "member_setup", lambda *given: None)
-    patch(log_events, "read", lambda *given: log_events.parse(""))
+    patch(Observer, "member_setup", lambda *_: None)
+    patch(log_events, "read", lambda *_: log_events.parse(""))
     patch(canary, "disturbs", lambda plan: False)
     patch(git_secrets, "_tracked", lambda folder: [])
 
