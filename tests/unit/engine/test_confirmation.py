@@ -38,11 +38,11 @@ def run(make_deployment, monkeypatch):
     """Carry a plan out on a simulated cluster, and return what happened, in order."""
     cluster = make_deployment()
 
-    def run(todo, **flags):
+    def run(plan, **flags):
         events = []
 
         @contextmanager
-        def canary(session, todo, *, on):
+        def canary(session, plan, *, on):
             events.append("canary started")
             yield
             events.append("canary stopped")
@@ -59,7 +59,7 @@ def run(make_deployment, monkeypatch):
         )
         consent = Consent(lambda plan: events.append("shown"), NoTerminal(), cluster="demo", **flags)
         assert (
-            confirm_and_execute(cluster.session(), consent, todo, cluster.world.observe(), change)
+            confirm_and_execute(cluster.session(), consent, plan, cluster.world.observe(), change)
             != consent.dry_run
         )
         return events
@@ -89,12 +89,12 @@ def test_a_plan_whose_gate_stays_closed_is_refused_before_its_first_step(run, dr
 
 
 def test_a_plan_with_dangers_needs_the_name_and_its_json_says_so(run):
-    todo = replace(PLAN, dangers=(Coded("loses-writes", "all is lost"),))
+    plan = replace(PLAN, dangers=(Coded("loses-writes", "all is lost"),))
     with pytest.raises(UsageError, match="all is lost"):
-        run(todo, yes=True)
-    assert "changed" in run(todo, confirm="demo")
-    assert (document(PLAN)["confirm"], document(todo)["confirm"]) == (False, True)
-    assert (document(todo)["dangers"], document(todo)["danger_codes"]) == (["all is lost"], ["loses-writes"])
+        run(plan, yes=True)
+    assert "changed" in run(plan, confirm="demo")
+    assert (document(PLAN)["confirm"], document(plan)["confirm"]) == (False, True)
+    assert (document(plan)["dangers"], document(plan)["danger_codes"]) == (["all is lost"], ["loses-writes"])
 
 
 def files_with(pattern):
@@ -127,8 +127,8 @@ def test_a_task_cannot_execute_a_step_that_it_did_not_show(make_deployment):
     cluster = make_deployment()
     other = Plan("reload demo", (Stage("Reload", (LoadUnit("n2"),)),))
     consent = Consent(lambda plan: None, NoTerminal(), yes=True)
-    now = cluster.world.observe()
+    state = cluster.world.observe()
     with pytest.raises(Refused, match="not in the confirmed plan"):
         confirm_and_execute(
-            cluster.session(), consent, PLAN, now, lambda ready: ConfirmedSession.execute(ready, other)
+            cluster.session(), consent, PLAN, state, lambda ready: ConfirmedSession.execute(ready, other)
         )

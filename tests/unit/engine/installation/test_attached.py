@@ -37,14 +37,14 @@ FIRST = RestoreRun("restore", "a.db", "20260102T030405", ("n1",), (0xA, 0xB))
 SECOND = replace(FIRST, stamp="20250102T030405", ids=(0xA, 0xB, 0xC))
 
 
-def member(runner=UNIT, flags=None, **more):
+def member(runner=UNIT, flags=None, **options):
     return Located(
-        FoundEtcd(runner, {"data-dir": "/d", **(flags or {})}, **more), urlsplit("https://127.0.0.1:2379")
+        FoundEtcd(runner, {"data-dir": "/d", **(flags or {})}, **options), urlsplit("https://127.0.0.1:2379")
     )
 
 
 @pytest.mark.parametrize(
-    ("found", "facts", "said"),
+    ("located", "facts", "message"),
     [
         (member(flags={"wal-dir": "/w"}), {}, "Keep that setting"),
         (member(undeclared=("data-dir",)), {}, "differ in data-dir"),
@@ -57,13 +57,13 @@ def member(runner=UNIT, flags=None, **more):
         (member(), {"api_server": "1", "kubelet": "1", "strays": "/m/a b"}, "`sudo mv -b '/m/a b' /root/`"),
     ],
 )
-def test_obstacles(found, facts, said):
-    (obstacle,) = obstacles_to_new_data(found, HostState("n1"), facts)
-    assert said in obstacle
+def test_obstacles(located, facts, message):
+    (obstacle,) = obstacles_to_new_data(located, HostState("n1"), facts)
+    assert message in obstacle
 
 
 @pytest.mark.parametrize(
-    ("found", "way"),
+    ("located", "advice"),
     [
         (member(KUBEADM_ETCD, {"data-dir": "/proc/7/root/d"}), "with a volume"),
         (member(platform=BY_UNIT["snap.etcd.etcd.service"]), "Move /d/member aside"),
@@ -71,10 +71,10 @@ def test_obstacles(found, facts, said):
         (member(platform=BY_UNIT["rke2-server.service"]), "systemctl stop rke2-server"),
     ],
 )
-def test_other_runners_get_their_own_way(found, way):
+def test_other_runners_get_their_own_way(located, advice):
     with pytest.raises(Refused) as refused:
-        refuse_owners_restore("n1", found)
-    assert way in refused.value.hint
+        refuse_owners_restore("n1", located)
+    assert advice in refused.value.hint
 
 
 def read(*records):

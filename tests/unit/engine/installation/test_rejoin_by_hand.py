@@ -45,8 +45,10 @@ def test_old_files_are_kept_and_new_ones_take_their_place_whatever_the_path(tmp_
         subprocess.run(["bash", "-ec", STAND_INS + command], cwd=tmp_path, check=True)
 
     files = {str(path.relative_to(root)): path.read_text() for path in root.rglob("*") if path.is_file()}
-    kept = {f"data/moved-aside.1/member/{name}": "old" for name in ("snap/db", "wal/0.wal") if has_data}
-    assert files == {"data/member/snap/db": "copied", f"{wal}/0.wal": "new", **kept}
+    moved_aside = {
+        f"data/moved-aside.1/member/{name}": "old" for name in ("snap/db", "wal/0.wal") if has_data
+    }
+    assert files == {"data/member/snap/db": "copied", f"{wal}/0.wal": "new", **moved_aside}
 
 
 def test_a_pods_manifest_goes_where_the_task_finds_it_again():

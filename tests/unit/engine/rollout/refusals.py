@@ -22,10 +22,10 @@ def with_release(host: HostState, version: str | None, program: str | None = Non
     return replace(host, endpoint=endpoint, members=members, unit=unit)
 
 
-def deploy_refusal(want: DesiredState, world: ClusterWorld) -> Refused:
+def deploy_refusal(desired: DesiredState, world: ClusterWorld) -> Refused:
     """Assert that planning a deploy is refused and changes nothing, and return the refusal."""
     before = list(world.done)
     with pytest.raises(Refused) as caught:
-        plan(want, world.observe())
+        plan(desired, world.observe())
     assert world.done == before
     return caught.value

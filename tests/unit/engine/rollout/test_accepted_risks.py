@@ -25,7 +25,7 @@ THIN = Stage(
 
 
 @pytest.fixture
-def two(tmp_path: Path) -> Deployment:
+def two_members(tmp_path: Path) -> Deployment:
     """Return a cluster of two, in which every restart is an outage."""
     return release_deployment(tmp_path, "3.6.14", size=2)
 
@@ -34,15 +34,19 @@ def test_plan_allows_only_the_risks_that_were_confirmed() -> None:
     assert risks(limit_risks(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
 
 
-def test_rollback_takes_only_the_confirmed_risks(two: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
-    two.world.stop("n1")
-    done: list[Plan] = []
+def test_rollback_takes_only_the_confirmed_risks(
+    two_members: Deployment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    two_members.world.stop("n1")
+    executed: list[Plan] = []
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
     monkeypatch.setattr(put_back, "_tried", lambda *args: True)
-    monkeypatch.setattr(SimulatedSession, "execute", lambda self, todo: done.append(todo))
-    road = ReleaseChange(two.cluster, two.held, agreed=(Risk.SPARE,))
+    monkeypatch.setattr(SimulatedSession, "execute", lambda self, plan: executed.append(plan))
+    release_change = ReleaseChange(two_members.cluster, two_members.held, agreed=(Risk.SPARE,))
     version = Version(3, 6, 14)
-    change = put_back.Fallback(version, version, road.spec(version, two.world.observe(), "n1"))
+    change = put_back.Fallback(
+        version, version, release_change.spec(version, two_members.world.observe(), "n1")
+    )
     with pytest.raises(Failed, match="was rolled back to"):
-        put_back.put_back(two.session(), road, change, Failed("it is gone"))
-    assert [risks(todo) for todo in done] == [(Risk.SPARE,)]
+        put_back.put_back(two_members.session(), release_change, change, Failed("it is gone"))
+    assert [risks(plan) for plan in executed] == [(Risk.SPARE,)]

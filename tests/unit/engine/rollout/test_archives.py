@@ -1,4 +1,4 @@
-"""What a plan says of a release that no host has yet."""
+"""Errors and warnings about the archive of a release that no host has yet."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.remote.fleet import Fleet
 
 NEW = Version(3, 6, 99)
-NOW = ClusterState({"n1": HostState("n1", arch="amd64")})
+STATE = ClusterState({"n1": HostState("n1", arch="amd64")})
 
 
 def session(release: ReleaseSpec, messages: list[str]) -> Session:
@@ -27,7 +27,7 @@ def session(release: ReleaseSpec, messages: list[str]) -> Session:
 def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> None:
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     with pytest.raises(UsageError, match=r"there is no such archive \(etcd 3\.6\.99, amd64\)"):
-        acquire_archives(session(nowhere, []), NEW, NOW, dry_run=True)
+        acquire_archives(session(nowhere, []), NEW, STATE, dry_run=True)
 
 
 @pytest.mark.parametrize("dry_run", [True, False])
@@ -35,17 +35,16 @@ def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     running = dict.fromkeys(("n1", "n2"), Version(3, 5, 30))
     stops = upgrade_path.find_upgrade_path(running, Version(3, 6, 18))
-    now = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
+    state = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
     why = upgrade_path.intermediates(running, stops)
     with pytest.raises(UsageError) as caught:
-        acquire_all_archives(session(nowhere, []), stops, now, dry_run, why)
+        acquire_all_archives(session(nowhere, []), stops, state, dry_run, why)
     message = caught.value.message
     assert message.startswith(
         "intermediate version 3.5.37 is required because every member must run 3.5.32 or newer before"
     )
-    assert [f"etcd-v{stop}-linux-{arch}" in message for stop in stops for arch in ("amd64", "arm64")] == [
-        True
-    ] * 4
+    archives = [f"etcd-v{stop}-linux-{arch}" for stop in stops for arch in ("amd64", "arm64")]
+    assert [archive in message for archive in archives] == [True] * 4
     assert caught.value.hint.count("put the archive there") == 1
 
 
@@ -55,5 +54,5 @@ def test_unreachable_mirror_is_only_reported_in_a_dry_run(
     """The plan is still worth showing."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     messages: list[str] = []
-    assert acquire_archives(session(ReleaseSpec("https://127.0.0.1:1"), messages), NEW, NOW, dry_run=True)
+    assert acquire_archives(session(ReleaseSpec("https://127.0.0.1:1"), messages), NEW, STATE, dry_run=True)
     assert messages[0].startswith("could not check whether etcd 3.6.99 is available: https://127.0.0.1:1/")

@@ -21,9 +21,9 @@ ALL = ("n1", "n2", "n3")
 DENIAL = "etcd's auth is enabled and denies `endpoint status` to the certificate etcdctl-"
 
 
-def denied(now: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
+def with_status_denied(state: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
     """Return the state as seen by a user without the role root. 3.5.30 still gives such a user the member list."""
-    hosts = dict(now.hosts)
+    hosts = dict(state.hosts)
     for node in nodes:
         host = hosts[node]
         if host.endpoint:
@@ -32,25 +32,25 @@ def denied(now: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
             hosts[node] = replace(
                 host, endpoint=None, endpoint_error=error, listed_by=ids if host.members else None
             )
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)
 
 
 def test_unchanged_cluster_has_an_empty_plan_when_status_is_denied(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    assert not plan(want, denied(deployed_world(want).observe()))
+    desired = desired_cluster(tmp_path)
+    assert not plan(desired, with_status_denied(deployed_world(desired).observe()))
 
 
 def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    now = denied(deployed_world(want).observe())
-    host = now.hosts["n2"]
+    desired = desired_cluster(tmp_path)
+    state = with_status_denied(deployed_world(desired).observe())
+    host = state.hosts["n2"]
     assert host.marker
-    hosts = {**now.hosts, "n2": replace(host, listed_by=(host.marker.cluster_id, 0xBEEF))}
-    members = tuple(replace(each, id=0xBEEF) if each.name == "n2" else each for each in now.members)
-    todo = plan(
-        want, replace(now, hosts={name: replace(seen, members=members) for name, seen in hosts.items()})
+    hosts = {**state.hosts, "n2": replace(host, listed_by=(host.marker.cluster_id, 0xBEEF))}
+    members = tuple(replace(each, id=0xBEEF) if each.name == "n2" else each for each in state.members)
+    deploy_plan = plan(
+        desired, replace(state, hosts={name: replace(each, members=members) for name, each in hosts.items()})
     )
-    (step,) = [step for stage in todo.stages for step in stage.steps]
+    (step,) = [step for stage in deploy_plan.stages for step in stage.steps]
     assert (step.host, "beef" in step.diff) == ("n2", True)
 
 
@@ -58,45 +58,45 @@ def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Pa
 def test_restart_is_refused_when_auth_denies_the_status(tmp_path: Path, nodes: tuple[str, ...]) -> None:
     """Without the status, we cannot see who has caught up. The error names the users to create."""
     world = deployed_world(desired_cluster(tmp_path))
-    want = desired_cluster(tmp_path, settings="snapshot-count: 5000")
+    desired = desired_cluster(tmp_path, settings="snapshot-count: 5000")
     with pytest.raises(Refused) as caught:
-        plan(want, denied(world.observe(), nodes))
+        plan(desired, with_status_denied(world.observe(), nodes))
     problem = caught.value
     assert "nothing was changed" in problem.message
     assert problem.hosts == {node: f"{DENIAL}{node} (user name not found)" for node in nodes}
     assert f"user add etcdctl-{nodes[0]} --no-password" in problem.hint
     assert f"user grant-role etcdctl-{nodes[0]} root" in problem.hint
-    assert plan(want, world.observe())
+    assert plan(desired, world.observe())
 
 
 def test_auth_enabled_during_a_deploy_closes_the_gates(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    now = denied(deployed_world(want).observe(), ["n3"])
+    desired = desired_cluster(tmp_path)
+    state = with_status_denied(deployed_world(desired).observe(), ["n3"])
     for gate in (permit(Intent(Act.RESTART, "n1")), conditions.caught_up(["n1"])):
-        assert gate(now) == f"n3: {DENIAL}n3 (user name not found)"
+        assert gate(state) == f"n3: {DENIAL}n3 (user name not found)"
 
 
 def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     world.stop_all()
-    todo = plan_start(want.cluster, denied(world.observe()), want.generation)
-    (stage,) = todo.stages
+    deploy_plan = plan_start(desired.cluster, with_status_denied(world.observe()), desired.generation)
+    (stage,) = deploy_plan.stages
     assert stage.until
-    assert stage.until(denied(world.observe())) is not None
+    assert stage.until(with_status_denied(world.observe())) is not None
     for step in stage.steps:
         world.apply(step)
-    assert stage.until(denied(world.observe())) is None
+    assert stage.until(with_status_denied(world.observe())) is None
 
 
 def test_unknown_quorum_under_auth_is_refused_with_advice_to_start(tmp_path: Path) -> None:
     """Only one member runs, and denies us. `start` comes first, because no user can be created without a quorum."""
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     world.stop("n2")
     world.stop("n3")
     with pytest.raises(Refused) as caught:
-        plan(want, denied(world.observe()))
+        plan(desired, with_status_denied(world.observe()))
     problem = caught.value
     assert "cannot determine whether there is a quorum" in problem.message
     assert problem.hosts["n1"] == f"{DENIAL}n1 (user name not found)"

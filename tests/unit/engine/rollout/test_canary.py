@@ -1,4 +1,4 @@
-"""The canary against fake members that share a dictionary: which ones it asks, and how it ends."""
+"""The canary against fake members that share a dictionary: which members it uses, and what it reports."""
 
 from __future__ import annotations
 
@@ -42,30 +42,30 @@ class Store:
     dialled: list[str] = field(default_factory=list)
     asked: list[tuple[str, str]] = field(default_factory=list)
     stalled: set[str] = field(default_factory=set)
-    """The members that accept requests, but apply them only in `go_on`."""
-    later: list[tuple[Fake, str, Mapping[str, Any]]] = field(default_factory=list)
+    """The members that accept requests, but apply them only in `resume_stalled`."""
+    pending: list[tuple[FakeConnection, str, Mapping[str, Any]]] = field(default_factory=list)
     blind: bool = False
     """Whether reads return nothing."""
     leases: set[str] = field(default_factory=set)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def go_on(self) -> None:
+    def resume_stalled(self) -> None:
         """Have the stalled members apply their pending requests."""
         self.stalled.clear()
-        for fake, path, body in self.later:
+        for fake, path, body in self.pending:
             with suppress(ConnectionError):
                 fake.ask(path, body)
-        self.later.clear()
+        self.pending.clear()
 
-    def connect(self, session: Session, name: str) -> Fake:
+    def connect(self, session: Session, name: str) -> FakeConnection:
         self.dialled.append(name)
         if name in self.away:
             raise self.away[name]
-        return Fake(self, name)
+        return FakeConnection(self, name)
 
 
 @dataclass
-class Fake:
+class FakeConnection:
     """A connection to one fake member."""
 
     store: Store
@@ -78,7 +78,7 @@ class Fake:
                 self.store.missed.add(self.name)
             raise self.store.away[self.name]
         if self.name in self.store.stalled and path != STATUS:
-            self.store.later.append((self, path, body))
+            self.store.pending.append((self, path, body))
             raise TimeoutError("timed out")
         with self.store.lock:
             self.store.asked.append((self.name, path))
@@ -123,21 +123,21 @@ class Fake:
 @pytest.fixture
 def store(monkeypatch: pytest.MonkeyPatch) -> Store:
     """Members that answer at once."""
-    made = Store()
-    monkeypatch.setattr(operation, "connect", made.connect)
+    store = Store()
+    monkeypatch.setattr(operation, "connect", store.connect)
     monkeypatch.setattr(operation, "PAUSE", 0.001)
     monkeypatch.setattr(operation, "LOOK", 0.001)
     monkeypatch.setattr(operation, "END", PATIENCE)
-    return made
+    return store
 
 
 @pytest.fixture
 def session(tmp_path: Path) -> Callable[..., Session]:
     """A session with three hosts, whose events go to a list."""
 
-    def make(heard: list[Event], *, canary: bool = True, settings: str = "") -> Session:
+    def make(events: list[Event], *, canary: bool = True, settings: str = "") -> Session:
         hosts: dict[str, Any] = {f"n{number}": NamedHost(f"n{number}") for number in (1, 2, 3)}
-        ui = UserInterface(listen=heard.append, canary=canary)
+        ui = UserInterface(listen=events.append, canary=canary)
         return Session(parse_inventory(tmp_path, settings=settings), Fleet(hosts), None, ui)
 
     return make
@@ -149,19 +149,19 @@ def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(operation, "FIRST", 0.0)
 
 
-def sung(canary: Canary, more: int = 5) -> None:
-    """Wait until this many more writes are acknowledged."""
-    wanted = canary.acknowledged + more
-    until(lambda: canary.acknowledged >= wanted, "it does not write")
+def wait_for_writes(canary: Canary, count: int = 5) -> None:
+    """Wait until `count` more writes are acknowledged."""
+    target = canary.acknowledged + count
+    until(lambda: canary.acknowledged >= target, "it does not write")
 
 
 def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    heard: list[Event] = []
-    with with_canary(session(heard), RESTARTS) as canary:
-        sung(canary)
-    assert heard == [Watched(canary.report)]  # type: ignore[arg-type]
+    events: list[Event] = []
+    with with_canary(session(events), RESTARTS) as canary:
+        wait_for_writes(canary)
+    assert events == [Watched(canary.report)]  # type: ignore[arg-type]
     assert canary.report
     assert (canary.report.lost, canary.report.why) == (0, "")
     assert not store.keys
@@ -170,7 +170,7 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
 
 
 @pytest.mark.parametrize(
-    "kept",
+    "open_canary",
     [
         partial(with_canary, plan=LOADS),
         partial(with_canary, plan=Plan("nothing")),
@@ -178,19 +178,19 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
     ],
 )
 def test_no_canary_without_disruptive_steps_or_without_a_quorum(
-    store: Store, session: Callable[..., Session], kept: Callable[..., Any]
+    store: Store, session: Callable[..., Session], open_canary: Callable[..., Any]
 ) -> None:
-    heard: list[Event] = []
-    with kept(session(heard)) as canary:
+    events: list[Event] = []
+    with open_canary(session(events)) as canary:
         pass
-    assert (canary.report, heard, store.dialled) == (None, [], [])
+    assert (canary.report, events, store.dialled) == (None, [], [])
 
 
 def test_no_canary_option_disables_the_canary(store: Store, session: Callable[..., Session]) -> None:
-    heard: list[Event] = []
-    with with_canary(session(heard, canary=False), RESTARTS) as canary:
+    events: list[Event] = []
+    with with_canary(session(events, canary=False), RESTARTS) as canary:
         pass
-    assert (canary.report, heard, store.dialled) == (None, [], [])
+    assert (canary.report, events, store.dialled) == (None, [], [])
 
 
 @pytest.mark.parametrize("trouble", [TimeoutError("no answer"), EOFError(), ValueError("no JSON")])
@@ -199,14 +199,14 @@ def test_canary_fails_over_to_the_next_member(
 ) -> None:
     with with_canary(session([]), RESTARTS) as canary:
         for name in ("n1", "n2", "n3"):
-            sung(canary)
+            wait_for_writes(canary)
             store.away[name] = trouble
-            sung(canary)
+            wait_for_writes(canary)
             until(lambda: name in store.missed)  # noqa: B023 (asked at once)
             del store.away[name]
             before = len(store.dialled)
             while not {"n1", "n2", "n3"} <= set(store.dialled[: before + 50]):
-                sung(canary, 1)
+                wait_for_writes(canary, 1)
     assert canary.report
     assert canary.report.lost == 0
     assert any(canary.report.stops.values())
@@ -214,12 +214,12 @@ def test_canary_fails_over_to_the_next_member(
 
 def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
     with with_canary(session([]), RESTARTS) as canary:
-        sung(canary)
+        wait_for_writes(canary)
         store.away["n1"] = ConnectionLost("n1: lost the SSH connection")
-        sung(canary)
+        wait_for_writes(canary)
         tries = store.dialled.count("n1")
         until(lambda: not canary._tally.knows("n1"))
-        sung(canary, 20)
+        wait_for_writes(canary, 20)
         assert store.dialled.count("n1") - tries <= 1
     assert canary.report
     assert canary.report.stops["n1"] is None
@@ -232,11 +232,11 @@ def test_request_applied_late_by_a_stalled_member_loses_no_write(
     """A member with a stalled disk applies a request after the others have answered. That must lose no write."""
     store.stalled.add("n1")
     with with_canary(session([]), RESTARTS) as canary:
-        sung(canary)
-        while not store.later:
-            sung(canary, 1)
-        store.go_on()
-        sung(canary)
+        wait_for_writes(canary)
+        while not store.pending:
+            wait_for_writes(canary, 1)
+        store.resume_stalled()
+        wait_for_writes(canary)
         assert len(store.keys) >= 10
     assert canary.report
     assert (canary.report.lost, canary.report.stale) == (0, 0)
@@ -246,7 +246,7 @@ def test_request_applied_late_by_a_stalled_member_loses_no_write(
 def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Callable[..., Session]) -> None:
     """A suspended laptop does not renew its lease. The keys then expire, which is no loss."""
     with with_canary(session([]), RESTARTS) as canary:
-        sung(canary)
+        wait_for_writes(canary)
         with store.lock:
             store.leases.clear()
             store.keys.clear()
@@ -258,10 +258,10 @@ def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Call
 
 def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[..., Session]) -> None:
     with with_canary(session([]), RESTARTS) as canary:
-        sung(canary)
+        wait_for_writes(canary)
         with store.lock:
             del store.keys[min(store.keys, key=from_base64)]
-        sung(canary)
+        wait_for_writes(canary)
     assert canary.report
     assert canary.report.lost == 1
 
@@ -271,10 +271,10 @@ def test_a_read_that_misses_a_write_is_stale(
 ) -> None:
     monkeypatch.setattr(operation, "READ", 0.001)
     with with_canary(session([]), RESTARTS) as canary:
-        sung(canary)
+        wait_for_writes(canary)
         store.blind = True
         while store.blind:
-            sung(canary, 1)
+            wait_for_writes(canary, 1)
     assert canary.report
     assert (canary.report.stale, canary.report.lost) == (1, 0)
 
@@ -283,8 +283,8 @@ def test_a_read_that_misses_a_write_is_stale(
 def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    said = "to 10.0.0.1 port 2379: sshd forbids forwarding"
-    store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, said))
+    message = "to 10.0.0.1 port 2379: sshd forbids forwarding"
+    store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, message))
     with with_canary(session([]), RESTARTS) as canary:
         until(lambda: len(store.dialled) == 3 and canary.trouble)
     assert canary.report
@@ -295,37 +295,37 @@ def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
 def test_canary_reports_and_cleans_up_when_the_plan_fails(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    heard: list[Event] = []
+    events: list[Event] = []
 
     def fail() -> None:
-        with with_canary(session(heard), RESTARTS) as canary:
-            sung(canary)
+        with with_canary(session(events), RESTARTS) as canary:
+            wait_for_writes(canary)
             raise Failed("the step")
 
     with pytest.raises(Failed, match="the step"):
         fail()
-    assert len(heard) == 1
+    assert len(events) == 1
     assert not store.keys
 
 
 def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..., Session]) -> None:
     """Its connections are closed by then, and the lease removes the keys."""
-    heard: list[Event] = []
-    opened = session(heard)
+    events: list[Event] = []
+    interrupted = session(events)
     waited = list[float]()
 
-    def press() -> None:
-        with with_canary(opened, RESTARTS) as canary:
-            sung(canary)
+    def press_ctrl_c() -> None:
+        with with_canary(interrupted, RESTARTS) as canary:
+            wait_for_writes(canary)
             store.away = dict.fromkeys(("n1", "n2", "n3"), OSError("Socket is closed"))
-            opened.fleet.stopping.set()
+            interrupted.fleet.stopping.set()
             canary._writer.join = waited.append  # type: ignore[assignment]
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
-        press()
+        press_ctrl_c()
     assert waited == []
-    (event,) = heard
+    (event,) = events
     assert isinstance(event, Watched)
     assert event.report.lost is None
     assert event.report.why
@@ -334,13 +334,13 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
 def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., Session]) -> None:
     others = threading.enumerate()  # threads of an earlier interrupted run may still exist
     with with_canary(session([]), RESTARTS) as canary:
-        sung(canary)
-        mine = [
+        wait_for_writes(canary)
+        canary_threads = [
             each for each in threading.enumerate() if each.name.startswith("canary-") and each not in others
         ]
-        assert len(mine) == 5
-        assert all(thread.daemon for thread in mine)
-    for thread in mine:
+        assert len(canary_threads) == 5
+        assert all(thread.daemon for thread in canary_threads)
+    for thread in canary_threads:
         thread.join(PATIENCE)
         assert not thread.is_alive()
 
@@ -350,8 +350,8 @@ def test_report_gives_the_reason_when_no_member_answers(
     store: Store, session: Callable[..., Session]
 ) -> None:
     store.away = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
-    heard: list[Event] = []
-    with with_canary(session(heard), RESTARTS) as canary:
+    events: list[Event] = []
+    with with_canary(session(events), RESTARTS) as canary:
         until(lambda: canary.trouble)
     assert canary.report
     assert (canary.report.acknowledged, canary.report.why) == (0, "n1: refused")

@@ -16,8 +16,8 @@ def test_drop_in_is_blamed_for_a_missing_digest_only_on_a_live_process(
     tmp_path: Path, active: str, blamed: list[str]
 ) -> None:
     """A process that exits at each start may be gone between systemd's answer and the read of its environment."""
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    host = now.hosts["n1"]
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    host = state.hosts["n1"]
     host = replace(host, unit=replace(host.unit, active=active, digest=None), dropins=("mine.conf",))
-    assert list(digest_cleared(want, replace(now, hosts={**now.hosts, "n1": host}))) == blamed
+    assert list(digest_cleared(desired, replace(state, hosts={**state.hosts, "n1": host}))) == blamed

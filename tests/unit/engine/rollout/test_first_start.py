@@ -22,15 +22,17 @@ LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")
 NAMES = ("n1", "n2", "n3")
 
 
-def left(want: DesiredState, data: Data, unit: UnitState | None = None, on: str = "n1") -> ClusterState:
+def state_with_remains(
+    desired: DesiredState, data: Data, unit: UnitState | None = None, on: str = "n1"
+) -> ClusterState:
     """Return the state of installed hosts, one of which has the remains of a first start."""
-    now = first_stage_done(want)[0].observe()
-    host = replace(now.hosts[on], data=data)
-    return replace(now, hosts={**now.hosts, on: replace(host, unit=unit) if unit else host})
+    state = first_stage_done(desired)[0].observe()
+    host = replace(state.hosts[on], data=data)
+    return replace(state, hosts={**state.hosts, on: replace(host, unit=unit) if unit else host})
 
 
-def steps(todo: Plan, kind: type) -> list[str]:
-    return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, kind)]
+def hosts_with_step(deploy_plan: Plan, kind: type) -> list[str]:
+    return [step.host for stage in deploy_plan.stages for step in stage.steps if isinstance(step, kind)]
 
 
 @pytest.mark.parametrize(
@@ -47,59 +49,68 @@ def steps(todo: Plan, kind: type) -> list[str]:
 def test_data_without_wal_records_or_marker_is_moved_aside(
     tmp_path: Path, data: Data, unit: UnitState | None, stopped: list[str], aside: list[str]
 ) -> None:
-    want = desired_cluster(tmp_path)
-    todo = plan(want, left(want, data, unit))
-    assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (stopped, aside)
-    assert steps(todo, StartEtcd) == list(NAMES)
-    titles = [stage.title for stage in todo.stages]
+    desired = desired_cluster(tmp_path)
+    deploy_plan = plan(desired, state_with_remains(desired, data, unit))
+    assert (hosts_with_step(deploy_plan, StopEtcd), hosts_with_step(deploy_plan, SetAside)) == (
+        stopped,
+        aside,
+    )
+    assert hosts_with_step(deploy_plan, StartEtcd) == list(NAMES)
+    titles = [stage.title for stage in deploy_plan.stages]
     assert titles.index("Start all members together") == len(titles) - 1
 
 
-def formed_without(want: DesiredState, name: str) -> ClusterWorld:
+def formed_without(desired: DesiredState, name: str) -> ClusterWorld:
     """Return a world in which two members serve, and the third founding member exits at each start."""
-    world = first_stage_done(want)[0]
+    world = first_stage_done(desired)[0]
     world.machines[name].stuck = True
     for each in NAMES:
         world.start(each)
     return world
 
 
-def stage(todo: Plan, title: str) -> Stage:
-    return next(stage for stage in todo.stages if stage.title == title)
+def stage(deploy_plan: Plan, title: str) -> Stage:
+    return next(stage for stage in deploy_plan.stages if stage.title == title)
 
 
 def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) -> None:
     """Otherwise every deploy would be refused with the promise that the next run moves the data aside."""
-    want = desired_cluster(tmp_path)
-    world = formed_without(want, "n1")
-    now = world.observe()
-    assert now.has_quorum
-    assert (now.hosts["n1"].unit.sub, now.hosts["n1"].data) == ("auto-restart", Data.NO_LOG)
-    todo = plan(want, now)
-    assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (["n1"], ["n1"])
-    run(todo, world)
+    desired = desired_cluster(tmp_path)
+    world = formed_without(desired, "n1")
+    state = world.observe()
+    assert state.has_quorum
+    assert (state.hosts["n1"].unit.sub, state.hosts["n1"].data) == ("auto-restart", Data.NO_LOG)
+    deploy_plan = plan(desired, state)
+    assert (hosts_with_step(deploy_plan, StopEtcd), hosts_with_step(deploy_plan, SetAside)) == (
+        ["n1"],
+        ["n1"],
+    )
+    run(deploy_plan, world)
     assert all(host.health.serves_reads and host.marker for host in world.observe().hosts.values())
-    assert not plan(want, world.observe()).stages
+    assert not plan(desired, world.observe()).stages
 
 
 def test_member_with_a_process_or_with_data_is_not_reset(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = formed_without(want, "n1")
-    now = world.observe()
-    host = now.hosts["n1"]
+    desired = desired_cluster(tmp_path)
+    world = formed_without(desired, "n1")
+    state = world.observe()
+    host = state.hosts["n1"]
     for other in (replace(host, unit=replace(LOOPING, pid=7)), replace(host, data=Data.MEMBER)):
-        todo = plan(want, replace(now, hosts={**now.hosts, "n1": other}))
-        assert (steps(todo, StopEtcd), steps(todo, SetAside)) == ([], [])
+        deploy_plan = plan(desired, replace(state, hosts={**state.hosts, "n1": other}))
+        assert (hosts_with_step(deploy_plan, StopEtcd), hosts_with_step(deploy_plan, SetAside)) == ([], [])
 
 
 def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = formed_without(want, "n1")
-    gate = stage(plan(want, world.observe()), "Stop first starts that are stuck").gate
+    desired = desired_cluster(tmp_path)
+    world = formed_without(desired, "n1")
+    gate = stage(plan(desired, world.observe()), "Stop first starts that are stuck").gate
     assert gate
     assert gate(world.observe()) is None
-    now = world.observe()
-    assert gate(replace(now, hosts={"n2": now.hosts["n2"]}, unreachable={"n1": "no route"})) == "n1: no route"
+    state = world.observe()
+    assert (
+        gate(replace(state, hosts={"n2": state.hosts["n2"]}, unreachable={"n1": "no route"}))
+        == "n1: no route"
+    )
     world.stop("n2")
     assert "n1: the other members no longer report" in (gate(world.observe()) or "")
     world.start("n2")
@@ -111,16 +122,16 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
 
 def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
     """The others may have elected one since the plan was made."""
-    want = desired_cluster(tmp_path)
-    running = left(want, Data.NO_LOG, replace(LOOPING, pid=7))
-    stop = plan(want, running).stages[0]
+    desired = desired_cluster(tmp_path)
+    running = state_with_remains(desired, Data.NO_LOG, replace(LOOPING, pid=7))
+    stop = plan(desired, running).stages[0]
     assert stop.gate
     assert stop.gate(running) is None
-    assert "elected a leader" in (stop.gate(formed_without(want, "n1").observe()) or "")
+    assert "elected a leader" in (stop.gate(formed_without(desired, "n1").observe()) or "")
 
 
 @pytest.mark.parametrize(
-    ("before", "unit", "after", "fine"),
+    ("before", "unit", "after", "accepted"),
     [
         (Data.NO_LOG, None, Data.EMPTY, True),
         (Data.NO_LOG, None, Data.NO_LOG, False),
@@ -134,9 +145,9 @@ def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
     ],
 )
 def test_start_gate_accepts_only_expected_data_directory_changes(
-    tmp_path: Path, before: Data, unit: UnitState | None, after: Data, fine: bool
+    tmp_path: Path, before: Data, unit: UnitState | None, after: Data, accepted: bool
 ) -> None:
-    want = desired_cluster(tmp_path)
-    gate = data_unchanged(want, left(want, before, unit), NAMES)
-    reason = gate(left(want, after))
-    assert (reason is None) is fine, reason
+    desired = desired_cluster(tmp_path)
+    gate = data_unchanged(desired, state_with_remains(desired, before, unit), NAMES)
+    reason = gate(state_with_remains(desired, after))
+    assert (reason is None) is accepted, reason

@@ -18,26 +18,26 @@ from tests.simulation.membership import MembershipWorld, membership_world
 from tests.unit.operations.plan_steps import moves_and_restarts
 
 
-def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, MembershipWorld]:
+def cluster_with_new_ports(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, MembershipWorld]:
     """Return the desired state with other ports, and a cluster that serves on the old ones."""
-    want = desired_cluster(tmp_path, size)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path, size)
+    world = membership_world(desired)
     world.lowest_alive = None
-    cluster = replace(want.cluster, ports=replace(want.cluster.ports, **ports))
-    return replace(want, cluster=cluster), world
+    cluster = replace(desired.cluster, ports=replace(desired.cluster.ports, **ports))
+    return replace(desired, cluster=cluster), world
 
 
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, size: int) -> None:
-    want, world = begun(tmp_path, size, peer=12380)
-    todo = plan(want, world.observe())
-    turns = [host for what, host in moves_and_restarts(todo) if what == "RestartEtcd"]
-    assert moves_and_restarts(todo) == [
-        (what, host) for host in turns for what in ("MoveMember", "RestartEtcd")
+    desired, world = cluster_with_new_ports(tmp_path, size, peer=12380)
+    deploy_plan = plan(desired, world.observe())
+    turns = [host for kind, host in moves_and_restarts(deploy_plan) if kind == "RestartEtcd"]
+    assert moves_and_restarts(deploy_plan) == [
+        (kind, host) for host in turns for kind in ("MoveMember", "RestartEtcd")
     ]
     assert turns[-1] == world.leader
-    run(todo, world)
-    assert not plan(want, world.observe())
+    run(deploy_plan, world)
+    assert not plan(desired, world.observe())
     assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
     assert all(machine.starts == 2 for machine in world.machines.values())
     assert size == 1 or (world.lowest_alive or 0) >= size - 1
@@ -45,22 +45,22 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
 
 @pytest.mark.slow
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    want, start = begun(tmp_path, 3, peer=12380)
-    for cut, world in enumerate(killed_runs(start, lambda world: plan(want, world.observe()))):
+    desired, start = cluster_with_new_ports(tmp_path, 3, peer=12380)
+    for cut, world in enumerate(killed_runs(start, lambda world: plan(desired, world.observe()))):
         world.write("between")
-        run(plan(want, world.observe()), world)
-        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+        run(plan(desired, world.observe()), world)
+        assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
 def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, 3, peer=12380)
+    desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
     world.stop("n3")
-    todo = plan(want, world.observe())
-    assert moves_and_restarts(todo)[0] == ("MoveMember", "n3")
-    assert ("RestartEtcd", "n3") not in moves_and_restarts(todo)
-    run(todo, world)
-    assert not plan(want, world.observe())
+    deploy_plan = plan(desired, world.observe())
+    assert moves_and_restarts(deploy_plan)[0] == ("MoveMember", "n3")
+    assert ("RestartEtcd", "n3") not in moves_and_restarts(deploy_plan)
+    run(deploy_plan, world)
+    assert not plan(desired, world.observe())
     assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
 
 
@@ -70,31 +70,31 @@ def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Pa
     Then the first member's host boots, perhaps with the new port in its unit.
     """
     for cut in range(1, 5):
-        want, world = begun(tmp_path, 3, peer=12380)
-        todo = plan(want, world.observe())
-        first = todo.stages[0].hosts[0]
+        desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
+        deploy_plan = plan(desired, world.observe())
+        first = deploy_plan.stages[0].hosts[0]
         world.budget = cut
         with pytest.raises(Crash):
-            run(todo, world)
+            run(deploy_plan, world)
         world.budget = None
         world.stop(first)
         world.start(first)
-        run(plan(want, world.observe()), world)
-        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+        run(plan(desired, world.observe()), world)
+        assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
 
 
 def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, 3, peer=12380, client=12379)
-    todo = plan(want, world.observe())
-    moves = [step for stage in todo.stages for step in stage.steps if isinstance(step, MoveMember)]
+    desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380, client=12379)
+    deploy_plan = plan(desired, world.observe())
+    moves = [step for stage in deploy_plan.stages for step in stage.steps if isinstance(step, MoveMember)]
     assert [step.host for step in moves] == [moves[2].target, moves[2].target, moves[0].target]
     assert [":12379" in " ".join(step.etcdctl) for step in moves] == [False, False, True]
 
 
 def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> None:
     """etcd has had a bug that made a voter of a learner whose URL was changed, so a learner must be promoted first."""
-    want, world = begun(tmp_path, 3, peer=12380)
+    desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
     world.roster[world.who["n2"]].learner = True
     with pytest.raises(Refused) as caught:
-        plan(want, world.observe())
+        plan(desired, world.observe())
     assert "`promote --name n2` first" in caught.value.hosts["n2"]

@@ -1,4 +1,4 @@
-"""An interrupted removal or replacement is noted on a host: the advice finishes it, from any laptop."""
+"""An interrupted removal or replacement is recorded on a host, so the advice to finish it appears on any laptop."""
 
 from __future__ import annotations
 
@@ -42,159 +42,163 @@ OFF_THE_LIST = 3
 
 
 @pytest.fixture
-def want(tmp_path: Path) -> DesiredState:
+def desired(tmp_path: Path) -> DesiredState:
     """Three nodes, with their inventory and their certificates on disk."""
-    found = desired_cluster(tmp_path)
-    found.cluster.source.write_text(THREE_NODES)
+    three_nodes = desired_cluster(tmp_path)
+    three_nodes.cluster.source.write_text(THREE_NODES)
     (tmp_path / "certs").rename(tmp_path / "kept")
     (tmp_path / "certs").mkdir()
-    (tmp_path / "kept").rename(Store.beside(found.cluster).root)
-    return found
+    (tmp_path / "kept").rename(Store.beside(three_nodes.cluster).root)
+    return three_nodes
 
 
-def opened(want: DesiredState, world: MembershipWorld) -> SimulatedSession:
+def open_session(desired: DesiredState, world: MembershipWorld) -> SimulatedSession:
     """Open a session on the inventory as it is now, without a journal."""
-    cluster = reader.load(want.cluster.source)
+    cluster = reader.load(desired.cluster.source)
     fleet = Fleet({node.name: FileDeletingHost(node.name, world) for node in cluster.nodes})
     return SimulatedSession(cluster, fleet, None, UserInterface(), world=world)
 
 
-def remove(want: DesiredState, world: MembershipWorld, name: str) -> Plan:
-    return with_ending(remove_node, opened(want, world), unattended_consent([], confirm="demo"), name)
+def remove(desired: DesiredState, world: MembershipWorld, name: str) -> Plan:
+    return with_ending(
+        remove_node, open_session(desired, world), unattended_consent([], confirm="demo"), name
+    )
 
 
-def half_removed(want: DesiredState) -> MembershipWorld:
-    world = membership_world(want)
+def half_removed_world(desired: DesiredState) -> MembershipWorld:
+    world = membership_world(desired)
     world.budget = OFF_THE_LIST
     with pytest.raises(Crash):
-        remove(want, world, "n3")
+        remove(desired, world, "n3")
     world.budget = None
     assert world.entry("n3") is None
     return world
 
 
-def commands(world: MembershipWorld) -> list[str]:
+def pending_commands(world: MembershipWorld) -> list[str]:
     return [change.command for change in pending_change.read(world.observe())]
 
 
-def test_members_and_deploy_advise_to_finish_a_removal(want: DesiredState) -> None:
-    """Its node is off the list and in the inventory: the usual advice would add it again."""
-    world = half_removed(want)
-    assert [row.fix for row in members(opened(want, world)).rows] == ["", "", REMOVAL]
+def test_members_and_deploy_advise_to_finish_a_removal(desired: DesiredState) -> None:
+    """The node is in the inventory but no longer in the member list, so the usual advice would add it again."""
+    world = half_removed_world(desired)
+    assert [row.fix for row in members(open_session(desired, world)).rows] == ["", "", REMOVAL]
     with pytest.raises(Refused) as caught:
-        deploy(opened(want, world), unattended_consent([], dry_run=True))
+        deploy(open_session(desired, world), unattended_consent([], dry_run=True))
     assert list(caught.value.hosts) == ["n3"]
     assert caught.value.hosts["n3"] == REMOVAL
 
 
 def test_status_advises_only_to_finish_the_removal(
-    want: DesiredState, monkeypatch: pytest.MonkeyPatch
+    desired: DesiredState, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    world = half_removed(want)
-    monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
+    world = half_removed_world(desired)
+    monkeypatch.setattr(Session, "observe", lambda self, *arguments: world.observe(*arguments))
     monkeypatch.setattr(lost_certificates, "store_is_lost", lambda session: False)
-    assert status(fake_session(*map(CannedHost, world.machines), spec=want.cluster)).advice == (REMOVAL,)
+    assert status(fake_session(*map(CannedHost, world.machines), spec=desired.cluster)).advice == (REMOVAL,)
 
 
-def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
-    world = half_removed(want)
-    remove_node(opened(want, world), unattended_consent([], dry_run=True), "n3")
-    assert commands(world) == ["remove-node --name n3"]
-    assert remove(want, world, "n3")
-    assert commands(world) == []
+def test_the_note_goes_when_the_removal_is_done(desired: DesiredState) -> None:
+    world = half_removed_world(desired)
+    remove_node(open_session(desired, world), unattended_consent([], dry_run=True), "n3")
+    assert pending_commands(world) == ["remove-node --name n3"]
+    assert remove(desired, world, "n3")
+    assert pending_commands(world) == []
     del world.machines["n3"]
-    again = remove(want, world, "n3")
+    again = remove(desired, world, "n3")
     assert not again
     assert "n3 was already removed" in again.notes[0]
-    assert not replace_node(opened(want, world), unattended_consent([]), "n3", "n2")
+    assert not replace_node(open_session(desired, world), unattended_consent([]), "n3", "n2")
     with pytest.raises(UsageError, match="no node or member is named n9"):
-        remove(want, world, "n9")
+        remove(desired, world, "n9")
     with pytest.raises(UsageError, match="no node or member is named n9"):
-        replace_node(opened(want, world), unattended_consent([]), "n9", "n2")
+        replace_node(open_session(desired, world), unattended_consent([]), "n9", "n2")
 
 
-def test_replacing_an_already_removed_node_is_refused(want: DesiredState) -> None:
+def test_replacing_an_already_removed_node_is_refused(desired: DesiredState) -> None:
     """The task would only add a member, and the one that was meant would stay."""
-    world = membership_world(want)
-    remove(want, world, "n3")
-    want.cluster.source.write_text(THREE_NODES.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
+    world = membership_world(desired)
+    remove(desired, world, "n3")
+    desired.cluster.source.write_text(THREE_NODES.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
     del world.machines["n3"]
     world.machines["n4"] = Machine("n4", "https://10.0.0.4:2380")
     with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
-        replace_node(opened(want, world), unattended_consent([], dry_run=True), "n3", "n4")
+        replace_node(open_session(desired, world), unattended_consent([], dry_run=True), "n3", "n4")
     assert "`add-node --name n4`" in caught.value.hint
 
 
-def test_replacing_a_removed_node_keeps_another_replacements_note(want: DesiredState) -> None:
+def test_replacing_a_removed_node_keeps_another_replacements_note(desired: DesiredState) -> None:
     """Without its note, the next run would replace the new member once more."""
-    world = membership_world(want)
-    run(plan_replacement(want, world.observe(), "n2", ""), world)
+    world = membership_world(desired)
+    run(plan_replacement(desired, world.observe(), "n2", ""), world)
     noted = {Layout.PENDING_CHANGE: world.machines["n2"].paths[Layout.PENDING_CHANGE]}
-    remove(want, world, "n3")
+    remove(desired, world, "n3")
     del world.machines["n3"]
     world.machines["n2"].paths.update(noted)
     with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
-        replace_node(opened(want, world), unattended_consent([]), "n3", "n2")
+        replace_node(open_session(desired, world), unattended_consent([]), "n3", "n2")
     assert caught.value.hint.startswith("another change of n2 has not finished")
-    assert commands(world) == ["replace-node --name n2"]
+    assert pending_commands(world) == ["replace-node --name n2"]
 
 
 def test_the_note_stays_while_the_node_is_in_the_inventory(
-    want: DesiredState, monkeypatch: pytest.MonkeyPatch
+    desired: DesiredState, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Without it `members` would advise to add the node again."""
-    world = half_removed(want)
+    """Without the note, `members` would advise to add the node again."""
+    world = half_removed_world(desired)
     drop_node = editing.drop_node
 
-    def full(path: Path, name: str, *, trial: bool = False) -> None:
+    def fail_on_full_disk(path: Path, name: str, *, trial: bool = False) -> None:
         if not trial:
             raise Failed("no space left on device")
 
-    monkeypatch.setattr(editing, "drop_node", full)
+    monkeypatch.setattr(editing, "drop_node", fail_on_full_disk)
     with pytest.raises(Failed, match="no space"):
-        remove(want, world, "n3")
-    assert members(opened(want, world)).rows[-1].fix == REMOVAL
+        remove(desired, world, "n3")
+    assert members(open_session(desired, world)).rows[-1].fix == REMOVAL
     monkeypatch.setattr(editing, "drop_node", drop_node)
-    editing.drop_node(want.cluster.source, "n3")
+    editing.drop_node(desired.cluster.source, "n3")
     del world.machines["n3"]
-    remove_node(opened(want, world), unattended_consent([], dry_run=True), "n3")
-    assert commands(world) == ["remove-node --name n3"]
-    remove(want, world, "n3")
-    assert commands(world) == []
+    remove_node(open_session(desired, world), unattended_consent([], dry_run=True), "n3")
+    assert pending_commands(world) == ["remove-node --name n3"]
+    remove(desired, world, "n3")
+    assert pending_commands(world) == []
 
 
-def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: DesiredState) -> None:
+def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(desired: DesiredState) -> None:
     """That removal was killed before it removed the member. Following its note would remove the node for good."""
-    world = membership_world(want)
+    world = membership_world(desired)
     world.leader = "n3"
     world.budget = 1
     with pytest.raises(Crash):
-        remove(want, world, "n2")
+        remove(desired, world, "n2")
     world.budget = None
-    todo = plan_replacement(want, world.observe(), "n2", "")
-    run(replace(todo, stages=todo.stages[:3]), world)
+    plan = plan_replacement(desired, world.observe(), "n2", "")
+    run(replace(plan, stages=plan.stages[:3]), world)
     assert world.entry("n2") is None
-    assert pending_change.advice(want.cluster, world.observe())["n2"].startswith("`replace-node --name n2`")
+    assert pending_change.advice(desired.cluster, world.observe())["n2"].startswith(
+        "`replace-node --name n2`"
+    )
 
 
-def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(want: DesiredState) -> None:
-    """It was taken out of the inventory by hand: its etcd may still run."""
-    world = half_removed(want)
-    want.cluster.source.write_text(THREE_NODES.replace("  n3: 10.0.0.3 # third\n", ""))
+def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(desired: DesiredState) -> None:
+    """The node was taken out of the inventory by hand, and its etcd may still run."""
+    world = half_removed_world(desired)
+    desired.cluster.source.write_text(THREE_NODES.replace("  n3: 10.0.0.3 # third\n", ""))
     with pytest.raises(UsageError, match="its removal has not finished") as caught:
-        remove(want, world, "n3")
+        remove(desired, world, "n3")
     assert "put n3 back into" in caught.value.hint
 
 
-def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: DesiredState) -> None:
-    world = membership_world(want)
-    run(plan_replacement(want, world.observe(), "n2", ""), world)
+def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(desired: DesiredState) -> None:
+    world = membership_world(desired)
+    run(plan_replacement(desired, world.observe(), "n2", ""), world)
     new = world.who["n2"]
-    assert commands(world) == ["replace-node --name n2"]
+    assert pending_commands(world) == ["replace-node --name n2"]
     assert not with_ending(
-        replace_node, opened(want, world), unattended_consent([], confirm="demo"), "n2", "n2"
+        replace_node, open_session(desired, world), unattended_consent([], confirm="demo"), "n2", "n2"
     )
-    assert (world.who["n2"], commands(world)) == (new, [])
+    assert (world.who["n2"], pending_commands(world)) == (new, [])
 
 
 def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
@@ -202,8 +206,8 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
     wider = desired_cluster(tmp_path, 4)
     world = membership_world(desired_cluster(tmp_path), [wider])
     lose_data(world, "n3")
-    todo = plan_replacement(wider, world.observe(), "n3", "n4")
-    run(replace(todo, stages=todo.stages[:3]), world)  # the binaries, the note, the removal
+    plan = plan_replacement(wider, world.observe(), "n3", "n4")
+    run(replace(plan, stages=plan.stages[:3]), world)  # the binaries, the note, the removal
     advice = pending_change.advice(wider.cluster, world.observe())
     assert list(advice) == ["n3", "n4"]
     assert all(line.startswith("`replace-node --name n3 --with n4`") for line in advice.values())
@@ -222,10 +226,10 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
         "",
     ],
 )
-def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, text: str) -> None:
-    world = half_removed(want)
+def test_a_note_that_is_stale_or_damaged_gives_no_advice(desired: DesiredState, text: str) -> None:
+    world = half_removed_world(desired)
     world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, text.encode())])
-    assert pending_change.advice(want.cluster, world.observe()) == {}
+    assert pending_change.advice(desired.cluster, world.observe()) == {}
 
 
 def test_a_repair_of_the_host_with_a_removals_note_keeps_that_note(tmp_path: Path) -> None:
@@ -233,20 +237,20 @@ def test_a_repair_of_the_host_with_a_removals_note_keeps_that_note(tmp_path: Pat
     world = membership_world(five)
     world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, b"remove-node n5 77\n")])
     run(plan_replacement(five, world.observe(), "n1", ""), world)
-    assert commands(world) == ["remove-node --name n5", "replace-node --name n1"]
+    assert pending_commands(world) == ["remove-node --name n5", "replace-node --name n1"]
 
 
-def test_destroy_deletes_the_pending_change_note(want: DesiredState) -> None:
-    world = half_removed(want)
-    now = world.observe(destroy.installed_paths(want.cluster))
+def test_destroy_deletes_the_pending_change_note(desired: DesiredState) -> None:
+    world = half_removed_world(desired)
+    state = world.observe(destroy.installed_paths(desired.cluster))
     run(
         destroy.plan(
-            want.cluster,
-            now,
-            dict.fromkeys(now.hosts, "20261121T060000"),
-            token=want.generation.token,
+            desired.cluster,
+            state,
+            dict.fromkeys(state.hosts, "20261121T060000"),
+            token=desired.generation.token,
             delete_data=False,
         ),
         world,
     )
-    assert commands(world) == []
+    assert pending_commands(world) == []

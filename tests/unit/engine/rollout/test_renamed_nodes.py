@@ -21,38 +21,38 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.simulation.membership import membership_world
 
 
-def renamed(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
+def renamed_cluster(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
     """A cluster of n1, n2 and n3, whose inventory was edited since."""
-    want = desired_cluster(tmp_path)
-    now = membership_world(want).observe()
-    called = {old: names.get(old, old) for old in ("n1", "n2", "n3")}
-    lines = "".join(f"  {new}: 10.0.0.{old[1]}\n" for old, new in called.items())
+    desired = desired_cluster(tmp_path)
+    state = membership_world(desired).observe()
+    new_names = {old: names.get(old, old) for old in ("n1", "n2", "n3")}
+    lines = "".join(f"  {new}: 10.0.0.{old[1]}\n" for old, new in new_names.items())
     path = tmp_path / "inventory.yaml"
     path.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes:\n{lines}')
-    hosts = {called[name]: replace(host, node=called[name]) for name, host in now.hosts.items()}
-    return replace(want, cluster=reader.load(path)), replace(now, hosts=hosts)
+    hosts = {new_names[name]: replace(host, node=new_names[name]) for name, host in state.hosts.items()}
+    return replace(desired, cluster=reader.load(path)), replace(state, hosts=hosts)
 
 
 def test_renamed_node_is_reported_with_the_inventory_line_to_fix(tmp_path: Path) -> None:
-    want, now = renamed(tmp_path, n2="db2")
-    back = "if the node was renamed in the inventory, put the old name back (inventory.yaml:5, `n2` instead of `db2`)"
+    desired, state = renamed_cluster(tmp_path, n2="db2")
+    advice = "if the node was renamed in the inventory, put the old name back (inventory.yaml:5, `n2` instead of `db2`)"
     with pytest.raises(Refused) as caught:
-        planner.plan(want, now)
-    assert caught.value.hosts == {"db2": f"is member n2, not db2: {back}"}
-    rows = {row.node: row for row in _rows(want.cluster, now)}
+        planner.plan(desired, state)
+    assert caught.value.hosts == {"db2": f"is member n2, not db2: {advice}"}
+    rows = {row.node: row for row in _rows(desired.cluster, state)}
     assert {name: row.fix for name, row in rows.items()} == {
         "n1": "",
-        "db2": f"its member is named n2: {back}",
+        "db2": f"its member is named n2: {advice}",
         "n3": "",
     }
-    with pytest.raises(Refused) as doubted:
-        find(want.cluster, now, "db2")
-    assert back in doubted.value.hosts["db2"]
+    with pytest.raises(Refused) as refusal:
+        find(desired.cluster, state, "db2")
+    assert advice in refusal.value.hosts["db2"]
 
 
 def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
-    want, now = renamed(tmp_path, n2="n3", n3="n2")
-    rows = {row.node or "": row.fix for row in _rows(want.cluster, now)}
+    desired, state = renamed_cluster(tmp_path, n2="n3", n3="n2")
+    rows = {row.node or "": row.fix for row in _rows(desired.cluster, state)}
     assert rows["n1"] == ""
     assert (
         "names were swapped in the inventory, put the old ones back (inventory.yaml:5, `n2` instead"
@@ -60,18 +60,18 @@ def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
     )
     assert "(inventory.yaml:6, `n3` instead of `n2`)" in rows["n2"]
     with pytest.raises(Refused) as caught:
-        planner.plan(want, now)
+        planner.plan(desired, state)
     assert sorted(caught.value.hosts) == ["n2", "n3"]
-    with pytest.raises(Refused) as doubted:
-        find(want.cluster, now, "n2")
-    assert "it belongs to node n3" in doubted.value.hosts["n2"]
-    assert "remove-node" not in doubted.value.hosts["n2"], "that one serves"
+    with pytest.raises(Refused) as refusal:
+        find(desired.cluster, state, "n2")
+    assert "it belongs to node n3" in refusal.value.hosts["n2"]
+    assert "remove-node" not in refusal.value.hosts["n2"], "that one serves"
 
 
 def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    want, now = renamed(tmp_path, n2="n3", n3="n2")
-    monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
-    advice = status(fake_session(*map(CannedHost, now.hosts), spec=want.cluster)).advice
+    desired, state = renamed_cluster(tmp_path, n2="n3", n3="n2")
+    monkeypatch.setattr(Session, "observe", lambda self, *_: state)
+    advice = status(fake_session(*map(CannedHost, state.hosts), spec=desired.cluster)).advice
     assert [line.partition(":")[0] for line in advice if "swapped" in line] == [
         "n3 is member n2, not n3",
         "n2 is member n3, not n2",
@@ -79,16 +79,16 @@ def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.M
 
 
 def test_renamed_node_is_reported_even_if_unreachable(tmp_path: Path) -> None:
-    want, now = renamed(tmp_path, n2="db2")
-    hosts = {name: host for name, host in now.hosts.items() if name != "db2"}
-    now = replace(now, hosts=hosts, unreachable={"db2": "no route to host"})
-    (fix,) = (row.fix for row in _rows(want.cluster, now) if row.node == "db2")
+    desired, state = renamed_cluster(tmp_path, n2="db2")
+    hosts = {name: host for name, host in state.hosts.items() if name != "db2"}
+    state = replace(state, hosts=hosts, unreachable={"db2": "no route to host"})
+    (fix,) = (row.fix for row in _rows(desired.cluster, state) if row.node == "db2")
     assert "inventory.yaml:5, `n2` instead of `db2`" in fix
 
 
 def test_another_order_of_the_nodes_is_no_change(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    now = membership_world(want).observe()
-    turned = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[::-1]))
-    assert not planner.plan(turned, now)
-    assert {row.fix for row in _rows(turned.cluster, now)} == {""}
+    desired = desired_cluster(tmp_path)
+    state = membership_world(desired).observe()
+    reordered = replace(desired, cluster=replace(desired.cluster, nodes=desired.cluster.nodes[::-1]))
+    assert not planner.plan(reordered, state)
+    assert {row.fix for row in _rows(reordered.cluster, state)} == {""}

@@ -48,7 +48,7 @@ def deployment(tmp_path: Path) -> Deployment:
     return cluster
 
 
-def seen(deployment: Deployment) -> ClusterState:
+def observe_notes(deployment: Deployment) -> ClusterState:
     return deployment.world.observe(
         dict.fromkeys(deployment.world.machines, (deployment.cluster.paths.restore_note,))
     )
@@ -57,54 +57,54 @@ def seen(deployment: Deployment) -> ClusterState:
 def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployment) -> None:
     path = deployment.cluster.paths.restore_note
     machines = deployment.world.machines
-    assert read_note(deployment.cluster, seen(deployment)) == PAST
+    assert read_note(deployment.cluster, observe_notes(deployment)) == PAST
     machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
-    past = read_note(deployment.cluster, seen(deployment))
+    past = read_note(deployment.cluster, observe_notes(deployment))
     assert past == replace(PAST, done=True, task="recover")
     assert str(past).startswith("the recovery that started on 2026-11-21")
     for text in ("restore done\n", "20269999T999999 restore\n", ""):
         for machine in machines.values():
             machine.paths[path] = PathState("file", text=text)
-        assert read_note(deployment.cluster, seen(deployment)) is None
+        assert read_note(deployment.cluster, observe_notes(deployment)) is None
 
 
 @pytest.mark.parametrize(("term", "continued"), [(1, True), (2, False)])
 def test_a_stopped_restore_is_continued_only_if_its_data_never_had_a_leader(deployment, term, continued):
-    swapped(deployment, "n1", "n2", "n3")
+    mark_swapped(deployment, "n1", "n2", "n3")
     deployment.world.stop_all()
     log = Survivor("n1", Tail(term, 9, HardState(term, 0, 1), 100, 0, 7), "0.wal", PAST.began, 1)
-    note = note_to_continue(OurInstallation(deployment.session()), seen(deployment), {"n1": log})
+    note = note_to_continue(OurInstallation(deployment.session()), observe_notes(deployment), {"n1": log})
     assert (note == PAST) is continued
 
 
 def test_a_note_keeps_its_phase_and_any_name_of_a_backup():
     note = replace(PAST, serving=True, next_run_began=True, backup="my done copy, 100%.db")
-    assert noting(*3 * [note.encode().decode()]) == note
+    assert note_from(*3 * [note.encode().decode()]) == note
 
 
-def test_an_undo_that_has_reached_only_one_host_is_not_taken_for_one_that_serves():
+def test_undo_noted_on_only_one_host_is_not_taken_for_a_serving_undo():
     serving = f"{PAST.stamp} restore serving\n"
-    assert noting(f"{PAST.stamp} restore undone=ab\n", serving, serving) == replace(PAST, serving=True)
+    assert note_from(f"{PAST.stamp} restore undone=ab\n", serving, serving) == replace(PAST, serving=True)
 
 
 @pytest.mark.parametrize(
     "older", ["restore", "restore undone=ab", "restore undone=ab serving", "restore done"]
 )
 def test_an_ending_outranks_the_older_note_of_a_host_that_returns(older):
-    assert noting(f"{PAST.stamp} {older}\n", f"ended {PAST.stamp} done\n") is None
+    assert note_from(f"{PAST.stamp} {older}\n", f"ended {PAST.stamp} done\n") is None
 
 
 def test_an_ending_does_not_hide_a_later_run():
-    assert noting(f"{PAST.stamp} restore\n", "ended 20250101T000000 done\n").switching
+    assert note_from(f"{PAST.stamp} restore\n", "ended 20250101T000000 done\n").switching
 
 
-def test_a_run_whose_notes_an_earlier_release_has_deleted_on_most_members_has_ended(deployment):
+def test_run_has_ended_if_an_earlier_release_deleted_most_of_its_notes(deployment):
     for name, is_open in (("n1", True), ("n2", False)):
         del deployment.world.machines[name].paths[deployment.cluster.paths.restore_note]
-        assert (read_note(deployment.cluster, seen(deployment)) is not None) == is_open
+        assert (read_note(deployment.cluster, observe_notes(deployment)) is not None) == is_open
 
 
-def noting(*texts: str | Exception) -> RestoreNote | None:
+def note_from(*texts: str | Exception) -> RestoreNote | None:
     """Return the restore note that is read from hosts with these answers."""
     hosts = {
         f"n{at}": HostRecord(restore_note=text) for at, text in enumerate(texts, 1) if isinstance(text, str)
@@ -114,7 +114,9 @@ def noting(*texts: str | Exception) -> RestoreNote | None:
 
 @pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
 def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None:
-    note = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
+    note = note_from(
+        f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out")
+    )
     with pytest.raises(
         Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
     ) as caught:
@@ -134,21 +136,22 @@ def test_start_applies_no_auth_from_an_old_inventory(deployment, monkeypatch):
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
     note = f"{PAST.stamp} readdress\n"
     for task in (rebuild_policy("restore", outdated=False), START, TaskPolicy("readdress")):
-        refuse_task(cluster_spec(), noting(note, note, note), task)
+        refuse_task(cluster_spec(), note_from(note, note, note), task)
     with pytest.raises(Refused) as caught:
-        refuse_task(cluster_spec(), noting(note, note, note), TaskPolicy("deploy"))
+        refuse_task(cluster_spec(), note_from(note, note, note), TaskPolicy("deploy"))
     assert caught.value.hint.startswith("run `readdress` to finish it")
-    refuse_task(cluster_spec(), noting(note, f"{PAST.stamp} readdress done\n", ""), TaskPolicy("deploy"))
-    refuse_task(cluster_spec(), noting("", "", ""), TaskPolicy("deploy"))
+    refuse_task(cluster_spec(), note_from(note, f"{PAST.stamp} readdress done\n", ""), TaskPolicy("deploy"))
+    refuse_task(cluster_spec(), note_from("", "", ""), TaskPolicy("deploy"))
 
 
-@pytest.mark.parametrize("ender", [START, TaskPolicy("readdress", ends_rebuild=True)])
+@pytest.mark.parametrize("policy", [START, TaskPolicy("readdress", ends_rebuild=True)])
 @pytest.mark.parametrize(
-    ("words", "job"), [("restore", REBUILT), ("readdress", ClientUpdate()), ("readdress undone=ab", REBUILT)]
+    ("words", "client_update"),
+    [("restore", REBUILT), ("readdress", ClientUpdate()), ("readdress undone=ab", REBUILT)],
 )
-def test_whoever_ends_a_rebuild_does_for_the_clients_what_that_rebuild_would(deployment, ender, words, job):
-    note = noting(f"{PAST.stamp} {words} serving\n")
-    assert with_ending(deployment.session(), ender, note).clients == job
+def test_task_that_ends_a_rebuild_takes_over_its_client_update(deployment, policy, words, client_update):
+    note = note_from(f"{PAST.stamp} {words} serving\n")
+    assert with_ending(deployment.session(), policy, note).clients == client_update
 
 
 def test_start_delivers_nothing_from_a_store_that_may_be_outdated(deployment):
@@ -158,7 +161,7 @@ def test_start_delivers_nothing_from_a_store_that_may_be_outdated(deployment):
     assert with_ending(session, START, replace(PAST, serving=True)) == START
 
 
-def swapped(deployment: Deployment, *names: str) -> None:
+def mark_swapped(deployment: Deployment, *names: str) -> None:
     for name in names:
         deployment.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState(
             "file"
@@ -167,12 +170,12 @@ def swapped(deployment: Deployment, *names: str) -> None:
 
 def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: Deployment) -> None:
     """A cluster may have served for weeks with such a note: `plan` refuses, and after `start` has nothing to do."""
-    swapped(deployment, "n1", "n2", "n3")
+    mark_swapped(deployment, "n1", "n2", "n3")
     starts = deployment.starts()
     with pytest.raises(Refused, match="has not finished"):
         deploy(deployment.session(), unattended_consent([], dry_run=True))
     start(deployment.session(), unattended_consent([]))
-    assert read_note(deployment.cluster, seen(deployment)) == replace(PAST, serving=True)
+    assert read_note(deployment.cluster, observe_notes(deployment)) == replace(PAST, serving=True)
     assert not deploy(deployment.session(), unattended_consent([], dry_run=True))
     assert deployment.starts() == starts
 
@@ -181,40 +184,40 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     deployment: Deployment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """After a reboot the majority serves. `status` advises only `start`, which ends the restore and names the other host."""
-    swapped(deployment, "n1", "n2")
-    now = seen(deployment)
-    other = now.hosts["n3"]
+    mark_swapped(deployment, "n1", "n2")
+    state = observe_notes(deployment)
+    other = state.hosts["n3"]
     assert other.marker
     other = replace(other, marker=replace(other.marker, cluster_id=0xBAD), members=None)
     assert other.endpoint
     other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
-    now = replace(now, hosts={**now.hosts, "n3": other})
-    refuse_half_swapped(OurInstallation(deployment.session()), now)
-    todo = with_restore_ended(
-        OurInstallation(deployment.session()), now, Plan("start demo", (Stage("Start all members", ()),))
+    state = replace(state, hosts={**state.hosts, "n3": other})
+    refuse_half_swapped(OurInstallation(deployment.session()), state)
+    plan = with_restore_ended(
+        OurInstallation(deployment.session()), state, Plan("start demo", (Stage("Start all members", ()),))
     )
-    assert [stage.title for stage in todo.stages] == [
+    assert [stage.title for stage in plan.stages] == [
         "Record that the data is in place",
         "Start all members",
     ]
-    assert todo.notes[1:] == (
+    assert plan.notes[1:] == (
         "n3 is not in the running cluster: run `sudo systemctl stop etcd` on n3, then `replace-node --name n3`",
     )
-    monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
-    advice = status(fake_session(*map(CannedHost, now.hosts), spec=deployment.cluster)).advice
+    monkeypatch.setattr(Session, "observe", lambda self, *_: state)
+    advice = status(fake_session(*map(CannedHost, state.hosts), spec=deployment.cluster)).advice
     assert "has not finished: run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)
     assert "n3 has other data than the running cluster" in advice
 
 
 def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:
-    todo = Plan("start demo", ())
-    nothing = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
-    assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
-    assert "that the task has ended" in str(nothing.stages[0].steps[0])
-    swapped(deployment, "n1", "n2", "n3")
-    brought = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
-    assert brought.notes[0].startswith(
+    plan = Plan("start demo", ())
+    before_swap = with_restore_ended(OurInstallation(deployment.session()), observe_notes(deployment), plan)
+    assert before_swap.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
+    assert "that the task has ended" in str(before_swap.stages[0].steps[0])
+    mark_swapped(deployment, "n1", "n2", "n3")
+    after_swap = with_restore_ended(OurInstallation(deployment.session()), observe_notes(deployment), plan)
+    assert after_swap.notes[0].startswith(
         "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
     )
-    assert "that the data is in place" in str(brought.stages[0].steps[0])
+    assert "that the data is in place" in str(after_swap.stages[0].steps[0])

@@ -20,24 +20,24 @@ from tests.simulation.deployment import (
 )
 
 
-def looked(
+def desired_and_observed(
     deployment: Deployment, node: str = "n1", generation: Generation | None = None
 ) -> tuple[DesiredState, HostSpec, HostState]:
     """Return the desired state, a node's host spec, and its observed state."""
     host = deployment.world.observe().hosts[node]
-    want = DesiredState(deployment.cluster, generation or deployment.held, {})
-    return want, want.spec(want.cluster.node(node), host, formed=True), host
+    desired = DesiredState(deployment.cluster, generation or deployment.held, {})
+    return desired, desired.spec(desired.cluster.node(node), host, formed=True), host
 
 
-def renewed(deployment: Deployment) -> Generation:
+def renewed_generation(deployment: Deployment) -> Generation:
     return deployment.session().certs.prepare(FORCED)
 
 
 def test_spec_is_split_into_certificates_and_the_rest_without_loss(
     make_deployment: DeploymentFactory,
 ) -> None:
-    want, spec, _ = looked(make_deployment())
-    certificates, rest = switch_certificates.split_off_pki(want, spec)
+    desired, spec, _ = desired_and_observed(make_deployment())
+    certificates, rest = switch_certificates.split_off_pki(desired, spec)
     for each in ("dirs", "files", "links"):
         every = getattr(spec, each)
         assert sorted((*getattr(certificates, each), *getattr(rest, each)), key=str) == sorted(every, key=str)
@@ -49,23 +49,23 @@ def test_spec_is_split_into_certificates_and_the_rest_without_loss(
 
 
 def test_correct_certificates_need_no_step(make_deployment: DeploymentFactory) -> None:
-    want, spec, host = looked(make_deployment())
-    assert switch_certificates.write_steps(want, spec, host) == ()
-    assert switch_certificates.linked_to(want, spec, host)
-    assert list(switch_certificates.damaged(want, spec, host)) == []
+    desired, spec, host = desired_and_observed(make_deployment())
+    assert switch_certificates.write_steps(desired, spec, host) == ()
+    assert switch_certificates.linked_to(desired, spec, host)
+    assert list(switch_certificates.damaged(desired, spec, host)) == []
 
 
 def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    want, spec, host = looked(deployment, generation=renewed(deployment))
-    (step,) = switch_certificates.write_steps(want, spec, host)
+    desired, spec, host = desired_and_observed(deployment, generation=renewed_generation(deployment))
+    (step,) = switch_certificates.write_steps(desired, spec, host)
     assert str(step).startswith("switch to the certificates pki/")
     assert [link.path for link in step.links] == ["/etc/etcd/pki/current"]
     assert len(step.files) == 8
     assert "PRIVATE" not in step.diff
     assert step.diff.count("(private key, not shown)") == 3
-    assert not switch_certificates.linked_to(want, spec, host)
-    assert list(switch_certificates.damaged(want, spec, host)) == [], (
+    assert not switch_certificates.linked_to(desired, spec, host)
+    assert list(switch_certificates.damaged(desired, spec, host)) == [], (
         "other certificates are not damaged ones"
     )
 
@@ -75,38 +75,42 @@ def test_only_damaged_files_are_rewritten(make_deployment: DeploymentFactory) ->
     remove_pki_file(deployment.world, "n1", "peer.key")
     change_pki_file(deployment.world, "n1", "ca.crt", sha256="0" * 64)
     change_pki_file(deployment.world, "n1", "server.key", mode=0o644)
-    want, spec, host = looked(deployment)
-    (step,) = switch_certificates.write_steps(want, spec, host)
+    desired, spec, host = desired_and_observed(deployment)
+    (step,) = switch_certificates.write_steps(desired, spec, host)
     assert str(step) == (
         "fix the certificates: ca.crt is not the one that was issued, peer.key is missing, "
         "server.key has the wrong mode or owner (0644 root:etcd)"
     )
     assert {file.path.rpartition("/")[2] for file in step.files} == {"ca.crt", "peer.key", "server.key"}
-    assert switch_certificates.linked_to(want, spec, host)
+    assert switch_certificates.linked_to(desired, spec, host)
 
 
 def test_unobserved_files_are_not_reported_as_missing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    want, spec, host = looked(deployment)
+    desired, spec, host = desired_and_observed(deployment)
     unseen = {path: state for path, state in host.paths.items() if path == "/etc/etcd/pki/current"}
-    (step,) = switch_certificates.write_steps(want, spec, replace(host, paths=unseen))
-    wanted = host.paths["/etc/etcd/pki/current"].target
-    assert str(step) == f"install the certificates pki/{wanted} if they are missing"
+    (step,) = switch_certificates.write_steps(desired, spec, replace(host, paths=unseen))
+    target = host.paths["/etc/etcd/pki/current"].target
+    assert str(step) == f"install the certificates pki/{target} if they are missing"
     assert len(step.files) == 8
 
 
 @pytest.mark.parametrize("bundle", ["ca_bundle", "peer_ca_bundle"])
 def test_different_ca_bundle_is_detected_by_checksum(make_deployment: DeploymentFactory, bundle: str) -> None:
     deployment = make_deployment()
-    want, _, host = looked(deployment)
-    assert not switch_certificates.other_bundle(want, "n1", host)
-    held = want.generation
-    both = held.ca_bundle + held.peer_ca_bundle
-    wider = replace(held, ca_bundle=both) if bundle == "ca_bundle" else replace(held, peer_ca_bundle=both)
-    other = replace(want, generation=wider)
+    desired, _, host = desired_and_observed(deployment)
+    assert not switch_certificates.other_bundle(desired, "n1", host)
+    generation = desired.generation
+    both = generation.ca_bundle + generation.peer_ca_bundle
+    wider = (
+        replace(generation, ca_bundle=both)
+        if bundle == "ca_bundle"
+        else replace(generation, peer_ca_bundle=both)
+    )
+    other = replace(desired, generation=wider)
     assert switch_certificates.other_bundle(other, "n1", host)
     assert not switch_certificates.other_bundle(other, "n1", replace(host, paths={}))
-    unseen = set(switch_certificates.bundle_paths(want)) - set(host.paths)
+    unseen = set(switch_certificates.bundle_paths(desired)) - set(host.paths)
     assert {path.rpartition("/")[2] for path in unseen} == {"token.key", "login.key"}, (
         "a cluster without auth has none"
     )
@@ -116,8 +120,8 @@ def test_switching_lists_the_running_nodes_whose_certificates_change(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
-    todo = deployment.rotate(FORCED, dry_run=True)
-    assert set(switch_certificates.switching(todo)) == {"n1", "n2", "n3"}
+    plan = deployment.rotate(FORCED, dry_run=True)
+    assert set(switch_certificates.switching(plan)) == {"n1", "n2", "n3"}
     deployment.world.stop("n2")
-    todo = deployment.rotate(FORCED, dry_run=True)
-    assert set(switch_certificates.switching(todo)) == {"n1", "n3"}, "whoever does not serve meets nobody"
+    plan = deployment.rotate(FORCED, dry_run=True)
+    assert set(switch_certificates.switching(plan)) == {"n1", "n3"}, "whoever does not serve meets nobody"

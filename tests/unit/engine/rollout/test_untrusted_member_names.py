@@ -47,12 +47,12 @@ UNIT_CONFIG = UnitConfig(
 )
 
 
-def listed(*more: dict[str, object]) -> tuple[Member, ...]:
-    """Read a list of our three members and these."""
-    return etcdctl.members(json.dumps({"members": [*OURS, *more]}))
+def member_list(*extra: dict[str, object]) -> tuple[Member, ...]:
+    """Parse a member list of our three members and the `extra` ones."""
+    return etcdctl.members(json.dumps({"members": [*OURS, *extra]}))
 
 
-def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterState:
+def serving_state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterState:
     """Return a state in which all nodes serve and report this member list."""
 
     def host(name: str) -> HostState:
@@ -69,20 +69,20 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT, URLS)
 def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: list[str]) -> None:
-    members = listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
-    wanted = initial_cluster.value(CLUSTER, members)
-    before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, wanted)))
+    members = member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
+    flag_value = initial_cluster.value(CLUSTER, members)
+    before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, flag_value)))
     assert [line for line in after if line[1] != "ExecStart"] == [
         line for line in before if line[1] != "ExecStart"
     ]
-    (was,), (now) = (
+    (old_words,), (new_commands) = (
         [systemd.arguments(value) for _, key, value in lines if key == "ExecStart"]
         for lines in (before, after)
     )
-    assert [word for word in now[0] if word not in was] == (
-        [f"--initial-cluster={wanted}"] if wanted not in str(was) else []
+    assert [word for word in new_commands[0] if word not in old_words] == (
+        [f"--initial-cluster={flag_value}"] if flag_value not in str(old_words) else []
     )
-    pairs = [pair.partition("=") for pair in wanted.split(",")]
+    pairs = [pair.partition("=") for pair in flag_value.split(",")]
     assert {(who, url) for who, _, url in pairs} >= {
         (node.name, CLUSTER.peer_url(node)) for node in CLUSTER.nodes
     }
@@ -93,31 +93,31 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT, URLS)
 def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls: list[str]) -> None:
-    now = state(listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
-    (ghost,) = (member for member in now.members if member.id == 0xBAD)
-    for called in (membership.gate_name(now, ghost), "bad"):
-        found = find(CLUSTER, now, called).member
-        assert found
-        assert found.id == 0xBAD
+    state = serving_state(member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
+    (ghost,) = (member for member in state.members if member.id == 0xBAD)
+    for called in (membership.gate_name(state, ghost), "bad"):
+        member = find(CLUSTER, state, called).member
+        assert member
+        assert member.id == 0xBAD
     for node in CLUSTER.nodes:
         if name != node.name:
-            target = find(CLUSTER, now, node.name)
+            target = find(CLUSTER, state, node.name)
             assert target.member
             assert target.member.id == IDS[node.name]
 
 
 def test_duplicate_member_name_is_replaced_by_the_id_in_initial_cluster() -> None:
     """etcd merges two entries with the same name into one member, so a joining member would not start."""
-    members = listed({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
+    members = member_list({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
     assert "bad=https://10.9.9.9:2380" in initial_cluster.value(CLUSTER, members).split(",")
 
 
 def test_member_id_wins_over_another_members_identical_name() -> None:
-    now = state(listed({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
+    state = serving_state(member_list({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
     for id in (0xBAD, 0xBAE):
-        found = find(CLUSTER, now, f"{id:x}").member
-        assert found
-        assert found.id == id
+        member = find(CLUSTER, state, f"{id:x}").member
+        assert member
+        assert member.id == id
 
 
 # -- other answers of members ------------------------------------------------------------------
@@ -134,19 +134,21 @@ def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
     host = cast(
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
     )
-    found, why = untrusted_input.result_or_refusal(lambda: hashes.ask_for_hash(host, UNIT_CONFIG, 0), Failed)
-    if found is None:
+    member_hash, why = untrusted_input.result_or_refusal(
+        lambda: hashes.ask_for_hash(host, UNIT_CONFIG, 0), Failed
+    )
+    if member_hash is None:
         assert "unexpected output from `etcdctl endpoint hashkv`" in why
         return
     assert all(
         type(number) is int and 0 <= number < 1 << 64
-        for number in (found.revision, found.compacted, found.value)
+        for number in (member_hash.revision, member_hash.compacted, member_hash.value)
     )
 
 
 @pytest.mark.parametrize("before", ["", '{"level":"warn","msg":"unrecognized environment variable"}\n'])
 def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
-    """What etcd 3.6.14 answers; 3.4.23, 3.5.33 and 3.7.1 say -1, too."""
+    """This is the answer of etcd 3.6.14. 3.4.23, 3.5.33 and 3.7.1 also report the compact revision as -1."""
     text = (
         '[{"Endpoint":"unix://localhost:0","HashKV":{"header":{"cluster_id":8986172062007614940,"member_id":'
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
@@ -164,27 +166,27 @@ def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
 def test_value_of_compact_rev_key_never_appears_in_messages(text: str) -> None:
     """kube-apiservers use this key to agree on who compacts."""
     answer = command_result(text.encode("utf-8", "replace").decode())
-    opened = fake_session(
+    session = fake_session(
         *(CannedHost(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes)
     )
-    result, why = untrusted_input.result_or_refusal(
-        lambda: compact.find_apiserver(opened, state(listed())), Failed
+    dangers, why = untrusted_input.result_or_refusal(
+        lambda: compact.find_apiserver(session, serving_state(member_list())), Failed
     )
-    if result is None:
+    if dangers is None:
         assert "unexpected output from `etcdctl get`" in why
         return
-    for danger in result:
+    for danger in dangers:
         assert re.fullmatch(r"a kube-apiserver uses this cluster \(compact_rev_key exists\) [a-z ,]+", danger)
 
 
 def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
-    now = state(listed())
-    endpoint = now.hosts["n3"].endpoint
+    state = serving_state(member_list())
+    endpoint = state.hosts["n3"].endpoint
     assert endpoint
-    odd = replace(now.hosts["n3"], endpoint=replace(endpoint, revision=1 << 63))
+    odd = replace(state.hosts["n3"], endpoint=replace(endpoint, revision=1 << 63))
     assert (
-        compact.require_revision(now)
-        == compact.require_revision(replace(now, hosts={**now.hosts, "n3": odd}))
+        compact.require_revision(state)
+        == compact.require_revision(replace(state, hosts={**state.hosts, "n3": odd}))
         == (5, 1)
     )
 
@@ -205,16 +207,16 @@ def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> No
 @given(untrusted_input.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
 def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
     """Its stamp becomes part of a path, so a note with any other format is ignored."""
-    now = state(listed())
-    host = now.hosts["n2"]
+    state = serving_state(member_list())
+    host = state.hosts["n2"]
     paths = {**host.paths, CLUSTER.paths.restore_note: PathState("file", text=text)}
-    found = restore_state.read_note(
-        CLUSTER, replace(now, hosts={**now.hosts, "n2": replace(host, paths=paths)})
+    note = restore_state.read_note(
+        CLUSTER, replace(state, hosts={**state.hosts, "n2": replace(host, paths=paths)})
     )
-    if found:
-        assert found.stamp == restore_state.stamp_of(found.began)
-        assert found.hosts == ("n2",)
-        assert found.task in restore_state.TASKS
+    if note:
+        assert note.stamp == restore_state.stamp_of(note.began)
+        assert note.hosts == ("n2",)
+        assert note.task in restore_state.TASKS
 
 
 @untrusted_input.few_examples
@@ -243,14 +245,14 @@ def test_any_lock_holder_text_gives_a_safe_one_line_message(holder: str, process
 )
 def test_any_interface_output_gives_only_valid_addresses(text: str) -> None:
     """These addresses go into certificates and into other members' units."""
-    for found in candidates(text):
-        assert untrusted.url(f"https://[{found}]:1" if ":" in found else f"https://{found}:1")
+    for address in candidates(text):
+        assert untrusted.url(f"https://[{address}]:1" if ":" in address else f"https://{address}:1")
 
 
 def test_host_claiming_another_members_id_cannot_move_that_member() -> None:
-    now = state(listed())
-    endpoint = now.hosts["n2"].endpoint
+    state = serving_state(member_list())
+    endpoint = state.hosts["n2"].endpoint
     assert endpoint
-    forged = replace(now.hosts["n1"], endpoint=replace(endpoint, member_id=IDS["n2"]))
+    forged = replace(state.hosts["n1"], endpoint=replace(endpoint, member_id=IDS["n2"]))
     with pytest.raises(Refused, match="not certain which member n1 is"):
-        readdress_rolling.refuse_taken(CLUSTER, replace(now, hosts={**now.hosts, "n1": forged}), ["n1"])
+        readdress_rolling.refuse_taken(CLUSTER, replace(state, hosts={**state.hosts, "n1": forged}), ["n1"])

@@ -1,4 +1,4 @@
-"""What is left after a run was never confirmed."""
+"""The verification after a run reports remaining steps, and does not run them: nobody has confirmed them."""
 
 from __future__ import annotations
 

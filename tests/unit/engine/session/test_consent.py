@@ -19,7 +19,7 @@ DANGEROUS = replace(PLAN, dangers=("all is lost",))
 
 
 @dataclass
-class Somebody:
+class RecordingAsker:
     """Gives a fixed answer, and records the questions."""
 
     answer: bool = True
@@ -34,80 +34,82 @@ class Somebody:
         return self.answer
 
 
-def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
-    return Consent(shown.append, somebody, cluster="demo", **flags)
+def consent(asker: RecordingAsker, shown: list[Plan], **flags) -> Consent:
+    return Consent(shown.append, asker, cluster="demo", **flags)
 
 
 def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
-    somebody = Somebody()
+    asker = RecordingAsker()
     shown = list[Plan]()
-    assert consent(somebody, shown).obtain(PLAN)
-    assert (somebody.asked, shown) == (["Run this plan?"], [PLAN])
+    assert consent(asker, shown).obtain(PLAN)
+    assert (asker.asked, shown) == (["Run this plan?"], [PLAN])
 
 
 def test_answering_no_exits_4() -> None:
     with pytest.raises(Declined, match="nothing was changed") as caught:
-        consent(Somebody(answer=False), []).obtain(PLAN)
+        consent(RecordingAsker(answer=False), []).obtain(PLAN)
     assert caught.value.exit_code == 4
 
 
 def test_yes_shows_the_plan_without_asking() -> None:
-    somebody = Somebody(answer=False)
+    asker = RecordingAsker(answer=False)
     shown = list[Plan]()
-    assert consent(somebody, shown, yes=True).obtain(PLAN)
-    assert (somebody.asked, shown) == ([], [PLAN])
+    assert consent(asker, shown, yes=True).obtain(PLAN)
+    assert (asker.asked, shown) == ([], [PLAN])
 
 
 @pytest.mark.parametrize("yes", [True, False])
 @pytest.mark.parametrize("confirm", ["", "demo", "other"])
 def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
-    somebody = Somebody()
-    chosen = consent(somebody, [], yes=yes, dry_run=True, confirm=confirm)
+    asker = RecordingAsker()
+    chosen = consent(asker, [], yes=yes, dry_run=True, confirm=confirm)
     assert not chosen.obtain(PLAN)
     assert not chosen.obtain(DANGEROUS)
-    assert not somebody.asked
+    assert not asker.asked
 
 
 def test_yes_does_not_skip_the_question_for_the_cluster_name() -> None:
-    somebody = Somebody(answer=False)
+    asker = RecordingAsker(answer=False)
     with pytest.raises(Declined):
-        consent(somebody, [], yes=True).obtain(DANGEROUS)
-    assert somebody.asked == ["demo: all is lost"]
+        consent(asker, [], yes=True).obtain(DANGEROUS)
+    assert asker.asked == ["demo: all is lost"]
 
 
 def test_cluster_name_is_accepted_as_a_flag_or_at_the_prompt() -> None:
-    somebody = Somebody()
-    assert consent(somebody, [], confirm="demo").obtain(DANGEROUS)
-    assert not somebody.asked
-    assert consent(somebody, []).obtain(DANGEROUS)
+    asker = RecordingAsker()
+    assert consent(asker, [], confirm="demo").obtain(DANGEROUS)
+    assert not asker.asked
+    assert consent(asker, []).obtain(DANGEROUS)
 
 
-@pytest.mark.parametrize("given", ["other", "Demo", "demo ", "yes"])
-def test_another_name_is_wrong_usage(given: str) -> None:
+@pytest.mark.parametrize("name", ["other", "Demo", "demo ", "yes"])
+def test_another_name_is_wrong_usage(name: str) -> None:
     """The operator most likely has the wrong inventory, so no question is asked."""
-    somebody = Somebody()
+    asker = RecordingAsker()
     with pytest.raises(UsageError, match="is not the cluster's name"):
-        consent(somebody, [], yes=True, confirm=given).obtain(DANGEROUS)
-    assert not somebody.asked
+        consent(asker, [], yes=True, confirm=name).obtain(DANGEROUS)
+    assert not asker.asked
 
 
 def test_the_name_also_confirms_a_plan_without_risk() -> None:
     """A script that gives --confirm need not know in advance whether its plan is risky."""
-    somebody = Somebody(answer=False)
+    asker = RecordingAsker(answer=False)
     shown = list[Plan]()
-    assert replace(consent(somebody, shown), cluster="demo", confirm="demo").obtain(PLAN)
-    assert (somebody.asked, shown) == ([], [PLAN])
+    assert replace(consent(asker, shown), cluster="demo", confirm="demo").obtain(PLAN)
+    assert (asker.asked, shown) == ([], [PLAN])
 
 
 @pytest.mark.parametrize("yes", [True, False])
 def test_another_name_is_refused_for_a_plan_without_risk(yes: bool) -> None:
     """The operator meant another cluster, so --yes does not help."""
     with pytest.raises(UsageError, match="--confirm staging is not the cluster's name"):
-        replace(consent(Somebody(), [], yes=yes), cluster="prod", confirm="staging").obtain(PLAN)
+        replace(consent(RecordingAsker(), [], yes=yes), cluster="prod", confirm="staging").obtain(PLAN)
 
 
 def test_another_name_points_to_the_inventory_and_not_to_the_right_name() -> None:
-    wrong = Consent(print, Somebody(), cluster="prod", inventory=Path("eu/inventory.yaml"), confirm="staging")
+    wrong = Consent(
+        print, RecordingAsker(), cluster="prod", inventory=Path("eu/inventory.yaml"), confirm="staging"
+    )
     with pytest.raises(UsageError) as caught:
         wrong.obtain(DANGEROUS)
     assert "eu/inventory.yaml, which holds the cluster prod" in caught.value.message
@@ -136,7 +138,7 @@ def test_an_objection_ends_the_task_only_if_nobody_can_overrule_it() -> None:
 
 
 @dataclass
-class Slow(Somebody):
+class SlowAsker(RecordingAsker):
     """Says yes after a while."""
 
     after: float = 0.0
@@ -153,13 +155,13 @@ class Slow(Somebody):
 
 def test_two_minutes_are_time_enough_to_read_a_plan() -> None:
     for after in (120.0, STALE):
-        somebody = Slow(after=after)
-        assert replace(consent(somebody, []), clock=lambda who=somebody: who.now).obtain(PLAN)
+        asker = SlowAsker(after=after)
+        assert replace(consent(asker, []), clock=lambda who=asker: who.now).obtain(PLAN)
 
 
 def test_a_yes_to_a_stale_plan_is_refused() -> None:
-    somebody = Slow(after=STALE + 1)
-    asking = replace(consent(somebody, []), clock=lambda: somebody.now)
+    asker = SlowAsker(after=STALE + 1)
+    asking = replace(consent(asker, []), clock=lambda: asker.now)
     with pytest.raises(Refused, match=r"was not run: it is more than 5 minutes old") as caught:
         asking.obtain(PLAN)
     assert "run the task again" in caught.value.hint
@@ -168,9 +170,9 @@ def test_a_yes_to_a_stale_plan_is_refused() -> None:
 
 
 def test_inventory_edited_during_the_question_is_refused() -> None:
-    def edited() -> None:
+    def refuse_edit() -> None:
         raise Refused("edited", "")
 
     with pytest.raises(Refused, match="edited"):
-        replace(consent(Somebody(), []), unedited=edited).obtain(PLAN)
-    assert replace(consent(Somebody(), [], yes=True), unedited=edited).obtain(PLAN)
+        replace(consent(RecordingAsker(), []), unedited=refuse_edit).obtain(PLAN)
+    assert replace(consent(RecordingAsker(), [], yes=True), unedited=refuse_edit).obtain(PLAN)

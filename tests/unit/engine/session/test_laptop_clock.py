@@ -64,31 +64,31 @@ def test_one_node_with_a_wrong_clock_does_not_block_rotation(
 def test_certificates_issued_under_a_wrong_clock_are_not_saved(
     tmp_path: Path, ahead: tuple[float, ...], refused: bool
 ) -> None:
-    opened = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
-    names = (node.name for node in opened.cluster.nodes)
+    session = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
+    names = (node.name for node in session.cluster.nodes)
     hosts = {
         name: HostState(name, clock=1e9 + seconds, asked_at=1e9)
         for name, seconds in zip(names, ahead, strict=True)
     }
-    opened.contact.listening.update(hosts)
-    made = opened.certs.prepare()
+    session.contact.listening.update(hosts)
+    generation = session.certs.prepare()
     if not refused:
-        opened.certs.issue(made)
-        assert opened.certs.load()
+        session.certs.issue(generation)
+        assert session.certs.load()
         return
-    for run in (opened.certs.sign, opened.certs.save, opened.certs.issue):
+    for run in (session.certs.sign, session.certs.save, session.certs.issue):
         with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):
-            run(made)
-    assert opened.certs.load() is None
+            run(generation)
+    assert session.certs.load() is None
 
 
 def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path) -> None:
-    opened = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
-    store = opened.certs.store()
-    names = [node.name for node in opened.cluster.nodes]
-    store.save(store.prepare(opened.cluster, days_ago(2000)))
-    opened.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
-    opened.certs.issue(opened.certs.prepare(Due(only=names[:1])))
-    held = opened.certs.load()
-    assert held
-    assert [held.leaf(name, Kind.PEER).not_after > days_ago(0) for name in names] == [True, False, False]
+    session = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
+    store = session.certs.store()
+    names = [node.name for node in session.cluster.nodes]
+    store.save(store.prepare(session.cluster, days_ago(2000)))
+    session.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
+    session.certs.issue(session.certs.prepare(Due(only=names[:1])))
+    stored = session.certs.load()
+    assert stored
+    assert [stored.leaf(name, Kind.PEER).not_after > days_ago(0) for name in names] == [True, False, False]

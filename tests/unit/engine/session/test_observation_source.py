@@ -23,7 +23,7 @@ from tests.simulation.builders import deployed_world, desired_cluster
 from tests.waiting import until
 
 
-class Said(MemberConnections):
+class CannedConnections(MemberConnections):
     """Member connections that give fixed answers, or none."""
 
     def __init__(self, answers: Answers | None) -> None:
@@ -38,131 +38,150 @@ class Said(MemberConnections):
         return self.page
 
 
-class Looked:
+class OneHost:
     """A session with one host, which records whether each observation used `etcdctl`."""
 
-    def __init__(self, folder: Path, patch: pytest.MonkeyPatch, *, says: bool = True) -> None:
-        want = desired_cluster(folder)
-        self.whole = replace(deployed_world(want).observe().hosts["n1"], listed_by=(1, 2))
-        endpoint = url(want.cluster.node("n1").bind, want.cluster.ports.client)
+    def __init__(self, folder: Path, patch: pytest.MonkeyPatch, *, answers_directly: bool = True) -> None:
+        desired = desired_cluster(folder)
+        self.with_answers = replace(deployed_world(desired).observe().hosts["n1"], listed_by=(1, 2))
+        endpoint = url(desired.cluster.node("n1").bind, desired.cluster.ports.client)
         self.installed = UnitConfig("", "", "", "", endpoint, "", ("n1=",) * 3)
-        self.seen = replace(self.whole, installed=self.installed, endpoint=None, members=None, listed_by=None)
-        assert self.whole.endpoint
-        assert self.whole.members
-        self.answers = Answers(self.whole.endpoint, self.whole.members, (1, 2))
-        self.members = Said(self.answers if says else None)
+        self.without_answers = replace(
+            self.with_answers, installed=self.installed, endpoint=None, members=None, listed_by=None
+        )
+        assert self.with_answers.endpoint
+        assert self.with_answers.members
+        self.answers = Answers(self.with_answers.endpoint, self.with_answers.members, (1, 2))
+        self.members = CannedConnections(self.answers if answers_directly else None)
         host = type("Named", (), {"name": "n1"})()
         self.session = Session(
-            want.cluster,
+            desired.cluster,
             Fleet({"n1": host}),
             None,
             UserInterface(),
             contact=Contact(self.members),
         )
-        self.ui: list[bool] = []
+        self.used_etcdctl: list[bool] = []
         patch.setattr(observer, "observe", self.observe)
         self.unchanged = True
-        patch.setattr(observer, "same_activity", lambda seen, host: self.unchanged)
+        patch.setattr(observer, "same_activity", lambda state, host: self.unchanged)
 
     def observe(self, cluster: ClusterSpec, question: Question, host: Host) -> HostState:
-        self.ui.append(question.etcdctl)
-        return replace(self.whole, installed=self.installed) if question.etcdctl else self.seen
+        self.used_etcdctl.append(question.etcdctl)
+        return (
+            replace(self.with_answers, installed=self.installed) if question.etcdctl else self.without_answers
+        )
 
-    def look(self) -> HostState:
+    def host_state(self) -> HostState:
         return self.session.observe().hosts["n1"]
 
 
 def test_member_that_answers_directly_needs_no_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    looked = Looked(tmp_path, monkeypatch)
-    assert looked.look() == replace(looked.whole, installed=looked.installed)
-    assert looked.look().health.serves_reads
-    assert looked.ui == [False, False]
+    one_host = OneHost(tmp_path, monkeypatch)
+    assert one_host.host_state() == replace(one_host.with_answers, installed=one_host.installed)
+    assert one_host.host_state().health.serves_reads
+    assert one_host.used_etcdctl == [False, False]
 
 
 def test_silent_member_is_asked_through_etcdctl_until_it_answers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    looked = Looked(tmp_path, monkeypatch, says=False)
-    assert looked.look().health.serves_reads
-    assert looked.look().health.serves_reads
-    assert looked.ui == [False, True, True]
-    looked.members.answers = looked.answers
-    until(lambda: looked.look() and not looked.ui[-1])
+    one_host = OneHost(tmp_path, monkeypatch, answers_directly=False)
+    assert one_host.host_state().health.serves_reads
+    assert one_host.host_state().health.serves_reads
+    assert one_host.used_etcdctl == [False, True, True]
+    one_host.members.answers = one_host.answers
+    until(lambda: one_host.host_state() and not one_host.used_etcdctl[-1])
 
 
 def test_member_listening_on_another_endpoint_is_asked_through_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    looked = Looked(tmp_path, monkeypatch)
-    looked.seen = replace(looked.seen, installed=replace(looked.installed, endpoint="https://10.9.9.9:2379"))
-    looked.look()
-    assert looked.ui == [False, True]
+    one_host = OneHost(tmp_path, monkeypatch)
+    one_host.without_answers = replace(
+        one_host.without_answers, installed=replace(one_host.installed, endpoint="https://10.9.9.9:2379")
+    )
+    one_host.host_state()
+    assert one_host.used_etcdctl == [False, True]
 
 
 def test_member_with_missing_keys_is_asked_through_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    looked = Looked(tmp_path, monkeypatch)
-    looked.seen = replace(looked.seen, missing=("/etc/etcd/pki/current/server.key",))
-    looked.look()
-    assert looked.ui == [False, True]
+    one_host = OneHost(tmp_path, monkeypatch)
+    one_host.without_answers = replace(
+        one_host.without_answers, missing=("/etc/etcd/pki/current/server.key",)
+    )
+    one_host.host_state()
+    assert one_host.used_etcdctl == [False, True]
 
 
 def test_a_member_without_binaries_is_still_asked(tmp_path, monkeypatch):
-    looked = Looked(tmp_path, monkeypatch)
-    looked.seen = replace(looked.seen, missing=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl"))
-    assert looked.look().health.serves_reads
-    assert looked.ui == [False]
+    one_host = OneHost(tmp_path, monkeypatch)
+    one_host.without_answers = replace(
+        one_host.without_answers, missing=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl")
+    )
+    assert one_host.host_state().health.serves_reads
+    assert one_host.used_etcdctl == [False]
 
 
 def test_member_is_asked_only_once_its_unit_is_active(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    looked = Looked(tmp_path, monkeypatch)
-    running = looked.seen
-    looked.seen = replace(looked.seen, unit=replace(looked.seen.unit, active="activating"))
-    assert looked.look().endpoint is None
-    looked.seen = running
-    assert looked.look().health.serves_reads
-    assert looked.ui == [False, False]
+    one_host = OneHost(tmp_path, monkeypatch)
+    running = one_host.without_answers
+    one_host.without_answers = replace(
+        one_host.without_answers, unit=replace(one_host.without_answers.unit, active="activating")
+    )
+    assert one_host.host_state().endpoint is None
+    one_host.without_answers = running
+    assert one_host.host_state().health.serves_reads
+    assert one_host.used_etcdctl == [False, False]
 
 
 def test_members_are_asked_again_without_reading_their_hosts(tmp_path, monkeypatch):
-    looked = Looked(tmp_path, monkeypatch)
-    seen = looked.session.observe()
-    later = replace(looked.answers.endpoint, raft_index=777)
-    looked.members.answers = replace(looked.answers, endpoint=later)
-    now = looked.session.observer.refresh(seen)
-    assert now.hosts["n1"] == replace(seen.hosts["n1"], endpoint=later)
-    assert now.taken_at > seen.taken_at
-    assert looked.ui == [False]
+    one_host = OneHost(tmp_path, monkeypatch)
+    state = one_host.session.observe()
+    later = replace(one_host.answers.endpoint, raft_index=777)
+    one_host.members.answers = replace(one_host.answers, endpoint=later)
+    refreshed = one_host.session.observer.refresh(state)
+    assert refreshed.hosts["n1"] == replace(state.hosts["n1"], endpoint=later)
+    assert refreshed.taken_at > state.taken_at
+    assert one_host.used_etcdctl == [False]
 
 
-def test_hosts_must_be_read_again_if_a_member_falls_silent_or_is_another(tmp_path, monkeypatch):
-    looked = Looked(tmp_path, monkeypatch)
-    seen = looked.session.observe()
-    for answers in (None, replace(looked.answers, endpoint=replace(looked.answers.endpoint, member_id=99))):
-        looked.members.answers = answers
-        assert looked.session.observer.refresh(seen) is None
+def test_hosts_must_be_read_again_if_a_member_falls_silent_or_changes_its_id(tmp_path, monkeypatch):
+    one_host = OneHost(tmp_path, monkeypatch)
+    state = one_host.session.observe()
+    for answers in (
+        None,
+        replace(one_host.answers, endpoint=replace(one_host.answers.endpoint, member_id=99)),
+    ):
+        one_host.members.answers = answers
+        assert one_host.session.observer.refresh(state) is None
 
 
 def test_hosts_must_be_read_again_once_a_stopped_member_answers(tmp_path, monkeypatch):
-    looked = Looked(tmp_path, monkeypatch, says=False)
-    looked.seen = replace(looked.seen, unit=replace(looked.seen.unit, active="inactive", pid=0))
-    seen = looked.session.observe()
-    assert looked.session.observer.refresh(seen).hosts == seen.hosts
-    looked.members.answers = looked.answers
-    assert looked.session.observer.refresh(seen) is None
+    one_host = OneHost(tmp_path, monkeypatch, answers_directly=False)
+    one_host.without_answers = replace(
+        one_host.without_answers, unit=replace(one_host.without_answers.unit, active="inactive", pid=0)
+    )
+    state = one_host.session.observe()
+    assert one_host.session.observer.refresh(state).hosts == state.hosts
+    one_host.members.answers = one_host.answers
+    assert one_host.session.observer.refresh(state) is None
 
 
 @pytest.mark.parametrize(("page", "links"), [("etcd_server_id 1", set()), ("", {2})])
 def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, page, links):
-    looked = Looked(tmp_path, monkeypatch)
-    looked.seen = replace(looked.seen, wire=Wire(Served(), Served(), frozenset({2})))
-    looked.members.page = page
-    assert looked.session.observer.refresh(looked.session.observe()).hosts["n1"].wire.links == links
+    one_host = OneHost(tmp_path, monkeypatch)
+    one_host.without_answers = replace(
+        one_host.without_answers, wire=Wire(Served(), Served(), frozenset({2}))
+    )
+    one_host.members.page = page
+    assert one_host.session.observer.refresh(one_host.session.observe()).hosts["n1"].wire.links == links
 
 
 @pytest.mark.parametrize(
@@ -171,19 +190,23 @@ def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, p
 def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_member(
     tmp_path, monkeypatch, age, active, checked
 ):
-    looked = Looked(tmp_path, monkeypatch, says=active == "active")
+    one_host = OneHost(tmp_path, monkeypatch, answers_directly=active == "active")
     now = clock()
     monkeypatch.setattr(observer, "clock", lambda: now)
-    looked.seen = replace(looked.seen, read_at=now - age, unit=replace(looked.seen.unit, active=active))
-    looked.unchanged = False
-    assert (looked.session.observer.refresh(looked.session.observe()) is None) == checked
+    one_host.without_answers = replace(
+        one_host.without_answers,
+        read_at=now - age,
+        unit=replace(one_host.without_answers.unit, active=active),
+    )
+    one_host.unchanged = False
+    assert (one_host.session.observer.refresh(one_host.session.observe()) is None) == checked
 
 
 def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended(tmp_path, monkeypatch):
-    looked = Looked(tmp_path, monkeypatch, says=True)
+    one_host = OneHost(tmp_path, monkeypatch, answers_directly=True)
     now = clock()
     monkeypatch.setattr(observer, "clock", lambda: now)
-    looked.seen = replace(looked.seen, read_at=now)
-    looked.unchanged = False
-    seen = replace(looked.session.observe(), taken_at=now - 3)
-    assert looked.session.observer.refresh(seen) is None
+    one_host.without_answers = replace(one_host.without_answers, read_at=now)
+    one_host.unchanged = False
+    state = replace(one_host.session.observe(), taken_at=now - 3)
+    assert one_host.session.observer.refresh(state) is None

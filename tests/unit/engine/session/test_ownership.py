@@ -16,7 +16,7 @@ from etcdctl_remote.pki.generation import Formed
 from tests.simulation.builders import deployed_world, desired_cluster
 
 
-def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
+def reinstalled_host(host: HostState, written_by: tuple[int, int]) -> HostState:
     """Return the host as reinstalled, with a data disk that these cluster and member IDs wrote."""
     return replace(
         host,
@@ -35,58 +35,60 @@ def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
 def test_reinstalled_host_is_recognised_only_by_its_own_members_data(
     tmp_path: Path, whose: str, serving: bool
 ) -> None:
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
     hosts = {
         name: host if serving else replace(host, endpoint=None, members=None)
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
     ids = {
         name: (host.marker.cluster_id, host.marker.member_id) for name, host in hosts.items() if host.marker
     }
-    cluster, mine = ids["n3"]
-    log = {"n2's": ids["n2"], "another cluster's": (cluster + 1, mine)}.get(whose, (cluster, mine))
-    hosts["n3"] = anew(hosts["n3"], log)
+    cluster, own_id = ids["n3"]
+    log = {"n2's": ids["n2"], "another cluster's": (cluster + 1, own_id)}.get(whose, (cluster, own_id))
+    hosts["n3"] = reinstalled_host(hosts["n3"], log)
     if whose == "a copy of its own":
-        hosts["n1"] = anew(hosts["n1"], log)
-    found: ClusterState = with_lost_markers(want.cluster, replace(now, hosts=hosts), want.generation)
-    marker = found.hosts["n3"].marker
+        hosts["n1"] = reinstalled_host(hosts["n1"], log)
+    with_markers: ClusterState = with_lost_markers(
+        desired.cluster, replace(state, hosts=hosts), desired.generation
+    )
+    marker = with_markers.hosts["n3"].marker
     assert (marker is not None) is (whose == "its own")
-    assert marker is None or (marker.cluster, marker.member_id, marker.name) == ("demo", mine, "n3")
+    assert marker is None or (marker.cluster, marker.member_id, marker.name) == ("demo", own_id, "n3")
 
 
 @pytest.mark.parametrize("whose", ["its own", "n2's", "another cluster's", "none"])
 def test_a_marker_without_its_identity_file_is_completed_only_by_the_own_log(
     tmp_path: Path, whose: str
 ) -> None:
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    own = now.hosts["n3"].marker
-    second = now.hosts["n2"].marker
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    own = state.hosts["n3"].marker
+    second = state.hosts["n2"].marker
     unknown = Marker("", 0, 0, "")
     log = {
         "its own": (own.cluster_id, own.member_id),
         "n2's": (own.cluster_id, second.member_id),
         "another cluster's": (own.cluster_id + 1, own.member_id),
     }.get(whose)
-    hosts = {**now.hosts, "n3": replace(now.hosts["n3"], marker=unknown, written_by=log)}
-    found = with_lost_markers(want.cluster, replace(now, hosts=hosts), want.generation)
-    assert found.hosts["n3"].marker == (own if whose == "its own" else unknown)
+    hosts = {**state.hosts, "n3": replace(state.hosts["n3"], marker=unknown, written_by=log)}
+    with_markers = with_lost_markers(desired.cluster, replace(state, hosts=hosts), desired.generation)
+    assert with_markers.hosts["n3"].marker == (own if whose == "its own" else unknown)
 
 
 def test_a_host_without_its_identity_file_does_not_vouch_for_itself(tmp_path: Path) -> None:
-    """It may be another cluster's, and the only one that responds."""
-    want = desired_cluster(tmp_path)
-    host = deployed_world(want).observe().hosts["n3"]
+    """The host may belong to another cluster, and be the only host that responds."""
+    desired = desired_cluster(tmp_path)
+    host = deployed_world(desired).observe().hosts["n3"]
     host = replace(host, marker=Marker("", 0, 0, ""), written_by=(host.cluster_id, host.member_id))
-    assert with_lost_markers(want.cluster, ClusterState({"n3": host}), None).hosts["n3"] == host
+    assert with_lost_markers(desired.cluster, ClusterState({"n3": host}), None).hosts["n3"] == host
 
 
 def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Path) -> None:
     """Its ID is not the one that a first start would give, and it does not answer, so only its log identifies it."""
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    host = now.hosts["n3"]
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    host = state.hosts["n3"]
     assert host.marker
     ids = host.marker.cluster_id, 0xABC
     lost = replace(
@@ -102,20 +104,24 @@ def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Pat
         name: replace(
             each, members=tuple(replace(m, id=0xABC) if m.name == "n3" else m for m in each.members or ())
         )
-        for name, each in now.hosts.items()
+        for name, each in state.hosts.items()
     }
-    found = with_lost_markers(want.cluster, replace(now, hosts={**listed, "n3": lost}), want.generation)
-    marker = found.hosts["n3"].marker
+    with_markers = with_lost_markers(
+        desired.cluster, replace(state, hosts={**listed, "n3": lost}), desired.generation
+    )
+    marker = with_markers.hosts["n3"].marker
     assert marker is not None
     assert (marker.cluster_id, marker.member_id) == ids
 
     alone = {
-        name: replace(lost, node=name, written_by=(0xC5, 0xD0 + at)) for at, name in enumerate(now.hosts)
+        name: replace(lost, node=name, written_by=(0xC5, 0xD0 + at)) for at, name in enumerate(state.hosts)
     }
     assert not any(
         host.marker
-        for host in with_lost_markers(want.cluster, replace(now, hosts=alone), want.generation).hosts.values()
+        for host in with_lost_markers(
+            desired.cluster, replace(state, hosts=alone), desired.generation
+        ).hosts.values()
     )
-    served = replace(want.generation, formed=Formed(0xC4, datetime.now(UTC)))  # restored since
-    found = with_lost_markers(want.cluster, replace(now, hosts=alone), served)
-    assert {each.marker.cluster_id for each in found.hosts.values() if each.marker} == {0xC5}
+    served = replace(desired.generation, formed=Formed(0xC4, datetime.now(UTC)))  # restored since
+    with_markers = with_lost_markers(desired.cluster, replace(state, hosts=alone), served)
+    assert {each.marker.cluster_id for each in with_markers.hosts.values() if each.marker} == {0xC5}

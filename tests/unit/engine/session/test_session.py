@@ -20,20 +20,20 @@ WHOLE = command_result("@@data\nempty\n\n@@end\n")
 
 
 def test_one_silent_host_does_not_spoil_the_observation() -> None:
-    found = fake_session(
+    state = fake_session(
         CannedHost("n1", {"observe": WHOLE}), CannedHost("n2", {"observe": TimedOut("n2: late")}),
         unreachable={"n3": Unreachable("n3: no route")},
     ).observe()  # fmt: skip
-    assert set(found.hosts) == {"n1"}
-    assert found.unreachable == {"n2": "late", "n3": "no route"}
+    assert set(state.hosts) == {"n1"}
+    assert state.unreachable == {"n2": "late", "n3": "no route"}
 
 
 @pytest.mark.parametrize(
     "answer", [ConnectionLost("gone"), command_result("@@data\nempty\n"), command_result("", "boom", 1)]
 )
 def test_failed_or_partial_observation_counts_as_unreachable(answer: object) -> None:
-    found = fake_session(CannedHost("n1", {"observe": answer})).observe()  # type: ignore[dict-item]
-    assert (dict(found.hosts), set(found.unreachable)) == ({}, {"n1"})
+    state = fake_session(CannedHost("n1", {"observe": answer})).observe()  # type: ignore[dict-item]
+    assert (dict(state.hosts), set(state.unreachable)) == ({}, {"n1"})
 
 
 def test_each_host_is_asked_only_for_its_own_paths() -> None:
@@ -47,12 +47,12 @@ def test_each_host_is_asked_only_for_its_own_paths() -> None:
 def test_member_is_contacted_on_the_port_it_currently_listens_on() -> None:
     """The inventory may name another port already. That port is used only if the host reports none."""
     output = "@@installed\ndata=/var/lib/etcd\nendpoint=https://10.0.0.1:4001\n"
-    opened = fake_session(
+    session = fake_session(
         CannedHost("n1", {"observe": command_result(f"{output}\n@@end\n")}),
         CannedHost("n2", {"observe": WHOLE}),
     )
-    opened.observe()
-    assert [opened.observer.running(name).ports.client for name in ("n1", "n2")] == [4001, 2379]
+    session.observe()
+    assert [session.observer.running(name).ports.client for name in ("n1", "n2")] == [4001, 2379]
 
 
 def test_a_bug_is_not_an_unreachable_host() -> None:
@@ -68,11 +68,11 @@ def test_cache_dir_follows_xdg_cache_home(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_resolved_fails_if_a_node_address_is_unknown() -> None:
-    known = cluster_spec(2)
-    assert require_addresses(known) is known
-    nodes = (replace(known.nodes[0], address=None, interface="wg0"), known.nodes[1])
+    cluster = cluster_spec(2)
+    assert require_addresses(cluster) is cluster
+    nodes = (replace(cluster.nodes[0], address=None, interface="wg0"), cluster.nodes[1])
     with pytest.raises(Failed, match="the addresses of n1 are not known"):
-        require_addresses(replace(known, nodes=nodes))
+        require_addresses(replace(cluster, nodes=nodes))
 
 
 def test_why_a_start_failed_is_read_from_the_journal_only() -> None:

@@ -13,15 +13,15 @@ from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.engine.installation.discovery.locate import locate
 
 
-def encoded(text):
+def to_base64(text):
     return base64.b64encode(text.encode()).decode()
 
 
 def section(title, facts):
-    return f"@@{title}\n" + "".join(f"{key}={encoded(text)}\n" for key, text in facts.items())
+    return f"@@{title}\n" + "".join(f"{key}={to_base64(text)}\n" for key, text in facts.items())
 
 
-def process(*words, pid=7, **more):
+def process(*words, pid=7, **overrides):
     facts = {
         "words": "\0".join(words) + "\0",
         "status": "PPid:\t6\nUid:\t998\t998",
@@ -30,19 +30,19 @@ def process(*words, pid=7, **more):
         "cgroup": "0::/system.slice/store.service",
         "database": "/srv/etcd/member/snap/db",
     }
-    return section(f"process {pid}", facts | more)
+    return section(f"process {pid}", facts | overrides)
 
 
-def unit(command, pid=0, variables="", name="store.service", shown="", **more):
+def unit(command, pid=0, variables="", name="store.service", shown="", **overrides):
     show = (
         f"Id={name}\nMainPID={pid}\nExecStart={{ path=x ; argv[]={command} ; ignore_errors=no }}\n"
         f"EnvironmentFiles=/etc/default/etcd (ignore_errors=yes)\nActiveState={'active' if pid else 'inactive'}\n{shown}"
     )
     files = dict.fromkeys(("file /etc/default/etcd", "env-file /etc/default/etcd"), variables)
-    return section(f"unit {name}", {"show": show, **files, **more})
+    return section(f"unit {name}", {"show": show, **files, **overrides})
 
 
-def container(name="store", command="etcd --data-dir /d", pid=0, image="etcd", labels=None, **more):
+def container(name="store", command="etcd --data-dir /d", pid=0, image="etcd", labels=None, **overrides):
     """Describe a container. By default, /srv/NAME is mounted at /d."""
     path, *arguments = command.split()
     details = {
@@ -57,7 +57,7 @@ def container(name="store", command="etcd --data-dir /d", pid=0, image="etcd", l
         "NetworkSettings": {"Networks": {"bridge": {"IPAddress": "192.0.2.7"}}},
     }
     running = process(*command.split(), pid=pid, cgroup="") if pid else ""
-    return running + section(f"container docker {name}", {"inspect": json.dumps([details | more])})
+    return running + section(f"container docker {name}", {"inspect": json.dumps([details | overrides])})
 
 
 def candidates(output):
@@ -71,7 +71,7 @@ def find(output, files=None, **remembered):
         if command.script == scripts.load("attach/find"):
             return SimpleNamespace(text=output)
         return SimpleNamespace(
-            text="\n".join(encoded((files or {}).get(path, "")) for path in command.args[3:])
+            text="\n".join(to_base64((files or {}).get(path, "")) for path in command.args[3:])
         )
 
     inventory = 'cluster: c\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'

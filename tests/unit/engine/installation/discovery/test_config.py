@@ -1,4 +1,4 @@
-"""The configuration of a foreign etcd is read as etcd reads it, and whatever it says stays data."""
+"""The configuration of a foreign etcd is read as etcd reads it, and its content is never executed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PRINTABLE = untrusted_input.TEXT.filter(lambda text: text and text.isprintable()
 
 
 @pytest.mark.parametrize(
-    ("words", "found"),
+    ("words", "expected"),
     [
         (["--name=a", "-data-dir", "/d"], {"name": "a", "data-dir": "/d"}),
         (["--client-cert-auth", "--name", "--a"], {"client-cert-auth": "true", "name": "--a"}),
@@ -24,8 +24,8 @@ PRINTABLE = untrusted_input.TEXT.filter(lambda text: text and text.isprintable()
         (["--name=a", "--", "--name=b"], {"name": "a"}),
     ],
 )
-def test_flags_are_parsed_as_go_parses_them(words, found):
-    assert from_process(words, []) == found
+def test_flags_are_parsed_as_go_parses_them(words, expected):
+    assert from_process(words, []) == expected
 
 
 def test_a_flag_wins_over_a_variable_and_unknown_variables_are_ignored():
@@ -102,7 +102,7 @@ def test_any_input_gives_printable_settings_or_one_line(words, text):
         lambda: from_file(f"name: {text}"),
     ):
         try:
-            said = list(read().values())
+            texts = list(read().values())
         except ValueError as error:
-            said = [str(error)]
-        assert all(map(str.isprintable, said))
+            texts = [str(error)]
+        assert all(map(str.isprintable, texts))

@@ -1,4 +1,4 @@
-"""Finding a member in what a host prints."""
+"""Find a member in the output of a host's scan."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from .scans import candidates, container, find, process, section, unit
 
 
 def test_a_stopped_unit_is_read_with_its_variables_and_despite_a_wrong_flag():
-    (found,) = candidates(
+    (etcd,) = candidates(
         unit("/usr/bin/etcd --nonsense 1 $MORE", variables='ETCD_NAME="a"\nMORE=--data-dir /d')
     )
-    assert (found.runner, found.flags, found.pid) == (
+    assert (etcd.runner, etcd.flags, etcd.pid) == (
         Unit("store.service"),
         {"name": "a", "data-dir": "/d"},
         0,
@@ -26,8 +26,8 @@ def test_a_stopped_unit_is_read_with_its_variables_and_despite_a_wrong_flag():
 
 
 def test_a_running_member_has_the_settings_of_its_process():
-    (found,) = candidates(process("etcd", "--name", "then") + unit("/usr/bin/etcd --name=edited", 7))
-    assert (found.flags, found.user, found.pid) == ({"name": "then"}, "998", 7)
+    (etcd,) = candidates(process("etcd", "--name", "then") + unit("/usr/bin/etcd --name=edited", 7))
+    assert (etcd.flags, etcd.user, etcd.pid) == ({"name": "then"}, "998", 7)
 
 
 def test_a_unit_that_merely_contains_the_process_does_not_run_it():
@@ -62,15 +62,15 @@ def test_the_data_of_a_pod_is_where_its_volume_says():
         "livenessProbe": {"failureThreshold": 8},
     }
     spec = {"containers": [container], "volumes": [{"name": "data", "hostPath": {"path": "/restored"}}]}
-    (found,) = candidates(section(f"pod {KUBEADM_MANIFEST}", {"manifest": yaml.safe_dump({"spec": spec})}))
-    assert found.runner == StaticPod(KUBEADM_MANIFEST, 70)
-    assert found.on_host("/var/lib/etcd") == "/restored"
-    assert found.on_host("/var/lib/etcd2") == "/proc/0/root/var/lib/etcd2"
+    (etcd,) = candidates(section(f"pod {KUBEADM_MANIFEST}", {"manifest": yaml.safe_dump({"spec": spec})}))
+    assert etcd.runner == StaticPod(KUBEADM_MANIFEST, 70)
+    assert etcd.on_host("/var/lib/etcd") == "/restored"
+    assert etcd.on_host("/var/lib/etcd2") == "/proc/0/root/var/lib/etcd2"
 
 
 def test_a_container_with_its_own_network_is_never_asked_at_the_loopback_of_the_host():
-    (found,) = candidates(container())
-    assert (found.runner, endpoint_of(found).geturl()) == (
+    (etcd,) = candidates(container())
+    assert (etcd.runner, endpoint_of(etcd).geturl()) == (
         Container("docker", "store"),
         "http://192.0.2.7:2379",
     )
@@ -79,16 +79,9 @@ def test_a_container_with_its_own_network_is_never_asked_at_the_loopback_of_the_
 @pytest.mark.parametrize("text", ["", "[]", "{", "spec: 1", "[{}]", "spec: {containers: [1]}"])
 def test_what_cannot_be_read_is_left_out(text):
     titles = (f"pod {KUBEADM_MANIFEST}", "container docker 1f", "unit a.service")
-    assert (
-        list(
-            candidates(
-                "".join(
-                    section(each, dict.fromkeys(("manifest", "inspect", "show"), text)) for each in titles
-                )
-            )
-        )
-        == []
-    )
+    facts = dict.fromkeys(("manifest", "inspect", "show"), text)
+    output = "".join(section(title, facts) for title in titles)
+    assert list(candidates(output)) == []
 
 
 def test_a_stopped_member_is_preferred_to_another_etcd_that_runs():

@@ -34,55 +34,55 @@ def with_bin(host: HostState, place: PathState) -> HostState:
 @pytest.mark.parametrize("copied", ["over the link", "through the link"])
 def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None:
     """All members run a newer etcd, whose data the inventory's cannot read. The running version counts, not its path."""
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
     program = BIN if copied == "over the link" else None
-    hosts = {name: with_release(host, "3.7.1", program) for name, host in now.hosts.items()}
+    hosts = {name: with_release(host, "3.7.1", program) for name, host in state.hosts.items()}
     if program:
         hosts = {name: with_bin(host, FILE) for name, host in hosts.items()}
-    now = replace(now, hosts=hosts)
+    state = replace(state, hosts=hosts)
     with pytest.raises(Refused) as caught:
-        plan(want, now)
+        plan(desired, state)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
-    for seen in caught.value.hosts.values():
+    for reason in caught.value.hosts.values():
         assert (
-            "runs etcd 3.7.1, but the inventory asks for 3.6.14: set version 3.7.1 in the inventory" in seen
+            "runs etcd 3.7.1, but the inventory asks for 3.6.14: set version 3.7.1 in the inventory" in reason
         )
-    taken = replace(want, cluster=replace(want.cluster, version=Version(3, 7, 1)))
-    assert len(plan(taken, now).stages) == 6, "the way out: each is restarted from our own copy of it"
+    upgraded = replace(desired, cluster=replace(desired.cluster, version=Version(3, 7, 1)))
+    assert len(plan(upgraded, state).stages) == 6, "the way out: each is restarted from our own copy of it"
 
 
 @pytest.mark.parametrize(("version", "named"), [("3.6.14", {"n1"}), ("3.7.1", {"n2", "n3"})])
 def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: set[str]) -> None:
-    want = desired_cluster(tmp_path)
-    want = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-    now = deployed_world(desired_cluster(tmp_path)).observe()
-    hosts = {**now.hosts, "n1": with_release(now.hosts["n1"], "3.7.1", BIN)}
+    desired = desired_cluster(tmp_path)
+    desired = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
+    state = deployed_world(desired_cluster(tmp_path)).observe()
+    hosts = {**state.hosts, "n1": with_release(state.hosts["n1"], "3.7.1", BIN)}
     with pytest.raises(Refused) as caught:
-        plan(want, replace(now, hosts=hosts))
+        plan(desired, replace(state, hosts=hosts))
     assert set(caught.value.hosts) == named
     assert all(
-        "members run 3.6.14 and 3.7.1; `upgrade --to 3.7.1` (or `downgrade --to 3.6`) brings all" in seen
-        for seen in caught.value.hosts.values()
+        "members run 3.6.14 and 3.7.1; `upgrade --to 3.7.1` (or `downgrade --to 3.6`) brings all" in reason
+        for reason in caught.value.hosts.values()
     )
 
 
 @pytest.mark.parametrize("running", [True, False])
 @pytest.mark.parametrize("place", [FILE, PathState("link", target="/root/etcd-v3.7.1/etcd")])
 def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, place: PathState) -> None:
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
     if not running:
         world.stop("n2")
-    now = world.observe()
-    host = with_release(now.hosts["n2"], None, BIN) if running else now.hosts["n2"]
+    state = world.observe()
+    host = with_release(state.hosts["n2"], None, BIN) if running else state.hosts["n2"]
     with pytest.raises(Refused) as caught:
-        refuse_unsafe(want, replace(now, hosts={**now.hosts, "n2": with_bin(host, place)}))
+        refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n2": with_bin(host, place)}))
     assert set(caught.value.hosts) == {"n2"}
     assert f"etcdctl-remote did not install {BIN}" in caught.value.hosts["n2"]
     assert f"`{BIN} --version`" in caught.value.hosts["n2"]
     away = replace(host, paths={path: state for path, state in host.paths.items() if path != BIN})
-    refuse_unsafe(want, replace(now, hosts={**now.hosts, "n2": away}))
+    refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n2": away}))
 
 
 @pytest.mark.parametrize("version", ["3.6.14", None])
@@ -90,39 +90,44 @@ def test_etcd_running_under_qemu_is_not_taken_for_another_release(
     tmp_path: Path, version: str | None
 ) -> None:
     """/proc names the emulator. The release is taken from the member's answer, or else from our link."""
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    emulated = with_release(now.hosts["n1"], version, QEMU)
-    assert not plan(want, replace(now, hosts={**now.hosts, "n1": emulated}))
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    emulated = with_release(state.hosts["n1"], version, QEMU)
+    assert not plan(desired, replace(state, hosts={**state.hosts, "n1": emulated}))
 
 
 def test_replaced_binary_link_is_restored_without_a_restart(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    todo = plan(want, replace(now, hosts={**now.hosts, "n1": with_bin(now.hosts["n1"], FILE)}))
-    (step,) = [step for stage in todo.stages for step in stage.steps]
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    deploy_plan = plan(
+        desired, replace(state, hosts={**state.hosts, "n1": with_bin(state.hosts["n1"], FILE)})
+    )
+    (step,) = [step for stage in deploy_plan.stages for step in stage.steps]
     assert (step.host, BIN in str(step)) == ("n1", True)
 
 
 @pytest.mark.parametrize(
-    ("odd", "best"),
+    ("unofficial", "advised"),
     [("3.7.0-rc.1", "etcd 3.7.5"), ("4.0.0-pre", "a released version of the same minor version")],
 )
 @pytest.mark.parametrize("any_release", [True, False])
 def test_member_running_an_unofficial_version_is_refused(
-    tmp_path: Path, odd: str, best: str, any_release: bool
+    tmp_path: Path, unofficial: str, advised: str, any_release: bool
 ) -> None:
-    want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe()
-    now = replace(now, hosts={**now.hosts, "n2": with_release(now.hosts["n2"], odd)})
-    said = f"runs etcd {odd}, which is not a released version (X.Y.Z). On that host, replace {BIN} with {best} by hand"
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    state = replace(state, hosts={**state.hosts, "n2": with_release(state.hosts["n2"], unofficial)})
+    message = (
+        f"runs etcd {unofficial}, which is not a released version (X.Y.Z). "
+        f"On that host, replace {BIN} with {advised} by hand"
+    )
     with pytest.raises(Refused) as caught:
-        refuse_unsafe(want, now, any_release=any_release)
+        refuse_unsafe(desired, state, any_release=any_release)
     assert set(caught.value.hosts) == {"n2"}
-    assert caught.value.hosts["n2"].startswith(said)
+    assert caught.value.hosts["n2"].startswith(message)
     with pytest.raises(Refused) as caught:
-        refuse_unfit_hosts(want, now, ["n3"])
-    assert caught.value.hosts["n2"].startswith(said)
+        refuse_unfit_hosts(desired, state, ["n3"])
+    assert caught.value.hosts["n2"].startswith(message)
 
 
 @pytest.mark.parametrize(
@@ -131,24 +136,27 @@ def test_member_running_an_unofficial_version_is_refused(
 def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     tmp_path: Path, running: str, named: str
 ) -> None:
-    want = desired_cluster(tmp_path)
-    world = membership_world(want)
+    desired = desired_cluster(tmp_path)
+    world = membership_world(desired)
     world.stop("n3")
     world.machines["n3"].log = None
-    now = world.observe()
-    hosts = {f"n{i}": with_release(now.hosts[f"n{i}"], text) for i, text in enumerate(running.split(), 1)}
-    now = replace(now, hosts={**now.hosts, **hosts})
+    state = world.observe()
+    hosts = {f"n{i}": with_release(state.hosts[f"n{i}"], text) for i, text in enumerate(running.split(), 1)}
+    state = replace(state, hosts={**state.hosts, **hosts})
     with pytest.raises(Refused) as caught:
-        refuse_unsafe(want, now, any_release=True)
+        refuse_unsafe(desired, state, any_release=True)
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
     for version in ("3.5.33", named):
-        wanted = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
+        with_version = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
         change = identify(
-            OurHosts(wanted).is_joining, now, leaving_member(wanted, now, "n3"), want.cluster.node("n3")
+            OurHosts(with_version).is_joining,
+            state,
+            leaving_member(with_version, state, "n3"),
+            desired.cluster.node("n3"),
         )
         if version == named:
-            refuse(OurHosts(wanted), now, change)
+            refuse(OurHosts(with_version), state, change)
             continue
         with pytest.raises(Refused) as caught:
-            refuse(OurHosts(wanted), now, change)
+            refuse(OurHosts(with_version), state, change)
         assert f"Set version {named} in the inventory" in caught.value.hosts["n3"]

@@ -19,56 +19,63 @@ from etcdctl_remote.pki.profiles import Kind
 from tests.simulation.deployment import Deployment, DeploymentFactory
 
 
-def misfits(
-    deployment: Deployment, generation: Generation, now: ClusterState | None = None
+def faults_by_node(
+    deployment: Deployment, generation: Generation, state: ClusterState | None = None
 ) -> dict[str, str]:
     """Return the faults of these certificates by node; empty if there are none."""
-    want = DesiredState(deployment.cluster, generation, {})
+    desired = DesiredState(deployment.cluster, generation, {})
     try:
-        refuse_invalid_leaves(want, now or deployment.world.observe({}))
+        refuse_invalid_leaves(desired, state or deployment.world.observe({}))
     except Refused as refused:
         return dict(refused.hosts)
     return {}
 
 
-def swapped(held: Generation, node: str, kind: Kind, credential: Credential) -> Generation:
+def with_leaf(generation: Generation, node: str, kind: Kind, credential: Credential) -> Generation:
     """Return the generation with one leaf replaced."""
     slot = (node, kind)
     leaf = read_leaf(credential.certificate_pem)
     return replace(
-        held, credentials={**held.credentials, slot: credential}, leaves={**held.leaves, slot: leaf}
+        generation,
+        credentials={**generation.credentials, slot: credential},
+        leaves={**generation.leaves, slot: leaf},
     )
 
 
-def clocked(deployment: Deployment, node: str, ahead: timedelta) -> ClusterState:
+def state_with_clock(deployment: Deployment, node: str, ahead: timedelta) -> ClusterState:
     """Return a state in which one node's clock is ahead by this much."""
-    now = deployment.world.observe({})
-    here = datetime.now(UTC)
-    host = replace(now.hosts[node], clock=(here + ahead).timestamp(), asked_at=here.timestamp())
-    return replace(now, hosts={**now.hosts, node: host})
+    state = deployment.world.observe({})
+    local_time = datetime.now(UTC)
+    host = replace(state.hosts[node], clock=(local_time + ahead).timestamp(), asked_at=local_time.timestamp())
+    return replace(state, hosts={**state.hosts, node: host})
 
 
 def test_freshly_issued_certificates_pass_the_check(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    assert misfits(deployment, deployment.held) == {}
-    assert misfits(deployment, deployment.held, clocked(deployment, "n2", timedelta(minutes=4))) == {}
+    assert faults_by_node(deployment, deployment.held) == {}
+    assert (
+        faults_by_node(deployment, deployment.held, state_with_clock(deployment, "n2", timedelta(minutes=4)))
+        == {}
+    )
 
 
 def test_another_nodes_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    held = deployment.held
-    wrong = swapped(held, "n1", Kind.SERVER, held.credential("n2", Kind.SERVER))
-    assert set(misfits(deployment, wrong)) == {"n1"}
-    assert misfits(deployment, wrong)["n1"].startswith("server: the certificate is not valid for 10.0.0.1")
+    generation = deployment.held
+    wrong = with_leaf(generation, "n1", Kind.SERVER, generation.credential("n2", Kind.SERVER))
+    assert set(faults_by_node(deployment, wrong)) == {"n1"}
+    assert faults_by_node(deployment, wrong)["n1"].startswith(
+        "server: the certificate is not valid for 10.0.0.1"
+    )
 
 
 def test_names_added_to_the_inventory_are_reported_as_missing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.cluster = replace(deployment.cluster, pki=PkiSpec(names=("x.example",)))
-    seen = misfits(deployment, deployment.held)
-    assert set(seen) == {"n1", "n2", "n3"}
+    faults = faults_by_node(deployment, deployment.held)
+    assert set(faults) == {"n1", "n2", "n3"}
     assert (
-        seen["n1"]
+        faults["n1"]
         == "server: the certificate is not valid for x.example; peer: the certificate is not valid for x.example"
     )
 
@@ -76,47 +83,52 @@ def test_names_added_to_the_inventory_are_reported_as_missing(make_deployment: D
 def test_key_of_another_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
     """After the switch, every new connection would fail."""
     deployment = make_deployment()
-    held = deployment.held
+    generation = deployment.held
     mixed = Credential(
-        held.credential("n1", Kind.PEER).certificate_pem, held.credential("n1", Kind.SERVER).key_pem
+        generation.credential("n1", Kind.PEER).certificate_pem,
+        generation.credential("n1", Kind.SERVER).key_pem,
     )
-    seen = misfits(deployment, swapped(held, "n1", Kind.PEER, mixed))
-    assert seen == {"n1": "peer: the key does not match the certificate"}
+    faults = faults_by_node(deployment, with_leaf(generation, "n1", Kind.PEER, mixed))
+    assert faults == {"n1": "peer: the key does not match the certificate"}
 
 
 @pytest.mark.parametrize(
-    ("ahead", "said"),
+    ("ahead", "message"),
     [(timedelta(hours=-1), "not valid before "), (timedelta(days=366), "not valid after ")],
 )
 def test_validity_is_checked_against_the_nodes_clock(
-    make_deployment: DeploymentFactory, ahead: timedelta, said: str
+    make_deployment: DeploymentFactory, ahead: timedelta, message: str
 ) -> None:
     """On a node that is an hour behind, a new certificate is not valid yet. On one that is a year ahead, it has expired."""
     deployment = make_deployment()
-    seen = misfits(deployment, deployment.held, clocked(deployment, "n2", ahead))
-    assert set(seen) == {"n2"}
-    assert [part.partition(": ")[0] for part in seen["n2"].split("; ")] == ["server", "peer", "client"]
+    faults = faults_by_node(deployment, deployment.held, state_with_clock(deployment, "n2", ahead))
+    assert set(faults) == {"n2"}
+    assert [part.partition(": ")[0] for part in faults["n2"].split("; ")] == ["server", "peer", "client"]
     assert all(
-        f": {said}" in part and "but the host's clock shows 20" in part for part in seen["n2"].split("; ")
+        f": {message}" in part and "but the host's clock shows 20" in part
+        for part in faults["n2"].split("; ")
     )
 
 
 def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: DeploymentFactory) -> None:
     other = make_deployment()
     deployment = make_deployment()
-    strange = swapped(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
-    assert misfits(deployment, strange) == {
+    strange = with_leaf(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
+    assert faults_by_node(deployment, strange) == {
         "n3": "client: the certificate is not signed by a CA in the bundle"
     }
-    peer = swapped(deployment.held, "n3", Kind.SERVER, deployment.held.credential("n3", Kind.PEER))
-    assert "server: the certificate is not signed by a CA in the bundle" in misfits(deployment, peer)["n3"]
+    peer = with_leaf(deployment.held, "n3", Kind.SERVER, deployment.held.credential("n3", Kind.PEER))
+    assert (
+        "server: the certificate is not signed by a CA in the bundle"
+        in faults_by_node(deployment, peer)["n3"]
+    )
 
 
 def test_one_refusal_lists_the_invalid_certificates_of_all_nodes(make_deployment: DeploymentFactory) -> None:
     other = make_deployment()
     deployment = make_deployment()
-    wrong = swapped(deployment.held, "n1", Kind.CLIENT, other.held.client("n1"))
-    wrong = swapped(wrong, "n3", Kind.PEER, wrong.credential("n2", Kind.PEER))
+    wrong = with_leaf(deployment.held, "n1", Kind.CLIENT, other.held.client("n1"))
+    wrong = with_leaf(wrong, "n3", Kind.PEER, wrong.credential("n2", Kind.PEER))
     with pytest.raises(Refused, match="nothing was installed") as caught:
         refuse_invalid_leaves(DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}))
     assert set(caught.value.hosts) == {"n1", "n3"}

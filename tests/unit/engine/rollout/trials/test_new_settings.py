@@ -15,25 +15,25 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callable[..., Deployment]) -> None:
     """Purging a package deletes the user. No trial can run as that user, and `replace-node` creates it again."""
     deployment = make_deployment()
-    now = deployment.world.observe({})
+    state = deployment.world.observe({})
     hosts = {
         name: replace(host, releases=frozenset({"3.6.14"}), user_exists=name != "n3")
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    want = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
-    asked = [CannedHost(name) for name in hosts]
+    desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    canned_hosts = [CannedHost(name) for name in hosts]
     assert str(deployment.cluster.version) == "3.6.14"
-    refuse_unstartable(fake_session(*asked), want, replace(now, hosts=hosts), ["n2", "n3"])
-    assert {host.name: len(host.asked) for host in asked} == {"n1": 1, "n2": 1, "n3": 0}
+    refuse_unstartable(fake_session(*canned_hosts), desired, replace(state, hosts=hosts), ["n2", "n3"])
+    assert {host.name: len(host.asked) for host in canned_hosts} == {"n1": 1, "n2": 1, "n3": 0}
 
 
 def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Callable[..., Deployment]) -> None:
     """As in `restore`, the unit is tried before its directories exist. A mistyped directory is still found."""
     deployment = make_deployment()
     cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
-    want = DesiredState(cluster, deployment.session().certs.prepare(), {})
-    now = deployment.world.observe({})
-    step = next(trial_starts(want, now, ["n1"]))
+    desired = DesiredState(cluster, deployment.session().certs.prepare(), {})
+    state = deployment.world.observe({})
+    step = next(trial_starts(desired, state, ["n1"]))
     assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit
     assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
 
@@ -42,9 +42,9 @@ def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
     make_deployment: Callable[..., Deployment],
 ) -> None:
     deployment = make_deployment()
-    want = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
-    now = deployment.world.observe({})
-    assert "/var/lib/etcd/." in next(trial_starts(want, now, ["n1"])).writes
-    paths = {**now.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
-    now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], paths=paths)})
-    assert next(trial_starts(want, now, ["n1"])).writes == ()
+    desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    state = deployment.world.observe({})
+    assert "/var/lib/etcd/." in next(trial_starts(desired, state, ["n1"])).writes
+    paths = {**state.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
+    state = replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], paths=paths)})
+    assert next(trial_starts(desired, state, ["n1"])).writes == ()

@@ -44,14 +44,14 @@ def cluster(*silent: HostState) -> ClusterState:
     return ClusterState(hosts | {host.node: host for host in silent})
 
 
-def running(active: str = "active", pid: int = 5) -> HostState:
+def silent_host(active: str = "active", pid: int = 5) -> HostState:
     """n1, which runs and does not serve."""
     return HostState("n1", unit=UnitState(active=active, pid=pid))
 
 
 @pytest.mark.parametrize("active", ["active", "activating"])
 def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> None:
-    refusal = closed_port_refusal(cluster(running(active)), CLOSED, cluster(running(active)))
+    refusal = closed_port_refusal(cluster(silent_host(active)), CLOSED, cluster(silent_host(active)))
     assert refusal is not None
     assert refusal.exit_code == 4
     assert refusal.message.startswith("n1 is running but disconnected from its peers")
@@ -60,21 +60,21 @@ def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> No
 
 @pytest.mark.parametrize(
     "after",
-    [running(pid=6), running(pid=0), running("deactivating"), None],
+    [silent_host(pid=6), silent_host(pid=0), silent_host("deactivating"), None],
     ids=["restarted", "gone", "being stopped", "serves by now"],
 )
 def test_port_closed_by_a_restart_is_not_taken_for_a_firewall(after: HostState | None) -> None:
-    assert closed_port_refusal(cluster(running()), CLOSED, cluster(*([after] if after else []))) is None
+    assert closed_port_refusal(cluster(silent_host()), CLOSED, cluster(*([after] if after else []))) is None
 
 
 def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
     host = CannedHost("n1")
-    for state in (cluster(), cluster(running(pid=0)), cluster(running("deactivating"))):
+    for state in (cluster(), cluster(silent_host(pid=0)), cluster(silent_host("deactivating"))):
         refuse_partitioned(fake_session(host), state)
     assert host.asked == []
 
 
-def session_finding(monkeypatch, basis):
+def session_with_cause(monkeypatch, basis):
     """Let the test of the connections find one cause, and return a session with the list of its warnings."""
     symptom = Coded("no-peer-link", "port 2380 of n1 is closed")
     cause = ConnectionCause("n1", "port", symptom, "open it", basis, victims=frozenset({"n1"}))
@@ -94,27 +94,27 @@ def plan_of(step):
     ids=str,
 )
 def test_every_step_that_stops_a_member_to_start_it_again_is_tested(monkeypatch, step, dry_run):
-    session, _ = session_finding(monkeypatch, Basis.SEEN)
+    session, _ = session_with_cause(monkeypatch, Basis.SEEN)
     with pytest.raises(Refused, match="would not be able to reconnect"):
         refuse_unreachable_peers(session, cluster(), plan_of(step), dry_run=dry_run)
 
 
 def test_a_member_that_could_not_be_asked_is_tested_too(monkeypatch):
-    session, _ = session_finding(monkeypatch, Basis.CERTAIN)
-    refuse_unreachable_peers(session, cluster(running()), plan_of(RestartEtcd("n1")))
+    session, _ = session_with_cause(monkeypatch, Basis.CERTAIN)
+    refuse_unreachable_peers(session, cluster(silent_host()), plan_of(RestartEtcd("n1")))
     with pytest.raises(Refused, match="would not be able to reconnect"):
         refuse_unreachable_peers(
-            session, cluster(replace(running(), unasked=True)), plan_of(RestartEtcd("n1"))
+            session, cluster(replace(silent_host(), unasked=True)), plan_of(RestartEtcd("n1"))
         )
 
 
 def test_a_stop_is_not_tested(monkeypatch):
-    session, warnings = session_finding(monkeypatch, Basis.SEEN)
+    session, warnings = session_with_cause(monkeypatch, Basis.SEEN)
     refuse_unreachable_peers(session, cluster(), plan_of(StopEtcd("n1")))
     assert warnings == []
 
 
 def test_an_inference_warns_and_does_not_refuse(monkeypatch):
-    session, warnings = session_finding(monkeypatch, Basis.INFERRED)
+    session, warnings = session_with_cause(monkeypatch, Basis.INFERRED)
     refuse_unreachable_peers(session, cluster(), plan_of(RestartEtcd("n1")))
     assert warnings == [f"port 2380 of n1 is closed. {UNCONFIRMED}. Open it"]

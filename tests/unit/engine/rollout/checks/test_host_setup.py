@@ -1,0 +1,147 @@
+"""A deploy is refused if a host's directories, unit or drop-ins do not suit etcd."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.engine.rollout.checks.host_setup import data_directory_faults
+from etcdctl_remote.engine.rollout.checks.safety import refuse_unsafe
+from etcdctl_remote.engine.rollout.planner import plan
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.unit_state import ClearedKey
+from etcdctl_remote.observed.state import HostState
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.unit.engine.rollout.refusals import deploy_refusal
+
+
+@pytest.mark.parametrize(
+    ("path_state", "accepted"),
+    [
+        (PathState("directory", 0o700, "etcd", "root"), True),
+        (PathState("directory", 0o2775, "root", "etcd"), True),
+        (PathState("directory", 0o1777, "root", "root"), True),
+        (PathState("link", 0o777, "root", "root", target="/data/log"), True),
+        (PathState("directory", 0o755, "root", "root"), False),
+        (PathState("directory", 0o577, "etcd", "etcd"), False),
+        (PathState("file", 0o644, "etcd", "etcd"), False),
+    ],
+)
+def test_log_directory_that_etcd_cannot_write_to_is_refused(
+    tmp_path: Path, path_state: PathState, accepted: bool
+) -> None:
+    """etcd would not start, and we must not change that directory's owner."""
+    world = deployed_world(desired_cluster(tmp_path))
+    world.machines["n2"].paths["/var/log/kv"] = path_state
+    desired = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/kv/etcd.log]")
+    if accepted:
+        refuse_unsafe(desired, world.observe())
+        return
+    with pytest.raises(Refused) as caught:
+        refuse_unsafe(desired, world.observe())
+    assert set(caught.value.hosts) == {"n2"}
+    assert (
+        f"etcd cannot create a log file in /var/log/kv ({path_state.owner}:{path_state.group} {path_state.mode:04o})"
+        in caught.value.hosts["n2"]
+    )
+
+
+@pytest.mark.parametrize(
+    ("path", "rights", "accepted"),
+    [
+        ("/etc/etcd", (0o755, "root", "root"), True),
+        ("/etc/etcd", (0o750, "root", "etcd"), True),
+        ("/etc/etcd/pki", (0o700, "root", "root"), False),
+        ("/etc/etcd", (0o755, "etcd", "etcd"), False),
+        ("/opt/etcd", (0o777, "root", "root"), False),
+    ],
+)
+def test_shared_directory_with_unsuitable_permissions_is_refused(
+    tmp_path: Path, path: str, rights: tuple[int, str, str], accepted: bool
+) -> None:
+    desired = desired_cluster(tmp_path)
+    path_state = PathState("directory", *rights, foreign_entries=("theirs",))
+    ours = deployed_world(desired)
+    blank = blank_world(desired)
+    for world in (ours, blank):
+        world.machines["n2"].paths[path] = path_state
+    refuse_unsafe(desired, ours.observe())
+    if accepted:
+        refuse_unsafe(desired, blank.observe())
+        return
+    assert f"{path} holds other files (theirs)" in deploy_refusal(desired, blank).hosts["n2"]
+
+
+@pytest.mark.parametrize("fresh", [True, False])
+def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -> None:
+    """Nothing would write or check the member's marker, so it could start without its data."""
+    desired = desired_cluster(tmp_path)
+    state = (blank_world(desired) if fresh else deployed_world(desired)).observe()
+    file = "/etc/systemd/system/etcd.service.d/mine.conf"
+    hosts = {**state.hosts, "n2": replace(state.hosts["n2"], emptied=(ClearedKey(file, "ExecStartPost"),))}
+    with pytest.raises(Refused) as caught:
+        plan(desired, replace(state, hosts=hosts))
+    assert list(caught.value.hosts) == ["n2"]
+    assert f"remove the empty setting {file}:ExecStartPost=" in caught.value.hosts["n2"]
+
+
+@pytest.mark.parametrize("key", ["ExecStartPre", "EnvironmentFile"])
+def test_refuses_a_drop_in_that_clears_a_key_needed_for_the_first_start(tmp_path: Path, key: str) -> None:
+    desired = desired_cluster(tmp_path)
+    state = blank_world(desired).observe()
+    hosts = {**state.hosts, "n2": replace(state.hosts["n2"], emptied=(ClearedKey("/mine.conf", key),))}
+    with pytest.raises(Refused) as caught:
+        plan(desired, replace(state, hosts=hosts))
+    assert list(caught.value.hosts) == ["n2"]
+    assert f"its first start: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
+
+
+@pytest.mark.parametrize(
+    ("key", "platform", "guards"),
+    [
+        ("ExecStartPre", {"systemd": 252}, False),
+        ("ExecStartPre", {"systemd": 257}, True),
+        ("ExecStartPre", {"systemd": 252, "selinux": True}, True),
+        ("EnvironmentFile", {"systemd": 257}, False),
+    ],
+)
+def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
+    tmp_path: Path, key: str, platform: dict, guards: bool
+) -> None:
+    """Newer systemd would restart a wiped member by itself without `ExecStartPre`."""
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    host = replace(state.hosts["n2"], **platform, emptied=(ClearedKey("/mine.conf", key),))
+    state = replace(state, hosts={**state.hosts, "n2": host})
+    if guards:
+        with pytest.raises(Refused) as caught:
+            plan(desired, state)
+        assert f"without its data: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
+    else:
+        assert {step.host for stage in plan(desired, state).stages for step in stage.steps} <= {"n2"}
+
+
+@pytest.mark.parametrize("fresh", [True, False])
+def test_refuses_a_masked_unit(tmp_path: Path, fresh: bool) -> None:
+    desired = desired_cluster(tmp_path)
+    state = (blank_world(desired) if fresh else deployed_world(desired)).observe()
+    unit = replace(state.hosts["n2"].unit, enabled="masked")
+    masked = replace(state, hosts={**state.hosts, "n2": replace(state.hosts["n2"], unit=unit)})
+    with pytest.raises(Refused) as caught:
+        plan(desired, masked)
+    assert caught.value.hosts.keys() == {"n2"}
+    assert "systemctl unmask etcd" in caught.value.hosts["n2"]
+
+
+@pytest.mark.parametrize(
+    ("user", "owner", "refused"),
+    [("etcd", "etcd", False), ("etcd", "root", False), ("root", "etcd", False), ("etcd", "app", True)],
+)
+def test_a_shared_data_directory_never_passes_between_two_users(tmp_path, user, owner, refused):
+    cluster = replace(desired_cluster(tmp_path).cluster, user=user)
+    path_state = PathState("directory", 0o775, owner, owner, foreign_entries=("theirs",))
+    host = HostState("n1", paths={f"{cluster.paths.data}/.": path_state})
+    assert bool(list(data_directory_faults(cluster, host))) is refused
