@@ -1,4 +1,4 @@
-"""The tasks for applications' certificates: no host is asked, one document, exit codes, the journal."""
+"""The tasks for applications' certificates: their output, exit codes and journal entries, without any host."""
 
 from __future__ import annotations
 
@@ -49,20 +49,20 @@ def journal(path: Path) -> list[dict[str, Any]]:
 
 def test_issue_contacts_no_host_and_is_journaled(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     certs_issue(Context(), name="app", inventory=str(path), output="json")
-    found = json.loads(capsys.readouterr().out)
-    assert (found["name"], found["files"]) == ("app", [])
-    assert found["store"] == str(path.parent / "certs" / "demo" / "issued" / "0001")
+    document = json.loads(capsys.readouterr().out)
+    assert (document["name"], document["files"]) == ("app", [])
+    assert document["store"] == str(path.parent / "certs" / "demo" / "issued" / "0001")
     start, end = journal(path)
     assert (start["task"], start["arguments"]["name"], end["exit"]) == ("certs.issue", "app", 0)
-    assert "PRIVATE" not in json.dumps([found, start, end])
+    assert "PRIVATE" not in json.dumps([document, start, end])
 
 
 def test_a_signed_request_is_printed_alone(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """So that it can be redirected into a file."""
+    """Only the certificate goes to standard output, so that it can be redirected into a file."""
     key = ec.generate_private_key(ec.SECP256R1())
-    made = x509.CertificateSigningRequestBuilder(x509.Name([])).sign(key, hashes.SHA256())
+    csr = x509.CertificateSigningRequestBuilder(x509.Name([])).sign(key, hashes.SHA256())
     request = path.with_suffix(".csr")
-    request.write_bytes(made.public_bytes(serialization.Encoding.DER))
+    request.write_bytes(csr.public_bytes(serialization.Encoding.DER))
     certs_issue(Context(), name="app", csr=str(request), inventory=str(path))
     printed = capsys.readouterr()
     assert x509.load_pem_x509_certificate(printed.out.encode()).public_key() == key.public_key()
@@ -90,13 +90,13 @@ def test_bad_input_ends_with_2(path: Path, name: str, capsys: pytest.CaptureFixt
 
 
 @pytest.mark.parametrize(
-    "given", [{}, {"name": "a", "serial": "b"}, {"serial": "nothex"}, {"name": "nobody"}]
+    "flags", [{}, {"name": "a", "serial": "b"}, {"serial": "nothex"}, {"name": "nobody"}]
 )
 def test_a_bad_revocation_ends_before_any_host_is_asked(
-    path: Path, given: dict[str, str], capsys: pytest.CaptureFixture[str]
+    path: Path, flags: dict[str, str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(Exit) as caught:
-        certs_revoke(Context(), inventory=str(path), yes=True, **given)
+        certs_revoke(Context(), inventory=str(path), yes=True, **flags)
     assert caught.value.code == 2
     assert capsys.readouterr().err.startswith("error: ")
 
@@ -107,11 +107,11 @@ def test_export_asks_the_hosts_for_addresses_that_only_they_know(
     path.write_text(INVENTORY.replace("n1: 10.255.255.1", "n1: {host: h1, interface: eth1}"))
 
     @contextmanager
-    def opened(path: Path, task: str, **given: object) -> Iterator[SimpleNamespace]:
-        known = reader.load(path).with_addresses({"n1": "10.255.255.7"})
-        yield SimpleNamespace(cluster=known)
+    def open_session(path: Path, task: str, **flags: object) -> Iterator[SimpleNamespace]:
+        cluster = reader.load(path).with_addresses({"n1": "10.255.255.7"})
+        yield SimpleNamespace(cluster=cluster)
 
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", opened)
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", open_session)
     certs_export(Context(), out=str(path.parent / "client"), inventory=str(path))
     assert "--endpoints=https://10.255.255.7:2379,https://10.255.255.2:2379" in capsys.readouterr().out
 
@@ -123,9 +123,9 @@ def test_printed_etcdctl_command_unsets_the_inventory_variable(
     monkeypatch.delenv("ETCDCTL_REMOTE_INVENTORY", raising=False)
     certs_issue(Context(), kind="apiserver", inventory=str(path))
     certs_export(Context(), name="apiserver", out=str(path.parent / "one"), inventory=str(path))
-    said = capsys.readouterr().out.rpartition("until")[2].split("\n\n")
-    assert said[1].startswith("etcdctl --endpoints=https://10.255.255.1:2379,")
-    assert ["ClusterConfiguration" in part for part in said] == [False, False, True]
+    paragraphs = capsys.readouterr().out.rpartition("until")[2].split("\n\n")
+    assert paragraphs[1].startswith("etcdctl --endpoints=https://10.255.255.1:2379,")
+    assert ["ClusterConfiguration" in part for part in paragraphs] == [False, False, True]
     monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", str(path))
     certs_export(Context(), out=str(path.parent / "two"))
     assert "\nenv -u ETCDCTL_REMOTE_INVENTORY etcdctl --endpoints=" in capsys.readouterr().out
@@ -143,15 +143,15 @@ def test_passphrase_is_taken_from_environment_or_file_descriptor(
     monkeypatch.setenv("CA_PHRASE", "right")
     certs_init(Context(), inventory=str(path))
     monkeypatch.delenv("CA_PHRASE")
-    wanted = ("certs.issue", "--name", "app", "--out", "out")
+    words = ("certs.issue", "--name", "app", "--out", "out")
     for env in ({"CA_PHRASE": "wrong"}, {}):
-        wrong = run(*wanted, folder=tmp_path, env=env)
+        wrong = run(*words, folder=tmp_path, env=env)
         assert wrong.returncode == 2, wrong
     assert "in $CA_PHRASE, which is not set" in wrong.stderr
     assert not (tmp_path / "out").exists()
     assert read_register(tmp_path / "certs" / "demo") == ()
-    done = run(*wanted, folder=tmp_path, env={"CA_PHRASE": "right"})
-    assert done.returncode == 0, done.stderr
+    process = run(*words, folder=tmp_path, env={"CA_PHRASE": "right"})
+    assert process.returncode == 0, process.stderr
 
     path.write_text(SEALED.replace("SOURCE", "fd:3"))
     (tmp_path / "phrase").write_text("right\n")

@@ -27,12 +27,12 @@ SEALED = "\npki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'env:
 
 
 @pytest.fixture(scope="module")
-def prepared(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def prepared_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a folder with a cluster's CA, and all the invalid input files."""
     folder = tmp_path_factory.mktemp("bad")
     (folder / "inventory.yaml").write_text(INVENTORY)
-    made = run("certs.init", folder=folder)
-    assert made.returncode == 0, made
+    process = run("certs.init", folder=folder)
+    assert process.returncode == 0, process
     good = openssl.root(folder, "good")
     openssl.key(folder / "other.key")
     openssl.root(folder, "leaf", extensions="basicConstraints=CA:FALSE\nkeyUsage=digitalSignature\n")
@@ -41,11 +41,11 @@ def prepared(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "pkcs8", "-topk8", "-in", good.key, "-passout", "pass:right", "-out", folder / "locked.key"
     )
     (folder / "garbage.crt").write_text("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
-    (folder / "bad.csr").write_bytes(with_another_signature(good.key))
+    (folder / "bad.csr").write_bytes(csr_with_bad_signature(good.key))
     return folder
 
 
-def with_another_signature(key: Path) -> bytes:
+def csr_with_bad_signature(key: Path) -> bytes:
     """Return a signing request whose signature is corrupted."""
     pem = openssl.openssl("req", "-new", "-key", key, "-subj", "/CN=app")
     der = bytearray(base64.b64decode(b"".join(pem.splitlines()[1:-1])))
@@ -55,12 +55,12 @@ def with_another_signature(key: Path) -> bytes:
 
 
 @pytest.fixture
-def folder(prepared: Path, tmp_path: Path) -> Callable[[bool], Path]:
+def folder(prepared_folder: Path, tmp_path: Path) -> Callable[[bool], Path]:
     """Return a function that copies the prepared folder, with or without the CA."""
 
     def make(has_ca: bool) -> Path:
         place = tmp_path / "here"
-        shutil.copytree(prepared, place, symlinks=True)
+        shutil.copytree(prepared_folder, place, symlinks=True)
         if not has_ca:
             shutil.rmtree(place / "certs")
         return place
@@ -68,7 +68,7 @@ def folder(prepared: Path, tmp_path: Path) -> Callable[[bool], Path]:
     return make
 
 
-def kept(folder: Path) -> dict[str, bytes]:
+def files_without_journal(folder: Path) -> dict[str, bytes]:
     """Everything below a folder but the journal, which notes what was tried."""
     return {name: content for name, content in contents(folder).items() if ".journal." not in name}
 
@@ -95,8 +95,8 @@ IMPORTS = {
 
 @pytest.mark.parametrize("case", IMPORTS)
 def test_unusable_ca_import_is_refused(case: str, folder: Callable[[bool], Path]) -> None:
-    words, *said = IMPORTS[case]
-    refused(folder(False), words, *said)
+    words, *messages = IMPORTS[case]
+    assert_refused(folder(False), words, *messages)
 
 
 OTHERS = {
@@ -116,29 +116,29 @@ OTHERS = {
 
 @pytest.mark.parametrize("case", OTHERS)
 def test_invalid_certificate_commands_are_refused(case: str, folder: Callable[[bool], Path]) -> None:
-    words, *said = OTHERS[case]
-    refused(folder(True), words, *said)
+    words, *messages = OTHERS[case]
+    assert_refused(folder(True), words, *messages)
 
 
 def test_wrong_ca_passphrase_is_refused(folder: Callable[[bool], Path]) -> None:
     place = folder(False)
     inventory = place / "inventory.yaml"
     inventory.write_text(INVENTORY.replace("\npki: {peer_ca: same}\n", SEALED))
-    made = run("certs.init", folder=place, env={"PHRASE": "right"})
-    assert made.returncode == 0, made
-    refused(place, ISSUE, "cannot decrypt", "the passphrase is wrong")
+    process = run("certs.init", folder=place, env={"PHRASE": "right"})
+    assert process.returncode == 0, process
+    assert_refused(place, ISSUE, "cannot decrypt", "the passphrase is wrong")
     inventory.write_text(inventory.read_text().replace("protect: passphrase,", "protect: none,"))
-    refused(place, ("certs.init",), "cannot decrypt", "the passphrase is wrong")
+    assert_refused(place, ("certs.init",), "cannot decrypt", "the passphrase is wrong")
 
 
-def refused(folder: Path, words: tuple[str, ...], *said: str) -> None:
+def assert_refused(folder: Path, words: tuple[str, ...], *messages: str) -> None:
     """Assert exit code 2, these texts on standard error, and that no file has changed."""
-    before = kept(folder)
-    done = run(*words, folder=folder, env={"PHRASE": "hunter2"})
-    assert done.returncode == 2, done
-    assert not [text for text in said if text not in done.stderr], done.stderr
-    assert done.stdout == ""
-    error, hint = (line for line in done.stderr.splitlines() if line.startswith(("error: ", "  → ")))
+    before = files_without_journal(folder)
+    process = run(*words, folder=folder, env={"PHRASE": "hunter2"})
+    assert process.returncode == 2, process
+    assert not [text for text in messages if text not in process.stderr], process.stderr
+    assert process.stdout == ""
+    error, hint = (line for line in process.stderr.splitlines() if line.startswith(("error: ", "  → ")))
     assert error, hint
-    assert "hunter2" not in done.stderr
-    assert kept(folder) == before
+    assert "hunter2" not in process.stderr
+    assert files_without_journal(folder) == before

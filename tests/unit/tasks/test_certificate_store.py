@@ -1,4 +1,4 @@
-"""The tasks about the store, from outside: exit codes, what is said, what is written."""
+"""The tasks for the certificate store, run as a program: their exit codes, messages and files."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ def folder(tmp_path: Path) -> Path:
 
 def test_init_creates_or_imports_the_cas(folder: Path) -> None:
     ca = openssl.root(folder, "theirs")
-    given = f"{ca.certificate.name},{ca.key.name}"
-    tried = run("certs.init", "--import", given, "-n", folder=folder)
-    assert tried.returncode == 0, tried.stderr
-    assert "dry run: CA 'theirs' for clients and servers (imported" in tried.stdout
+    ca_files = f"{ca.certificate.name},{ca.key.name}"
+    dry_run = run("certs.init", "--import", ca_files, "-n", folder=folder)
+    assert dry_run.returncode == 0, dry_run.stderr
+    assert "dry run: CA 'theirs' for clients and servers (imported" in dry_run.stdout
     assert not (folder / "certs").exists()
-    done = run("certs.init", "--import", given, "-o", "json", folder=folder)
-    assert done.returncode == 0, done.stderr
-    found = json.loads(done.stdout)
-    assert found["authorities"]["client"]["subject"] == "theirs"
-    assert "for peers (created" in found["done"][1]
-    again = run("certs.init", "--import", given, folder=folder)
+    process = run("certs.init", "--import", ca_files, "-o", "json", folder=folder)
+    assert process.returncode == 0, process.stderr
+    document = json.loads(process.stdout)
+    assert document["authorities"]["client"]["subject"] == "theirs"
+    assert "for peers (created" in document["done"][1]
+    again = run("certs.init", "--import", ca_files, folder=folder)
     assert (again.returncode, again.stdout) == (0, "nothing to do\n")
     other = openssl.root(folder, "other")
     refused = run("certs.init", "--import", f"{other.certificate},{other.key}", folder=folder)
@@ -43,7 +43,7 @@ def test_init_creates_or_imports_the_cas(folder: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("words", "message"),
     [
         (("certs.init", "--import", "none.crt,none.key"), "none.crt cannot be read"),
         (("certs.init", "--import", "one"), "expected two files, CERT,KEY"),
@@ -56,11 +56,13 @@ def test_init_creates_or_imports_the_cas(folder: Path) -> None:
         ),
     ],
 )
-def test_wrong_input_is_exit_2_and_changes_nothing(folder: Path, words: tuple[str, ...], said: str) -> None:
-    done = run(*words, folder=folder)
-    assert done.returncode == 2, done
-    assert said in done.stderr
-    assert "hunter2" not in done.stdout + done.stderr
+def test_wrong_input_is_exit_2_and_changes_nothing(
+    folder: Path, words: tuple[str, ...], message: str
+) -> None:
+    process = run(*words, folder=folder)
+    assert process.returncode == 2, process
+    assert message in process.stderr
+    assert "hunter2" not in process.stdout + process.stderr
     assert not (folder / "certs").exists()
 
 
@@ -76,8 +78,8 @@ def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
     assert run("certs.backup", "--out", "store.age", "--recipient", public, folder=folder).returncode == 2
     (folder / "certs/demo").rename(folder / "lost")
     assert run("certs.restore", "--from", "store.age", folder=folder).returncode == 2
-    back = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)
-    assert back.returncode == 0, back.stderr
+    restored = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)
+    assert restored.returncode == 0, restored.stderr
     again = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)
     assert again.stdout == "nothing to do: the certificate store already matches the backup\n"
     assert "PRIVATE KEY" not in "".join(path.read_text() for path in folder.glob("*.jsonl"))
@@ -89,14 +91,14 @@ def test_a_passphrase_is_typed_once_a_run(folder: Path) -> None:
     inventory.write_text(HEAD + "pki: {ca_key: {protect: passphrase}}\n")
     secrets.register_opener("a long one")
     typed = [("New passphrase", "a long one"), ("Repeat the new passphrase", "a long one")]
-    made = terminal.run_with_inventory(inventory, "certs.init", answers=typed, program=LOADED)
-    assert made.code == 0, made
+    created = terminal.run_with_inventory(inventory, "certs.init", answers=typed, program=LOADED)
+    assert created.code == 0, created
     assert {path.name for path in folder.glob("certs/demo/ca/*/*key*")} == {"ca.key.age", "peer-ca.key.age"}
     inventory.write_text(HEAD + "pki: {ca_key: {protect: none}}\n")
-    opened = terminal.run_with_inventory(
+    decrypted = terminal.run_with_inventory(
         inventory, "certs.init", answers=[("Passphrase of", "a long one")], program=LOADED
     )
-    assert opened.code == 0, opened
+    assert decrypted.code == 0, decrypted
     assert {path.name for path in folder.glob("certs/demo/ca/*/*key*")} == {"ca.key", "peer-ca.key"}
-    assert "a long one" not in made.out + opened.out
+    assert "a long one" not in created.out + decrypted.out
     assert terminal.run_with_inventory(inventory, "certs.init").out.strip() == "nothing to do"

@@ -17,12 +17,12 @@ from tests.unit.observed.certificates.certificate_states import healthy_certific
 from tests.unit.program import run
 
 
-def seen(sight: Survey) -> CertReport:
-    return CertReport("demo", sight.now, judge(sight))
+def report_of(survey: Survey) -> CertReport:
+    return CertReport("demo", survey.now, judge(survey))
 
 
-FINE = seen(healthy_certificates())
-BROKEN = seen(with_files(healthy_certificates(), "n1", {"server.crt": None}))
+FINE = report_of(healthy_certificates())
+BROKEN = report_of(with_files(healthy_certificates(), "n1", {"server.crt": None}))
 LOST = replace(FINE, unreachable={"n3": "no route to host"})
 
 
@@ -48,12 +48,12 @@ def test_exit_code_follows_the_report_and_json_is_always_printed(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.setattr(certificates, "look", lambda *_: report)
-    ended = 0
+    exit_code = 0
     try:
         certificates.certs_list(Context(), output="json", **flags)
     except Exit as end:
-        ended = end.code
-    assert ended == code
+        exit_code = end.code
+    assert exit_code == code
     assert len(json.loads(capsys.readouterr().out)["certificates"]) == 24
 
 
@@ -83,13 +83,13 @@ def test_all_invalid_flags_are_reported_together(
 
 @pytest.mark.parametrize(("flag", "value"), [("--within", ""), ("--fail-within", ""), ("--within", "-5d")])
 def test_empty_or_negative_duration_is_a_usage_error(flag: str, value: str, tmp_path: Path) -> None:
-    done = run("certs", flag, value, "-o", "json", folder=tmp_path)
-    assert done.returncode == 2
-    assert f"{flag} {value!r} is not a duration" in json.loads(done.stdout)["error"]
+    process = run("certs", flag, value, "-o", "json", folder=tmp_path)
+    assert process.returncode == 2
+    assert f"{flag} {value!r} is not a duration" in json.loads(process.stdout)["error"]
 
 
 @pytest.mark.parametrize("name", ["certs", "certs.list"])
 def test_certs_and_certs_list_take_the_same_flags(name: str, tmp_path: Path) -> None:
-    done = run(name, "--fail-within", "soon", "-o", "json", folder=tmp_path)
-    assert done.returncode == 2
-    assert "'soon' is not a duration" in json.loads(done.stdout)["error"]
+    process = run(name, "--fail-within", "soon", "-o", "json", folder=tmp_path)
+    assert process.returncode == 2
+    assert "'soon' is not a duration" in json.loads(process.stdout)["error"]

@@ -32,7 +32,7 @@ CHANGING = {
     "move-leader", "add-node", "promote", "remove-node", "replace-node", "readdress", "backup.schedule", "backup.prune",
     "restore", "recover", "defrag", "compact", "alarms.resolve", "adopt", "reboot",
 }  # fmt: skip
-UNASKING = {
+YES_WITHOUT_QUESTION = {
     "backup.save", "backup.verify", "certs.init", "certs.issue", "certs.export", "certs.backup", "certs.restore",
     "lab.up", "lab.down",
 }  # fmt: skip
@@ -53,7 +53,7 @@ PRINTING = {
 }
 
 
-EVERY = pytest.mark.parametrize("name", sorted(TASKS))
+EVERY_TASK = pytest.mark.parametrize("name", sorted(TASKS))
 
 
 def flags(name: str) -> dict[str, Argument]:
@@ -64,18 +64,18 @@ def test_all_documented_tasks_exist() -> None:
     assert CHANGING | PRINTING | {"etcdctl", "certs.issue", "certs.export"} <= set(TASKS)
 
 
-@EVERY
+@EVERY_TASK
 def test_nothing_is_positional(name: str) -> None:
     """Invoke would take --help as the value of a missing positional argument, and run the task."""
     assert [argument.name for argument in flags(name).values() if argument.positional] == []
 
 
-@EVERY
+@EVERY_TASK
 def test_short_flags_mean_the_same_in_every_task(name: str) -> None:
     for argument in flags(name).values():
         long, *short = argument.names
-        known = SHORT.get(long.replace("-", "_"))
-        assert short == ([known] if known else []), long
+        letter = SHORT.get(long.replace("-", "_"))
+        assert short == ([letter] if letter else []), long
 
 
 @pytest.mark.parametrize("name", sorted(CHANGING))
@@ -85,16 +85,16 @@ def test_every_changing_task_has_yes_and_dry_run_flags(name: str) -> None:
 
 
 def test_only_the_expected_tasks_have_yes_and_dry_run_flags() -> None:
-    assert {name for name in TASKS if "yes" in flags(name)} == CHANGING | UNASKING
+    assert {name for name in TASKS if "yes" in flags(name)} == CHANGING | YES_WITHOUT_QUESTION
     assert {name for name in TASKS if "dry_run" in flags(name)} == CHANGING | {"certs.init"}
 
 
-@EVERY
+@EVERY_TASK
 def test_every_task_but_etcdctl_has_an_output_flag(name: str) -> None:
     assert ("output" in flags(name)) == (name not in ("etcdctl", "help", "completion"))
 
 
-@EVERY
+@EVERY_TASK
 def test_every_task_and_flag_has_help_text(name: str) -> None:
     first, *_, last = (TASKS[name].__doc__ or "").strip().splitlines()
     assert len(first) <= 60
@@ -108,35 +108,38 @@ def test_every_task_and_flag_has_help_text(name: str) -> None:
         assert argument.help == (own.get(flag) or HELP[flag])
 
 
-@pytest.mark.parametrize(("stands", "done"), [(True, "kept as it was"), (False, "written")])
+@pytest.mark.parametrize(("lab_exists", "message"), [(True, "kept as it was"), (False, "written")])
 def test_a_labs_inventory_is_kept_or_written(
-    stands: bool,
-    done: str,
+    lab_exists: bool,
+    message: str,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     lab = SimpleNamespace(name="demo", inventory=tmp_path / "inventory.yaml", nodes=())
-    if stands:
+    if lab_exists:
         lab.inventory.write_text("cluster: demo")
     labs = SimpleNamespace(
-        find=lambda _: lab if stands else None, up=lambda *_, **__: lab, Shape=dict, DEFAULT_STATE=tmp_path
+        find=lambda _: lab if lab_exists else None,
+        up=lambda *_, **__: lab,
+        Shape=dict,
+        DEFAULT_STATE=tmp_path,
     )
     monkeypatch.setattr("etcdctl_remote.tasks.lab._import_lab", lambda: labs)
     lab_up(Context())
-    assert f"{lab.inventory} {done}. Next" in capsys.readouterr().out
+    assert f"{lab.inventory} {message}. Next" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("there", [True, False])
+@pytest.mark.parametrize("folder_exists", [True, False])
 def test_lab_up_refuses_an_unwritable_state_folder(
-    there: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    folder_exists: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     state = tmp_path / ".lab"
-    if there:
+    if folder_exists:
         state.mkdir()
     labs = SimpleNamespace(find=lambda _: None, DEFAULT_STATE=state)
     monkeypatch.setattr("etcdctl_remote.tasks.lab._import_lab", lambda: labs)
-    monkeypatch.setattr("os.access", lambda path, mode: path != (state if there else tmp_path))
+    monkeypatch.setattr("os.access", lambda path, mode: path != (state if folder_exists else tmp_path))
     with pytest.raises(Exit) as caught:
         lab_up(Context())
     assert caught.value.code == 2
@@ -150,12 +153,12 @@ def test_destroy_has_a_confirm_flag_and_keeps_data_by_default() -> None:
     assert flags("destroy")["delete_data"].default is False
 
 
-def opening(opened: Session, seen: list[object]) -> Callable[..., Any]:
+def fake_open_session(opened: Session, journaled: list[object]) -> Callable[..., Any]:
     """Return a replacement for `open_session` that always yields this session."""
 
     @contextmanager
     def session(*arguments: object, **options: object) -> Iterator[Session]:
-        seen.append(options.get("arguments"))
+        journaled.append(options.get("arguments"))
         yield opened
 
     return session
@@ -164,8 +167,10 @@ def opening(opened: Session, seen: list[object]) -> Callable[..., Any]:
 def test_logs_warns_about_unreachable_nodes_and_exits_3(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    opened = fake_session(CannedHost("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", opening(opened, []))
+    session = fake_session(CannedHost("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
+    monkeypatch.setattr(
+        "etcdctl_remote.tasks.runner.open_session.open_session", fake_open_session(session, [])
+    )
     (tmp_path / "i.yaml").touch()
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"))
@@ -184,20 +189,22 @@ def test_logs_refuses_follow_with_json_output(capsys: pytest.CaptureFixture[str]
 def test_etcdctl_member_remove_is_refused_before_connecting(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    seen: list[object] = []
+    journaled: list[object] = []
     monkeypatch.setattr(
-        "etcdctl_remote.tasks.runner.open_session.open_session", opening(fake_session(unreachable={}), seen)
+        "etcdctl_remote.tasks.runner.open_session.open_session",
+        fake_open_session(fake_session(unreachable={}), journaled),
     )
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
-    assert (caught.value.code, seen) == (2, [])
+    assert (caught.value.code, journaled) == (2, [])
     assert "use the task `remove-node --name NODE` instead" in capsys.readouterr().err
 
 
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    seen: list[object] = []
+    journaled: list[object] = []
     monkeypatch.setattr(
-        "etcdctl_remote.tasks.runner.open_session.open_session", opening(fake_session(unreachable={}), seen)
+        "etcdctl_remote.tasks.runner.open_session.open_session",
+        fake_open_session(fake_session(unreachable={}), journaled),
     )
     path = tmp_path / "i.yaml"
     path.touch()
@@ -205,7 +212,7 @@ def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         TASKS["destroy"](Context(), inventory=str(path), confirm="demo", delete_data=True)
     with suppress(Exit):
         TASKS["etcdctl"](Context(), inventory=str(path), command="put k hunter2", node="n1")
-    assert seen == [
+    assert journaled == [
         {"yes": False, "dry_run": False, "delete_data": True, "confirm": True},
         {"node": "n1", "command": "put"},
     ]
@@ -234,7 +241,7 @@ def test_logs_is_short_only_on_a_terminal_and_says_so(terminal, flags, lines, tm
     host = CannedHost("n1")
     out, _, err = (terminals if terminal else files)(flags.get("output", "text"))
     monkeypatch.setattr(
-        "etcdctl_remote.tasks.runner.open_session.open_session", opening(fake_session(host), [])
+        "etcdctl_remote.tasks.runner.open_session.open_session", fake_open_session(fake_session(host), [])
     )
     monkeypatch.setattr("etcdctl_remote.tasks.status.screen", lambda _: out)
     (tmp_path / "i.yaml").touch()

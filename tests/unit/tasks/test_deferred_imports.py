@@ -43,8 +43,8 @@ main()
 def test_operation_is_loaded_during_the_logins_and_not_before(task, operation, tmp_path):
     (tmp_path / "inventory.yaml").write_text(INVENTORY)
     command = [sys.executable, "-c", UNTIL_THE_LOGINS, task]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
-    before, after = map(set, json.loads(done.stdout))
+    process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    before, after = map(set, json.loads(process.stdout))
     assert {
         f"etcdctl_remote.operations.{operation}",
         "etcdctl_remote.engine.session.session",

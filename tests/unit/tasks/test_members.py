@@ -34,7 +34,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.mark.parametrize(
-    ("task", "words", "code", "said"),
+    ("task", "words", "code", "messages"),
     [
         ("readdress", {"address": "10.0.0.9"}, 2, ["--name is missing"]),
         (
@@ -65,13 +65,13 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     ],
 )
 def test_mistakes_are_reported_before_connecting(
-    task: str, words: dict[str, object], code: int, said: list[str], folder: Path, capsys: Capture
+    task: str, words: dict[str, object], code: int, messages: list[str], folder: Path, capsys: Capture
 ) -> None:
     with pytest.raises(Exit) as caught:
         TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
     assert caught.value.code == code
     stderr = capsys.readouterr().err
-    assert [each for each in said if each not in stderr] == [], stderr
+    assert [each for each in messages if each not in stderr] == [], stderr
 
 
 def test_the_only_node_is_not_removed(folder: Path, capsys: Capture) -> None:

@@ -25,20 +25,20 @@ from tests.unit.program import run
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
 
 
-@pytest.mark.parametrize(("have", "said"), [(True, "127.0.0.1"), (False, "pki.age cannot be read")])
-def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, have: bool, said: str) -> None:
+@pytest.mark.parametrize(("has_store", "message"), [(True, "127.0.0.1"), (False, "pki.age cannot be read")])
+def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, has_store: bool, message: str) -> None:
     (tmp_path / "inventory.yaml").write_text(HEAD)
-    found = put_backup(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
-    if have:
+    backup = put_backup(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
+    if has_store:
         cluster = reader.load(tmp_path / "inventory.yaml")
         store = Store.beside(cluster)
         store.save(store.prepare(cluster, datetime.now(UTC)))
-    done = run("restore", "--from", found.name, "--confirm", "demo", folder=tmp_path)
-    assert done.returncode
-    assert said in done.stderr
+    process = run("restore", "--from", backup.name, "--confirm", "demo", folder=tmp_path)
+    assert process.returncode
+    assert message in process.stderr
 
 
-def deployed(folder: Path) -> tuple[ClusterSpec, Store]:
+def create_inventory_and_store(folder: Path) -> tuple[ClusterSpec, Store]:
     """Write an inventory with encrypted backups, and create its certificates."""
     identity = pyrage.x25519.Identity.generate()
     (folder / "identity").write_text(str(identity))
@@ -53,50 +53,50 @@ def deployed(folder: Path) -> tuple[ClusterSpec, Store]:
 
 @pytest.mark.parametrize("file", [False, True])
 def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, file: bool) -> None:
-    cluster, _ = deployed(tmp_path)
+    cluster, _ = create_inventory_and_store(tmp_path)
     place = Folder(tmp_path / "backups")
     old = manifest(NOW - timedelta(days=9))
     put_backup(place, replace(old, pki=pki_of(old.name)))
     (place.path / pki_of(old.name)).write_bytes(seal_pki(cluster))
     shutil.rmtree(tmp_path / "certs")
-    found = put_backup(Folder(tmp_path / "from a node") if file else place, manifest())
-    words = ("restore", "--from", f"from a node/{found.name}" if file else "latest", "--confirm", "demo")
+    backup = put_backup(Folder(tmp_path / "from a node") if file else place, manifest())
+    words = ("restore", "--from", f"from a node/{backup.name}" if file else "latest", "--confirm", "demo")
 
-    done = run(*words, folder=tmp_path)
-    assert (done.returncode, (tmp_path / "certs").exists()) == (4, False), done.stderr
+    process = run(*words, folder=tmp_path)
+    assert (process.returncode, (tmp_path / "certs").exists()) == (4, False), process.stderr
     command = f"certs.restore --from {place.path}/{pki_of(old.name)}"
-    assert f"`{command}`, then run the task again" in done.stderr
+    assert f"`{command}`, then run the task again" in process.stderr
     assert run(*command.split(), folder=tmp_path).returncode == 0
     assert "127.0.0.1" in run(*words, folder=tmp_path).stderr, "it goes on to the hosts"
 
 
 def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) -> None:
-    cluster, store = deployed(tmp_path)
+    cluster, store = create_inventory_and_store(tmp_path)
     place = Folder(tmp_path / "backups")
     signer = store.ensure_backup_signer()
     pki = seal_pki(cluster)
-    found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
-    found = put_backup(place, sign_manifest(with_checksums(found), signer))
-    (place.path / found.pki).write_bytes(pki)
+    backup = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
+    backup = put_backup(place, sign_manifest(with_checksums(backup), signer))
+    (place.path / backup.pki).write_bytes(pki)
     shutil.rmtree(tmp_path / "certs")
 
     unproven = (
-        f"the origin of {found.name} is not verified "
+        f"the origin of {backup.name} is not verified "
         "(it is signed, but this computer has no backups.key to check the signature)"
     )
-    for words, code, said in (
+    for words, code, message in (
         (("-y",), 2, "to confirm, give --confirm demo"),
         (("-y", "--confirm", "other"), 2, "inventory.yaml, which holds the cluster demo"),
         (("--dry-run",), 4, "a dry run writes nothing"),
     ):
-        done = run("restore", "--from", "latest", *words, folder=tmp_path)
-        assert (done.returncode, said in done.stderr) == (code, True), done.stderr
+        process = run("restore", "--from", "latest", *words, folder=tmp_path)
+        assert (process.returncode, message in process.stderr) == (code, True), process.stderr
         assert not (tmp_path / "certs").exists()
-        assert (unproven in done.stderr) is (code == 2)
-    done = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
-    assert unproven in done.stderr
-    assert "certs/demo restored" in done.stderr
-    assert "127.0.0.1" in done.stderr, "it goes on to the hosts"
+        assert (unproven in process.stderr) is (code == 2)
+    process = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
+    assert unproven in process.stderr
+    assert "certs/demo restored" in process.stderr
+    assert "127.0.0.1" in process.stderr, "it goes on to the hosts"
     assert Store.beside(cluster).ensure_backup_signer().signed(b"x", signer.sign(b"x")), (
         "the key has come back with them"
     )
@@ -115,17 +115,17 @@ def test_restore_continues_when_no_backup_has_certificates(tmp_path: Path) -> No
 def test_backup_that_fills_the_quota_is_refused(tmp_path: Path, settings: str, refused: bool) -> None:
     """Every member would refuse writes. The refusal comes before any host is contacted, and gives both sizes."""
     (tmp_path / "inventory.yaml").write_text(f"{HEAD}settings: {{{settings}}}\n")
-    found = put_backup(Folder(tmp_path / "backups"), manifest())
-    done = run("restore", "--from", found.name, "--confirm", "demo", folder=tmp_path)
-    assert (done.returncode == 4) == refused, done.stderr
-    assert (f"the database of {found.name} is " in done.stderr) == refused
-    assert ("members with a `quota-backend-bytes` of 1.5 MiB would reject" in done.stderr) == refused
+    backup = put_backup(Folder(tmp_path / "backups"), manifest())
+    process = run("restore", "--from", backup.name, "--confirm", "demo", folder=tmp_path)
+    assert (process.returncode == 4) == refused, process.stderr
+    assert (f"the database of {backup.name} is " in process.stderr) == refused
+    assert ("members with a `quota-backend-bytes` of 1.5 MiB would reject" in process.stderr) == refused
 
 
 def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> None:
     (tmp_path / "inventory.yaml").write_text(HEAD)
-    found = put_backup(Folder(tmp_path / "there"), manifest(cluster="other"))
-    words = ("restore", "--from", f"there/{found.name}", "--confirm", "demo")
+    backup = put_backup(Folder(tmp_path / "there"), manifest(cluster="other"))
+    words = ("restore", "--from", f"there/{backup.name}", "--confirm", "demo")
     refused = run(*words, folder=tmp_path)
     assert refused.returncode == 4
     assert "is a backup of other" in refused.stderr
@@ -134,7 +134,7 @@ def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("words", "message"),
     [
         (("--undo", "--from", "latest"), "--undo cannot be used with --from"),
         (("--undo", "--foreign"), "--undo cannot be used with --foreign"),
@@ -148,22 +148,22 @@ def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> Non
     ],
 )
 def test_invalid_restore_flags_are_refused_before_connecting(
-    tmp_path: Path, words: tuple[str, ...], said: str
+    tmp_path: Path, words: tuple[str, ...], message: str
 ) -> None:
-    done = run("restore", *words, folder=tmp_path)
-    assert done.returncode == 2
-    assert said in done.stderr
+    process = run("restore", *words, folder=tmp_path)
+    assert process.returncode == 2
+    assert message in process.stderr
 
 
 def test_unreachable_host_gets_a_hint_to_replace_the_host(tmp_path: Path) -> None:
     nodes = ", ".join(f"n{at}: {{address: 10.0.0.{at}, host: 127.0.0.{at}}}" for at in (1, 2))
     (tmp_path / "inventory.yaml").write_text(HEAD.replace("n1: 127.0.0.1", nodes))
-    way = "if {} is lost for good, put a blank host at its address or remove it from the inventory"
-    done = run("recover", "--confirm", "demo", folder=tmp_path)
-    assert done.returncode == 3
-    assert "n2: cannot connect" in done.stderr
-    assert f"→ {way.format('a host')}" in done.stderr
-    tried = run("recover", "--dry-run", folder=tmp_path)
-    assert tried.returncode == 1
-    assert f"n2 is unreachable; {way.format('it')}" in tried.stdout
-    assert "nothing to do" not in tried.stdout
+    advice = "if {} is lost for good, put a blank host at its address or remove it from the inventory"
+    process = run("recover", "--confirm", "demo", folder=tmp_path)
+    assert process.returncode == 3
+    assert "n2: cannot connect" in process.stderr
+    assert f"→ {advice.format('a host')}" in process.stderr
+    dry_run = run("recover", "--dry-run", folder=tmp_path)
+    assert dry_run.returncode == 1
+    assert f"n2 is unreachable; {advice.format('it')}" in dry_run.stdout
+    assert "nothing to do" not in dry_run.stdout

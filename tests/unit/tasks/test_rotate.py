@@ -1,4 +1,4 @@
-"""The flags of `rotate-certs`: what goes together, and every mistake at once."""
+"""The flags of `rotate-certs`: which can be combined, and that all mistakes are reported together."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Call:
         self.due: Due | None = None
         self.task: CaRequest | None = None
         self.went_back = False
-        self.noted: object = None
+        self.journaled: object = None
         self.confirm = ""
         self.opened = 0
 
@@ -54,27 +54,27 @@ class Call:
 
 @pytest.fixture
 def call(monkeypatch: pytest.MonkeyPatch) -> Call:
-    made = Call()
+    recorder = Call()
 
     @contextmanager
-    def opening(*_: object, **options: object) -> Iterator[Any]:
-        made.opened += 1
-        made.noted = options.get("arguments")
+    def open_session(*_: object, **options: object) -> Iterator[Any]:
+        recorder.opened += 1
+        recorder.journaled = options.get("arguments")
         yield fake_session()
 
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", opening)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", made.leaves)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.roll_back.roll_back", made.back)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.replace_ca", made.cas)
-    return made
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", open_session)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", recorder.leaves)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.roll_back.roll_back", recorder.back)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.replace_ca", recorder.cas)
+    return recorder
 
 
-Ask = Callable[..., None]
+RunTask = Callable[..., None]
 INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1, n2: 192.0.2.2}\n'
 
 
 @pytest.fixture
-def ask(tmp_path: Path) -> Ask:
+def run_task(tmp_path: Path) -> RunTask:
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY)
 
@@ -97,9 +97,9 @@ def ask(tmp_path: Path) -> Ask:
     ],
 )
 def test_renewal_flags_select_the_due_certificates(
-    call: Call, ask: Ask, flags: dict[str, object], due: Due
+    call: Call, run_task: RunTask, flags: dict[str, object], due: Due
 ) -> None:
-    ask(**flags)
+    run_task(**flags)
     assert call.due == due
     assert call.task is None
 
@@ -115,23 +115,23 @@ def test_renewal_flags_select_the_due_certificates(
     ],
 )
 def test_ca_flags_select_the_ca_replacement(
-    call: Call, ask: Ask, flags: dict[str, object], task: CaRequest
+    call: Call, run_task: RunTask, flags: dict[str, object], task: CaRequest
 ) -> None:
-    ask(**flags)
+    run_task(**flags)
     assert call.task == task
     assert call.due is None
 
 
-def test_back_and_confirm_flags_are_passed_on(call: Call, ask: Ask) -> None:
-    ask(back=True, confirm="demo")
+def test_back_and_confirm_flags_are_passed_on(call: Call, run_task: RunTask) -> None:
+    run_task(back=True, confirm="demo")
     assert (call.went_back, call.due) == (True, None)
     assert call.confirm == "demo"
-    assert isinstance(call.noted, dict)
-    assert call.noted["back"] is True
+    assert isinstance(call.journaled, dict)
+    assert call.journaled["back"] is True
 
 
 @pytest.mark.parametrize(
-    ("flags", "said"),
+    ("flags", "messages"),
     [
         ({"within": "30"}, ["--within '30' is not a duration", "30d (days)"]),
         ({"within": ""}, ["--within '' is not a duration"]),
@@ -163,20 +163,22 @@ def test_back_and_confirm_flags_are_passed_on(call: Call, ask: Ask) -> None:
     ],
 )
 def test_wrong_flags_are_wrong_usage(
-    call: Call, ask: Ask, capsys: Capture, flags: dict[str, object], said: list[str]
+    call: Call, run_task: RunTask, capsys: Capture, flags: dict[str, object], messages: list[str]
 ) -> None:
     with pytest.raises(Exit) as caught:
-        ask(**flags)
+        run_task(**flags)
     assert caught.value.code == 2
     stderr = " ".join(capsys.readouterr().err.split())
-    for words in said:
+    for words in messages:
         assert words in stderr
     assert call.opened == 0
 
 
-def test_conflicting_and_invalid_flags_are_reported_together(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_conflicting_and_invalid_flags_are_reported_together(
+    call: Call, run_task: RunTask, capsys: Capture
+) -> None:
     with pytest.raises(Exit) as caught:
-        ask(within="x", only="leaf", back=True, ca=True, ca_only="server")
+        run_task(within="x", only="leaf", back=True, ca=True, ca_only="server")
     assert caught.value.code == 2
     stderr = " ".join(capsys.readouterr().err.split())
     for words in (
@@ -190,31 +192,33 @@ def test_conflicting_and_invalid_flags_are_reported_together(call: Call, ask: As
     assert call.opened == 0
 
 
-def test_if_needed_prints_nothing_when_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
-    ask(if_needed=True)
+def test_if_needed_prints_nothing_when_nothing_is_due(call: Call, run_task: RunTask, capsys: Capture) -> None:
+    run_task(if_needed=True)
     assert capsys.readouterr() == ("", "")
-    ask()
+    run_task()
     assert "nothing to do" in capsys.readouterr().out
 
 
-def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, run_task: RunTask, capsys: Capture) -> None:
     call.plan = Plan(
         "rotate the certificates of demo", notes=("n2 is left out",), left_out=("n2",), incomplete=True
     )
     with pytest.raises(Exit) as caught:
-        ask(if_needed=True)
+        run_task(if_needed=True)
     assert caught.value.code == 1
     assert "n2 is left out" in capsys.readouterr().err
 
 
-def test_if_needed_reports_a_renewal(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_if_needed_reports_a_renewal(call: Call, run_task: RunTask, capsys: Capture) -> None:
     call.plan = Plan("rotate the certificates of demo", (Stage("x", (StartEtcd("n1"),)),))
-    ask(if_needed=True, yes=True)
+    run_task(if_needed=True, yes=True)
     assert "rotate the certificates of demo: done" in capsys.readouterr().out
 
 
-def test_if_needed_prints_json_even_when_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
-    ask(if_needed=True, output="json")
+def test_if_needed_prints_json_even_when_nothing_is_due(
+    call: Call, run_task: RunTask, capsys: Capture
+) -> None:
+    run_task(if_needed=True, output="json")
     assert capsys.readouterr().out.startswith("{")
 
 
@@ -229,9 +233,9 @@ def test_no_inventory_is_wrong_usage(
     assert call.opened == 0
 
 
-def test_fresh_reaches_the_replacement_and_needs_ca(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_fresh_reaches_the_replacement_and_needs_ca(call: Call, run_task: RunTask, capsys: Capture) -> None:
     with pytest.raises(Exit):
-        ask(fresh=True)
+        run_task(fresh=True)
     assert "--fresh needs --ca" in capsys.readouterr().err
-    ask(ca=True, fresh=True)
+    run_task(ca=True, fresh=True)
     assert call.task == CaRequest(BOTH, fresh=True)

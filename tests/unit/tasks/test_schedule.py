@@ -1,4 +1,4 @@
-"""`backup.schedule` from outside: what is refused before any host is asked, and a line for cron that works."""
+"""`backup.schedule` refuses wrong flags before it contacts a host, and its line for cron has valid flags."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("words", "message"),
     [
         (("--every", "5h"), "whole hours that divide a day"),
         (("--every", "2m"), "the minimum is 5m"),
@@ -25,11 +25,13 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
         (("--show", "--keep", "3"), "cannot be combined"),
     ],
 )
-def test_wrong_input_is_exit_2_and_changes_nothing(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
+def test_wrong_input_is_exit_2_and_changes_nothing(
+    tmp_path: Path, words: tuple[str, ...], message: str
+) -> None:
     (tmp_path / "inventory.yaml").write_text(HEAD)
-    done = run("backup.schedule", *words, folder=tmp_path)
-    assert (done.returncode, done.stdout) == (2, ""), done.stderr
-    assert said in done.stderr
+    process = run("backup.schedule", *words, folder=tmp_path)
+    assert (process.returncode, process.stdout) == (2, ""), process.stderr
+    assert message in process.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["inventory.yaml"]
 
 

@@ -21,7 +21,7 @@ from etcdctl_remote.tasks.runner.flags import (
 )
 
 
-def raising(error: BaseException) -> Callable[..., None]:
+def failing_task(error: BaseException) -> Callable[..., None]:
     def body(context: Context, output: str = "text", **flags: bool) -> None:
         """Fail."""
         raise error
@@ -35,7 +35,7 @@ def raising(error: BaseException) -> Callable[..., None]:
 def test_problems_become_exit_codes(error: Problem, code: int, capsys: pytest.CaptureFixture[str]) -> None:
     error.hint = "mend it"
     with pytest.raises(Exit) as caught:
-        raising(error)(Context())
+        failing_task(error)(Context())
     assert caught.value.code == code
     printed = capsys.readouterr()
     assert printed.out == ""
@@ -45,7 +45,7 @@ def test_problems_become_exit_codes(error: Problem, code: int, capsys: pytest.Ca
 
 def test_error_in_json_has_message_hint_and_hosts(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit):
-        raising(Unreachable("no", "try", {"n1": "gone"}))(Context(), output="json")
+        failing_task(Unreachable("no", "try", {"n1": "gone"}))(Context(), output="json")
     printed = capsys.readouterr()
     assert json.loads(printed.out) == {
         "error": "no",
@@ -57,26 +57,26 @@ def test_error_in_json_has_message_hint_and_hosts(capsys: pytest.CaptureFixture[
 
 
 @pytest.mark.parametrize(
-    ("given", "again"), [({"dry_run": False}, True), ({"dry_run": True}, False), ({}, False)]
+    ("flags", "suggests_rerun"), [({"dry_run": False}, True), ({"dry_run": True}, False), ({}, False)]
 )
 def test_interrupt_exits_130_and_changing_tasks_suggest_a_rerun(
-    given: dict[str, bool], again: bool, capsys: pytest.CaptureFixture[str]
+    flags: dict[str, bool], suggests_rerun: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(Exit) as caught:
-        raising(KeyboardInterrupt())(Context(), **given)
+        failing_task(KeyboardInterrupt())(Context(), **flags)
     assert caught.value.code == 130
-    assert ("run the task again" in capsys.readouterr().err) is again
+    assert ("run the task again" in capsys.readouterr().err) is suggests_rerun
 
 
 def test_exit_code_raised_by_a_task_is_kept() -> None:
     with pytest.raises(Exit) as caught:
-        raising(Exit(code=5))(Context())
+        failing_task(Exit(code=5))(Context())
     assert caught.value.code == 5
 
 
 def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
-        raising(ZeroDivisionError("by zero"))(Context(), output="json")
+        failing_task(ZeroDivisionError("by zero"))(Context(), output="json")
     assert caught.value.code == 1
     printed = capsys.readouterr()
     assert "Traceback" in printed.err
@@ -87,7 +87,7 @@ def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
 @pytest.mark.parametrize("output", ["xml", "", "JSON", "text "])
 def test_unknown_output_format_is_a_usage_error(output: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
-        raising(AssertionError("it ran"))(Context(), output=output)
+        failing_task(AssertionError("it ran"))(Context(), output=output)
     assert caught.value.code == 2
     assert "text or json" in capsys.readouterr().err
     with pytest.raises(UsageError):
@@ -95,16 +95,16 @@ def test_unknown_output_format_is_a_usage_error(output: str, capsys: pytest.Capt
 
 
 def test_invoke_dry_flag_sets_dry_run() -> None:
-    seen: list[bool] = []
+    dry_runs: list[bool] = []
 
     @command
     def change(context: Context, dry_run: bool = False) -> None:
         """Change something."""
-        seen.append(dry_run)
+        dry_runs.append(dry_run)
 
     change(Context(Config(overrides={"run": {"dry": True}})), dry_run=False)
     change(Context(), dry_run=False)
-    assert seen == [True, False]
+    assert dry_runs == [True, False]
 
 
 def test_invoke_dry_flag_is_refused_by_tasks_without_a_dry_run(capsys: pytest.CaptureFixture[str]) -> None:
@@ -134,9 +134,9 @@ def test_values_that_look_like_flags_are_refused(value: object) -> None:
 def test_other_values_with_dashes_are_passed_unchanged(arguments: dict[str, object]) -> None:
     arrived: dict[str, object] = {}
 
-    def body(context: Context, **given: object) -> None:
+    def body(context: Context, **flags: object) -> None:
         """Take everything."""
-        arrived.update(given)
+        arrived.update(flags)
 
     command(body)(Context(), **arguments)
     assert arrived == arguments

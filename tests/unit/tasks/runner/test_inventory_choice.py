@@ -25,9 +25,9 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def refused(given: str = "") -> str:
+def refusal_message(path: str = "") -> str:
     with pytest.raises(UsageError) as caught:
-        choose_inventory(given)
+        choose_inventory(path)
     return str(caught.value)
 
 
@@ -44,12 +44,12 @@ def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
     text = (ROOT / "inventory.yaml").read_text("utf-8")
     assert old in text
     Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
-    message = refused()
+    message = refusal_message()
     assert "inventory.yaml is an example, not a real inventory: bastion" in message
     assert ".lab" not in message
     (here / ".lab/demo").mkdir(parents=True)
     (here / ".lab/demo/inventory.yaml").write_text(OWN)
-    assert "-i .lab/demo/inventory.yaml" in refused()
+    assert "-i .lab/demo/inventory.yaml" in refusal_message()
     assert choose_inventory(".lab/demo/inventory.yaml").is_file()
 
 
@@ -71,18 +71,18 @@ def test_inventory_that_is_not_the_example_is_accepted(text: str) -> None:
 
 def test_folder_given_as_inventory_is_refused(here: Path) -> None:
     (here / "mine").mkdir()
-    assert "mine is a folder\n  → give a file, for example -i mine/inventory.yaml" in refused("mine/")
+    assert "mine is a folder\n  → give a file, for example -i mine/inventory.yaml" in refusal_message("mine/")
 
 
 def test_missing_inventory_is_refused_with_a_hint() -> None:
-    assert "no such file\n  → go to the folder of your inventory, or give its path" in refused(
+    assert "no such file\n  → go to the folder of your inventory, or give its path" in refusal_message(
         "/nonexistent/inventory.yaml"
     )
 
 
 def test_unreadable_inventory_path_is_refused() -> None:
-    assert "cannot be read: File name too long" in refused("x" * 300)
-    assert "~nobody-of-this-name" in refused("~nobody-of-this-name/x")
+    assert "cannot be read: File name too long" in refusal_message("x" * 300)
+    assert "~nobody-of-this-name" in refusal_message("~nobody-of-this-name/x")
 
 
 def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, here: Path) -> None:
@@ -105,7 +105,7 @@ def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("given", "variable", "flag"),
+    ("path", "variable", "flag"),
     [
         ("", "", ""),
         ("./inventory.yaml", "", ""),
@@ -115,9 +115,9 @@ def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
     ],
 )
 def test_init_suggests_commands_that_use_the_new_inventory(
-    given: str, variable: str, flag: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    path: str, variable: str, flag: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Without -i, they could deploy another cluster."""
     monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", variable)
-    init(Context(), cluster="demo", node=["n1=10.0.0.11"], inventory=given)
+    init(Context(), cluster="demo", node=["n1=10.0.0.11"], inventory=path)
     assert capsys.readouterr().out.endswith(f"Next: `check{flag}`, then `deploy{flag}`.\n")

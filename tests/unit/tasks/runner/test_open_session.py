@@ -73,17 +73,17 @@ def test_reading_leaves_no_trace(inventory: Path) -> None:
     assert {path.name for path in inventory.parent.iterdir()} == before
 
 
-def test_partial_sessions_go_on(inventory: Path) -> None:
+def test_reading_task_continues_without_unreachable_hosts(inventory: Path) -> None:
     """`health` and `status` must report unreachable hosts instead of failing on them."""
-    with open_session(inventory, read_policy("health")) as opened:
-        assert set(opened.unreachable) == {"n1", "n2", "n3"}
-        assert not opened.fleet.hosts
+    with open_session(inventory, read_policy("health")) as session:
+        assert set(session.unreachable) == {"n1", "n2", "n3"}
+        assert not session.fleet.hosts
 
 
-def test_descriptors_of_the_program_are_no_passphrase(
+def test_passphrase_is_not_read_from_a_descriptor_that_the_program_opened(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """`3<` was forgotten, and a connection got the number."""
+    """The operator forgot the redirection `3<`, and one of our connections got that file descriptor."""
     number = fcntl.fcntl(0, fcntl.F_DUPFD, 100)
     os.close(number)
     text = INVENTORY + f"pki: {{ca_key: {{protect: passphrase, passphrase: 'fd:{number}'}}}}\n"
@@ -94,10 +94,10 @@ def test_descriptors_of_the_program_are_no_passphrase(
         return fleet(CannedHost("n1"), CannedHost("n2"), CannedHost("n3")), {}
 
     monkeypatch.setattr(Fleet, "connect", connect)
-    with open_session(inventory, TaskPolicy("rotate-certs", "read")) as opened:
-        assert opened.access.keys is not None
+    with open_session(inventory, TaskPolicy("rotate-certs", "read")) as session:
+        assert session.access.keys is not None
         with pytest.raises(UsageError, match=f"file descriptor {number}: Bad file descriptor"):
-            opened.access.keys.passphrase.get("of the CA")
+            session.access.keys.passphrase.get("of the CA")
     os.close(number)
 
 
@@ -128,9 +128,9 @@ def test_partial_change_leaves_out_hosts_that_cannot_be_locked(
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with pytest.raises(LoginFailed), open_session(inventory, TaskPolicy("stop")):
         pytest.fail("a stop needs every node")
-    with open_session(inventory, upkeep_policy("start")) as opened:
-        assert list(opened.fleet.hosts) == ["n2", "n3"]
-        assert {name: str(why) for name, why in opened.unreachable.items()} == {
+    with open_session(inventory, upkeep_policy("start")) as session:
+        assert list(session.fleet.hosts) == ["n2", "n3"]
+        assert {name: str(why) for name, why in session.unreachable.items()} == {
             "n1": "n1: sudo does not let ops"
         }
     assert [entry["exit"] for entry in entries(inventory) if entry["event"] == "end"] == [3, 0]
@@ -213,7 +213,7 @@ SINGLE = f"3: wg0    inet6 fd00::4/128 scope global {LASTS}"
 
 
 @pytest.mark.parametrize(
-    ("lines", "found"),
+    ("lines", "addresses"),
     [
         ((FIRST,), ["10.8.0.11"]),
         ((SIX,), ["fd00::2"]),
@@ -230,47 +230,47 @@ SINGLE = f"3: wg0    inet6 fd00::4/128 scope global {LASTS}"
 )
 @runs("observe/addresses")
 def test_interface_address_prefers_stable_ipv4(
-    tmp_path: Path, lines: tuple[str, ...], found: list[str]
+    tmp_path: Path, lines: tuple[str, ...], addresses: list[str]
 ) -> None:
-    assert candidates(listed(tmp_path, lines, "wg0")) == found
-    assert candidates(listed(tmp_path, lines, "wg1")) == []
+    assert candidates(run_address_script(tmp_path, lines, "wg0")) == addresses
+    assert candidates(run_address_script(tmp_path, lines, "wg1")) == []
 
 
-def listed(folder: Path, lines: tuple[str, ...], interface: str) -> str:
+def run_address_script(folder: Path, lines: tuple[str, ...], interface: str) -> str:
     """Run the script with an `ip` that prints these lines."""
     stub = folder / "ip"
     stub.write_text(IP)
     stub.chmod(0o755)
     (folder / "addresses").write_text("".join(f"{line}\n" for line in lines))
-    done = subprocess.run(
+    process = subprocess.run(
         sh(scripts.load("observe/addresses"), interface),
         env={"PATH": f"{folder}:/usr/bin:/bin"}, capture_output=True, text=True, check=True,
     )  # fmt: skip
-    return done.stdout
+    return process.stdout
 
 
 def fleet(*hosts: CannedHost) -> Any:
     return Fleet({host.name: host for host in hosts})  # type: ignore[misc]
 
 
-def by_interface(*names: str) -> ClusterSpec:
+def cluster_with_interfaces(*names: str) -> ClusterSpec:
     """A cluster of two, of which these nodes name an interface."""
     spec = cluster_spec(2)
     nodes = [replace(n, address=None, interface="wg0") if n.name in names else n for n in spec.nodes]
     return replace(spec, nodes=tuple(nodes))
 
 
-def prints(name: str, *lines: str) -> CannedHost:
+def host_printing(name: str, *lines: str) -> CannedHost:
     return CannedHost(
         name, {"read the address of wg0": command_result("".join(f"{line}\n" for line in lines))}
     )
 
 
 def test_only_nodes_with_an_interface_are_asked() -> None:
-    hosts = prints("n1", FIRST), CannedHost("n2")
-    assert interface_addresses.read(by_interface("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
+    hosts = host_printing("n1", FIRST), CannedHost("n2")
+    assert interface_addresses.read(cluster_with_interfaces("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
     assert not hosts[1].asked
-    assert interface_addresses.read(by_interface("n1"), fleet(hosts[1])) == ({}, {})
+    assert interface_addresses.read(cluster_with_interfaces("n1"), fleet(hosts[1])) == ({}, {})
 
 
 @pytest.mark.parametrize(
@@ -281,13 +281,15 @@ def test_only_nodes_with_an_interface_are_asked() -> None:
     ],
 )
 def test_interface_without_one_clear_address_is_an_error(lines: tuple[str, ...], message: str) -> None:
-    addresses, problems = interface_addresses.read(by_interface("n1"), fleet(prints("n1", *lines)))
+    addresses, problems = interface_addresses.read(
+        cluster_with_interfaces("n1"), fleet(host_printing("n1", *lines))
+    )
     assert (addresses, type(problems["n1"]), problems["n1"].message) == ({}, UsageError, message)
 
 
 def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     inventory.write_text(re.sub(r"address: 10.0.0.[12]", "interface: wg0", INVENTORY))
-    connected = fleet(prints("n1"), prints("n2"), CannedHost("n3"))
+    connected = fleet(host_printing("n1"), host_printing("n2"), CannedHost("n3"))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with pytest.raises(UsageError) as caught, open_session(inventory, TaskPolicy("deploy", "read")):
         pytest.fail("a deploy needs every node")
@@ -304,11 +306,11 @@ def test_a_host_cannot_take_the_address_of_another(
     text = text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,")
     inventory.write_text(text)
     same = FIRST if theirs == "n3" else FIRST.replace("10.8.0.11", theirs)
-    connected = fleet(CannedHost("n1"), prints("n2", same), prints("n3", FIRST))
+    connected = fleet(CannedHost("n1"), host_printing("n2", same), host_printing("n3", FIRST))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
-    with open_session(inventory, read_policy("health")) as opened:
-        assert list(opened.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
-        assert f"which belongs to {'n3' if theirs == 'n3' else 'n1'}" in opened.unreachable["n2"].message
+    with open_session(inventory, read_policy("health")) as session:
+        assert list(session.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
+        assert f"which belongs to {'n3' if theirs == 'n3' else 'n1'}" in session.unreachable["n2"].message
     with (
         pytest.raises(Failed, match="reports the address"),
         open_session(inventory, TaskPolicy("deploy", "read")),
@@ -319,13 +321,13 @@ def test_a_host_cannot_take_the_address_of_another(
 def test_a_node_without_its_interface_is_left_out(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     inventory.write_text(text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,"))
-    connected = fleet(CannedHost("n1"), prints("n2"), prints("n3", FIRST))
+    connected = fleet(CannedHost("n1"), host_printing("n2"), host_printing("n3", FIRST))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
-    with open_session(inventory, read_policy("health")) as opened:
-        assert list(opened.fleet.hosts) == ["n1", "n3"]
-        assert list(opened.unreachable) == ["n2"]
-        assert isinstance(opened.unreachable["n2"], Failed), "an interface that is down is no wrong argument"
-        assert "wg0 does not exist" in opened.unreachable["n2"].message
-        assert [node.address for node in opened.cluster.nodes] == ["10.0.0.1", None, "10.8.0.11"]
+    with open_session(inventory, read_policy("health")) as session:
+        assert list(session.fleet.hosts) == ["n1", "n3"]
+        assert list(session.unreachable) == ["n2"]
+        assert isinstance(session.unreachable["n2"], Failed), "an interface that is down is no wrong argument"
+        assert "wg0 does not exist" in session.unreachable["n2"].message
+        assert [node.address for node in session.cluster.nodes] == ["10.0.0.1", None, "10.8.0.11"]
     with pytest.raises(UsageError), open_session(inventory, TaskPolicy("deploy", "read")):
         pytest.fail("a deploy needs every node")

@@ -26,13 +26,13 @@ DANGEROUS = Plan("title").with_dangers([Coded("loses-writes", "writes are lost")
 
 
 def dry_run(plan, **flags):
-    """Return what a pipe gets."""
+    """Return the text that a dry run writes to a pipe."""
     pipe = StringIO()
     show_dry_run(Output(stdout=pipe), plan, ChangeFlags("", "text", yes=False, dry_run=True, **flags))
     return pipe.getvalue()
 
 
-def test_the_loss_stands_once_and_right_above_the_question():
+def test_the_loss_is_shown_once_and_right_above_the_question():
     out = Output(stderr=Terminal(), environ={"NO_COLOR": "1", "COLUMNS": "80"})
     consent = consent_on(out, yes=False, dry_run=False)
     consent = replace(consent, cluster="demo", asker=TerminalAsker(out, Terminal("demo\n")))

@@ -64,7 +64,7 @@ INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.
 
 
 def texts(source):
-    """Yield each string of a module with its line, an f-string as one text; no docstrings."""
+    """Yield the line and text of each string in a module, except docstrings. An f-string is one text."""
     tree = tree_of(source)
     docstrings = {id(node.value) for node in find_all(tree, ast.Expr)}
     skipped = docstrings | {id(part) for node in find_all(tree, ast.JoinedStr) for part in node.values}
@@ -86,18 +86,18 @@ def messages():
 
 
 def printed_commands():
-    """Return the places of each command: in backticks, or as a text of its own that a message puts into them."""
-    found = {}
+    """Map each command to its places in the source. It stands in backticks, or is a string that a message quotes later."""
+    places = {}
     for place, text in messages():
         whole = [text] if re.fullmatch(r"[a-z.-]+ --[^`,:]*", text) else []
         for span in (*re.findall(r"`([^`]+)`", text), *whole):
             task, *rest = span.split() or [""]
             if task in TASKS and (task != "etcdctl" or "".join(rest).startswith("-")):
-                found.setdefault(span, []).append(place)
-    return found
+                places.setdefault(span, []).append(place)
+    return places
 
 
-def filled_in(command):
+def with_sample_values(command):
     """Put a sample in place of each value that the message or the operator fills in; `init` has a list of nodes."""
     task, *words = shlex.split(command)
     samples = SAMPLES | OWN_SAMPLES.get(task, {})
@@ -136,19 +136,19 @@ def exit_code(words):
 
 @pytest.mark.usefixtures("offline")
 def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
-    found = printed_commands()
+    commands = printed_commands()
     wrong = []
-    assert {"deploy", f"replace-node --name {VALUE}", "restore --from latest"} <= found.keys()
-    for command, places in found.items():
+    assert {"deploy", f"replace-node --name {VALUE}", "restore --from latest"} <= commands.keys()
+    for command, places in commands.items():
         try:
-            words = filled_in(command)
+            words = with_sample_values(command)
             if (words[0] == "init" or "--cluster" in words) and "new.yaml" not in words:
                 words += ["-i", "new.yaml"]
-            said = capsys.readouterr().err if exit_code(words) == 2 else ""
+            complaint = capsys.readouterr().err if exit_code(words) == 2 else ""
         except Exception as error:
-            said = repr(error)
-        if said:
-            wrong.append(f"`{command}` ({' '.join(places)}): {said.strip()}")
+            complaint = repr(error)
+        if complaint:
+            wrong.append(f"`{command}` ({' '.join(places)}): {complaint.strip()}")
         capsys.readouterr()
         Path("new.yaml").unlink(missing_ok=True)
     assert not wrong, "\n".join(wrong)
@@ -159,8 +159,8 @@ def test_command_without_its_required_flag_exits_2():
     assert (exit_code(["compact"]), exit_code(["compact", "--older-than", "24h"])) == (2, 3)
 
 
-def test_only_the_question_and_the_help_of_flags_name_the_flag_that_answers_it():
-    """Advice is typed as printed. With --confirm, the plan and its warnings would scroll by unread."""
+def test_only_the_question_and_the_flag_help_mention_confirm():
+    """People type advice as printed. With --confirm, the plan and its warnings would scroll by unread."""
     naming = {place.partition(":")[0] for place, text in messages() if "--confirm" in text}
     assert naming == {
         "etcdctl_remote/engine/session/consent.py",
@@ -176,8 +176,10 @@ def test_no_message_has_a_command_outside_backticks():
     """A command outside backticks would get no inventory flag, and would not be tested."""
     names = "|".join(map(re.escape, TASKS))
     bare = re.compile(rf"[ (]({names}) --[a-z]|\b(?:run|use) ({names})(?: and|[,.;]|$)|\bdeploy again\b")
-    found = [f"{place}: {text}" for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))]
-    assert not found, "\n".join(found)
+    bare_commands = [
+        f"{place}: {text}" for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))
+    ]
+    assert not bare_commands, "\n".join(bare_commands)
 
 
 STAGING = Commands(" -i staging.yaml", lambda task: task in TASKS)
@@ -218,9 +220,9 @@ def test_other_text_stays_as_it_is(text):
 def test_advice_names_any_inventory_but_the_default(tmp_path, words, env, flag):
     for name in ("inventory.yaml", "my staging.yaml"):
         (tmp_path / name).write_text(INVENTORY)
-    done = program.run("certs.restore", "-o", "json", *words, folder=tmp_path, env=env)
-    assert f"`certs.restore --from-hosts{flag}`" in done.stderr
-    assert f"`certs.restore --from-hosts{flag}`" in json.loads(done.stdout)["hint"]
+    process = program.run("certs.restore", "-o", "json", *words, folder=tmp_path, env=env)
+    assert f"`certs.restore --from-hosts{flag}`" in process.stderr
+    assert f"`certs.restore --from-hosts{flag}`" in json.loads(process.stdout)["hint"]
 
 
 def test_a_key_of_the_inventory_is_not_taken_for_a_task(tmp_path):

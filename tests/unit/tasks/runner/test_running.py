@@ -18,9 +18,9 @@ def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[s
     with pytest.raises(Exit) as caught:
         finish(Output("text"), Plan("start demo", (), (NOTE,), ("n2",), incomplete=True), "all serve")
     assert caught.value.code == 1
-    said = capsys.readouterr()
-    assert said.out == "start demo: nothing was started; left out: n2\n"
-    assert NOTE in said.err
+    printed = capsys.readouterr()
+    assert printed.out == "start demo: nothing was started; left out: n2\n"
+    assert NOTE in printed.err
 
 
 def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
@@ -39,8 +39,8 @@ def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureF
 
 def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
     finish(Output("json"), Plan("start demo", (), (NOTE,), ("n2",)), "all serve")
-    said = capsys.readouterr()
-    assert json.loads(said.out) == {
+    printed = capsys.readouterr()
+    assert json.loads(printed.out) == {
         "changes": 0,
         "notes": [NOTE],
         "risks": [],
@@ -50,16 +50,16 @@ def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) ->
         "confirm": False,
         "stages": [],
     }
-    assert NOTE in said.err
+    assert NOTE in printed.err
 
 
 def test_informational_note_is_not_shown_as_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
-    todo = Plan("move the leader of demo", notes=(Fact("n4 leads already"), NOTE))
-    finish(Output("text"), todo, "it leads")
-    said = capsys.readouterr()
-    assert said.err == f"n4 leads already\nwarning: {NOTE}\n"
-    assert said.out == "move the leader of demo: nothing to do\n"
-    finish(Output("json"), todo, "it leads")
+    plan = Plan("move the leader of demo", notes=(Fact("n4 leads already"), NOTE))
+    finish(Output("text"), plan, "it leads")
+    printed = capsys.readouterr()
+    assert printed.err == f"n4 leads already\nwarning: {NOTE}\n"
+    assert printed.out == "move the leader of demo: nothing to do\n"
+    finish(Output("json"), plan, "it leads")
     assert json.loads(capsys.readouterr().out)["notes"] == ["n4 leads already", NOTE]
 
 
@@ -71,5 +71,5 @@ def test_empty_plan_prints_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> 
 def test_notes_that_the_plan_has_shown_are_not_repeated_after_the_run(capsys) -> None:
     before = "n1 is down: it was killed"
     finish(Output("json"), Plan("start demo", (), (before, NOTE), ("n2",)), "all serve", shown_notes={before})
-    said = capsys.readouterr()
-    assert (said.err, json.loads(said.out)["notes"]) == (f"warning: {NOTE}\n", [before, NOTE])
+    printed = capsys.readouterr()
+    assert (printed.err, json.loads(printed.out)["notes"]) == (f"warning: {NOTE}\n", [before, NOTE])

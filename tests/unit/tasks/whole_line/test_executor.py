@@ -243,7 +243,7 @@ def calls(draw):
 
 
 def is_doubtful(chain):
-    """Restate the rule on the generated calls instead of the parsed ones."""
+    """Decide whether a line deserves a question, independently of the product: from the generated calls, not parsed ones."""
 
     def changes(name, flags):
         return name not in READ_ONLY_TASKS and "dry_run" not in flags
