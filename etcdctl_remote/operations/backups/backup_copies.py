@@ -25,13 +25,13 @@ from ...observed.state import ClusterState
 from ...salvage.findings import Examination, add_backup
 from .fetch import Fetcher
 
-RECENT = 10
+RECENT_BACKUPS = 10
 """How many backups of each location are looked at, the newest first."""
-TRIED = 3
+MAX_BASES_TRIED = 3
 """How many backups are tried as the base for a log, if the newest cannot be fetched."""
 
 
-def list_backups(session: Session, state: ClusterState, recent: int = RECENT) -> list[DataCopy]:
+def list_backups(session: Session, state: ClusterState, recent: int = RECENT_BACKUPS) -> list[DataCopy]:
     manifests = _stored_backups(session, recent)
     latest = next((manifest for manifest in manifests if manifest.counts), None)
     stored = [replace(copy_of_backup(manifest), is_latest=manifest is latest) for manifest in manifests]
@@ -39,13 +39,13 @@ def list_backups(session: Session, state: ClusterState, recent: int = RECENT) ->
 
 
 def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCopy], folder: Path) -> None:
-    """If a log has entries that no sound database leads to, offer the newest backup of its cluster as their base."""
+    """If no sound database leads up to a log's entries, add the newest backup of its cluster as their base."""
     if not findings.has_unused_entries:
         return
     # An unconfirmed backup may come from a temporary etcd, whose log has other entries.
     bases = (copy for copy in backups if copy.usable and not copy.unconfirmed and copy.side != ANEW)
     of_this_log = [copy for copy in bases if copy.cluster_id == findings.log.cluster_id]
-    for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:TRIED]:
+    for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
         try:
             with single_stage(session, f"fetch and check {copy.name}") as sent:
                 add_backup(findings, fetch_copy(session, copy, folder, sent), sent)
@@ -59,17 +59,14 @@ def fetch_copy(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> Pa
     """Fetch and check one of the listed backups."""
     cluster = session.cluster
     if copy.kind is CopyKind.BACKUP:
-        return (
-            Fetcher(cluster, open_backup_stores(cluster, session.ui.password), folder, sent)
-            .take(copy.name)
-            .path
-        )
+        stores = open_backup_stores(cluster, session.ui.password)
+        return Fetcher(cluster, stores, folder, sent).take(copy.name).path
     node, _, name = copy.name.partition(":")
     timer = read_timer_folder(session.fleet.hosts[node], schedule.folder(cluster))
-    return Fetcher(cluster, [with_only(session, timer, node, name)], folder, sent).take(name).path
+    return Fetcher(cluster, [with_only_backup(session, timer, node, name)], folder, sent).take(name).path
 
 
-def with_only(session: Session, timer: TimerFolder, node: str, name: str) -> TimerFolder:
+def with_only_backup(session: Session, timer: TimerFolder, node: str, name: str) -> TimerFolder:
     """Return a timer's folder with only one backup, and with its manifest if that can be read."""
     manifest = name + SUFFIX
     files = {file: size for file, size in timer.files.items() if file in (name, manifest)}

@@ -190,11 +190,10 @@ def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
 
 
 def stored_fall_since(cluster: ClusterSpec, time: datetime) -> bool:
-    """Whether this folder has stored a backup that tells of a fall since then. Only `--accept` makes a later one count."""
-    since = (
-        baseline for at, baseline in _read_journal_baselines(cluster) if at >= time.replace(microsecond=0)
-    )
-    return any(baseline.fell_from and baseline.name for baseline in since)
+    """Whether the journal has a backup since `time` that records a fall. Only `--accept` makes a later one count."""
+    since = time.replace(microsecond=0)
+    recent = (baseline for at, baseline in _read_journal_baselines(cluster) if at >= since)
+    return any(baseline.fell_from and baseline.name for baseline in recent)
 
 
 def _read_journal_baselines(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:

@@ -19,35 +19,35 @@ from .surviving_logs import Survivor, furthest, keep_agreeing_logs, refuse_unrea
 def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
     """Return the member that the operator has named, or else the best. Refused if only the operator can choose."""
     ranking = survey.ranking
-    remains = [copy for copy in ranking.copies if copy.is_member and request.node in ("", copy.name)]
-    if not remains:
+    members = [copy for copy in ranking.copies if copy.is_member and request.node in ("", copy.name)]
+    if not members:
         message = f"{request.node} has no readable data" if request.node else "no host has any usable data"
         raise mark_unchanged(Refused(message, advise_rebuild(ranking) or f"restore a backup with {RESTORE}"))
     if not request.node:
         unexamined = {
-            copy.name: survey.state.hosts[copy.name] for copy in remains if copy.name not in survey.examined
+            copy.name: survey.state.hosts[copy.name] for copy in members if copy.name not in survey.examined
         }
         refuse_unread(replace(survey.state, hosts=unexamined), survey.logs)
-    bests = [history.usable_members[0] for history in ranking.candidates if history.usable_members]
-    if len(bests) > 1 and not request.node:
-        raise _only_the_operator_knows(bests, request)
-    if usable := [copy for copy in (remains if request.node else bests) if copy.usable]:
+    best_members = [history.usable_members[0] for history in ranking.candidates if history.usable_members]
+    if len(best_members) > 1 and not request.node:
+        raise _ambiguous_history(best_members, request)
+    if usable := [copy for copy in (members if request.node else best_members) if copy.usable]:
         return usable[0]
     if request.partial:
-        return max(remains, key=lambda copy: survey.examined[copy.name].files.size)
+        return max(members, key=lambda copy: survey.examined[copy.name].files.size)
     advice = f"`{request.command} --partial` saves what can be read, but {PARTIAL}"
     if rebuild := advise_rebuild(ranking):
         advice = f"{rebuild}. Or {advice}"
     raise nothing_true(f"keep the members' files. {advice}")
 
 
-def _only_the_operator_knows(bests: list[DataCopy], request: SalvageRequest) -> Refused:
-    choices = " or ".join(f"`{request.command} --node {copy.name}`" for copy in bests)
+def _ambiguous_history(best_members: list[DataCopy], request: SalvageRequest) -> Refused:
+    choices = " or ".join(f"`{request.command} --node {copy.name}`" for copy in best_members)
     return mark_unchanged(
         Refused(
             "the hosts have data of different clusters or histories, and it is not clear which was in use last",
             f"choose a node of the one that was in use last: {choices}",
-            {copy.name: f"has {describe(copy)}, of cluster {copy.cluster_id:x}" for copy in bests},
+            {copy.name: f"has {describe(copy)}, of cluster {copy.cluster_id:x}" for copy in best_members},
         )
     )
 
@@ -64,15 +64,14 @@ def agreeing_log(survey: CopySurvey, best: DataCopy) -> Survivor:
 
 
 def evidence_for(survey: CopySurvey, member: DataCopy) -> OtherCopies:
-    return OtherCopies(
-        survey.examined, max(copy.proven_revision for copy in survey.ranking.history_of(member))
-    )
+    proven_revision = max(copy.proven_revision for copy in survey.ranking.history_of(member))
+    return OtherCopies(survey.examined, proven_revision)
 
 
 def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = None) -> DataCopy | None:
-    """Return the best copy outside the members, if it has writes that `member` lacks. A salvage gives its `revision`."""
+    """Return the best backup with writes that `member` lacks. After a salvage, `revision` is the member's exact one."""
     exact = member if revision is None else replace(member, revision=revision)
-    return next((copy for copy in _backups_beside(ranking, member) if is_provably_newer(copy, exact)), None)
+    return next((copy for copy in _related_backups(ranking, member) if is_provably_newer(copy, exact)), None)
 
 
 def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None) -> None:
@@ -97,11 +96,11 @@ def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None
 
 
 def _later_backup(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:
-    for copy in _backups_beside(ranking, member):
+    for copy in _related_backups(ranking, member):
         if copy.written and member.written and copy.written > member.written:
             return copy
     return None
 
 
-def _backups_beside(ranking: CopyRanking, member: DataCopy) -> list[DataCopy]:
+def _related_backups(ranking: CopyRanking, member: DataCopy) -> list[DataCopy]:
     return [copy for copy in ranking.history_of(member) if copy.usable and not copy.is_member]

@@ -25,7 +25,7 @@ from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged, mess
 from ...local.installed import page
 
 NOTHING_WAS_CHANGED = "nothing was changed"
-MARKED = "was deleted, but is still stored behind a delete marker"
+BEHIND_MARKER = "was deleted, but is still stored behind a delete marker"
 SHOWN = 5
 """How many skipped backups are listed. A store can hold any number of them."""
 
@@ -81,10 +81,8 @@ def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance)
     if copies:
         proven = [copy for copy in copies if not copy.doubt]
         unproven = [copy for copy in copies if proven and copy.doubt]
-        skipped = tuple(
-            f"{copy.store.url}: its copy of {name} was skipped: {copy.doubt}" for copy in unproven
-        )
-        return Copies(sorted(proven or copies, key=lambda copy: copy.rank, reverse=True), silent, skipped)
+        notes = tuple(f"{copy.store.url}: its copy of {name} was skipped: {copy.doubt}" for copy in unproven)
+        return Copies(sorted(proven or copies, key=lambda copy: copy.rank, reverse=True), silent, notes)
     _refuse_deleted([store for store in stores if store.url not in silent], name)
     if silent:
         raise next(iter(silent.values()))
@@ -101,7 +99,7 @@ def _refuse_deleted(stores: Sequence[BackupStore], name: str) -> None:
     for store in stores:
         if hidden := hidden_backup(store, name):
             raise UsageError(
-                f"{store.url}: {name} {MARKED}; {NOTHING_WAS_CHANGED}",
+                f"{store.url}: {name} {BEHIND_MARKER}; {NOTHING_WAS_CHANGED}",
                 f"{hidden.advice}, then run the task again",
                 rerun=True,
             )
@@ -145,9 +143,8 @@ class Catalog:
     @property
     def untried(self) -> dict[str, str]:
         """Files that may be backups, and why they do not count."""
-        reasons = self.unknown | {
-            name: _why_not_counted(manifest) for name, manifest in self.manifests.items()
-        }
+        with_manifest = {name: _why_not_counted(manifest) for name, manifest in self.manifests.items()}
+        reasons = self.unknown | with_manifest
         return {name: why for name, why in reasons.items() if name not in self.drilled}
 
     @cached_property
@@ -177,9 +174,8 @@ class Catalog:
     @cached_property
     def order(self) -> tuple[str, ...]:
         """The names of the known backups, newest first. An unproven backup does not reorder proven ones."""
-        return tuple(
-            backup.name for backup in newest_first(self.manifests.values(), self._doubted, self.journal_order)
-        )
+        ordered = newest_first(self.manifests.values(), self._doubted, self.journal_order)
+        return tuple(backup.name for backup in ordered)
 
     @property
     def _doubted(self) -> Collection[str]:
@@ -215,7 +211,7 @@ def _read_catalog(
             continue
         for hidden in hidden_backups(store, cluster)[:1]:
             if hidden.name not in catalog.manifests:
-                catalog.unknown[hidden.name] = f"its copy in {store.url} {MARKED}; {hidden.advice}"
+                catalog.unknown[hidden.name] = f"its copy in {store.url} {BEHIND_MARKER}; {hidden.advice}"
     return catalog
 
 
@@ -245,12 +241,12 @@ def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, prov
             f"{newest} changed while it was being read; {NOTHING_WAS_CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",
         )
-    notes = (*_note_backup_before_loss(catalog, newest, now), *_passed_over(catalog, newest), *copies.notes)
+    notes = (*_note_backup_before_loss(catalog, newest, now), *_skipped_notes(catalog, newest), *copies.notes)
     return replace(copies, silent={**catalog.silent, **copies.silent}, notes=notes)
 
 
 def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> Iterator[str]:
-    """Name the last backup from before a recent loss, if the one that is taken still lacks most of its keys."""
+    """Name the last backup from before a recent loss of keys, if `newest` still lacks most of them."""
     names = catalog.order[catalog.order.index(newest) :]
     trusted = [
         catalog.manifests[name] for name in names if name in catalog.proven_names or not catalog.proven_names
@@ -261,7 +257,7 @@ def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> It
             return
 
 
-def _passed_over(catalog: Catalog, newest: str) -> Iterator[str]:
+def _skipped_notes(catalog: Catalog, newest: str) -> Iterator[str]:
     """Name the stores and backups that may be newer than the chosen backup, and say why each was skipped."""
     for url, why in catalog.silent.items():
         yield f"{url} did not respond, and may have a newer backup: {why.message}"
@@ -342,10 +338,10 @@ def _dated_in_future(catalog: Catalog) -> Refused:
 def newest_lines(lines: Iterable[str]) -> list[str]:
     """Keep only the lines about the newest backups, and count the rest."""
     ordered = sorted(lines)
-    more = len(ordered) - SHOWN
-    if more <= 0:
+    hidden = len(ordered) - SHOWN
+    if hidden <= 0:
         return ordered
-    return [f"{more} more: `backup.list` shows them all", *ordered[-SHOWN:]]
+    return [f"{hidden} more: `backup.list` shows them all", *ordered[-SHOWN:]]
 
 
 def _inspect_copy(store: BackupStore, sizes: Mapping[str, int], name: str, provenance: Provenance) -> Copy:
@@ -361,7 +357,6 @@ def _inspect_copy(store: BackupStore, sizes: Mapping[str, int], name: str, prove
 def _read_manifest(
     store: BackupStore, files: Collection[str], name: str, provenance: Provenance
 ) -> Manifest | None:
-    """Read a backup's manifest; None if it has none."""
     names = manifest_files(files, name)
     try:
         manifest = read_best_manifest(store, name, names, provenance)

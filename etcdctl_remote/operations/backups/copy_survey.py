@@ -59,24 +59,24 @@ class CopySurvey:
             return ranking
         # The logs do not decide, so the records say which members have lost the history.
         behind = self.state.hosts.keys() - self.newer.keys()
-        sided = [replace(copy, side=ANEW) if copy.name in behind else copy for copy in copies]
-        return rank(sided, self._last_id())
+        with_sides = [replace(copy, side=ANEW) if copy.name in behind else copy for copy in copies]
+        return rank(with_sides, self._last_id())
 
     @cached_property
     def anew(self) -> set[str]:
-        """The members that have lost the cluster's history, and went on with another.
+        """The members that have lost the cluster's history, and have begun another.
 
         Stopped members that are still behind may never have served, so their logs decide as usual.
         """
         outvoted = outvoted_members(self.session.cluster, self.state, self.logs)
-        went_on = self.state.has_quorum or any(name not in outvoted for name in undecided(self.newer))
-        return self.state.hosts.keys() - self.newer.keys() if went_on else set()
+        others_served = self.state.has_quorum or any(name not in outvoted for name in undecided(self.newer))
+        return self.state.hosts.keys() - self.newer.keys() if others_served else set()
 
     @cached_property
     def _backups(self) -> list[DataCopy]:
-        """List the backups. A timer knows of no loss, so those since a loss was seen belong to the other history.
+        """List the backups, and assign those taken since a loss was seen to the new history: a timer knows of no loss.
 
-        Those of a member that is ahead do not.
+        The backups of a member that is ahead stay in the old history.
         """
         backups = list_backups(self.session, self.state)
         ahead = set(undecided(self.newer))
@@ -111,7 +111,7 @@ class CopySurvey:
         copy = self._by_log(name)
         # After an interrupted rebuild, `state` may describe other data than the running member has.
         if host.endpoint and (name not in self.logs or host.endpoint.cluster_id == copy.cluster_id):
-            copy = _as_answered(copy, host.endpoint, serves=name in self.state.serving)
+            copy = _with_status(copy, host.endpoint, serves=name in self.state.serving)
         elif host.unit.running and not copy.damaged:
             copy = self._with_database(copy)
         elif name not in self.anew:
@@ -161,7 +161,7 @@ class CopySurvey:
 
 
 def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterState, CopyRanking | None]:
-    """Rank the copies of a cluster that has lost its quorum and some data. Return the state with the advice, and them."""
+    """Rank the copies if the quorum and some data are lost. Return the state with rebuild advice, and the ranking."""
     if not is_down(state):
         return state, None
     logs = read_logs(session, state, tell=False)
@@ -181,7 +181,7 @@ def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str
     return has_started_empty or bool(outvoted_members(cluster, state, logs))
 
 
-def _as_answered(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:
+def _with_status(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:
     if serves:
         position = (answer.raft_term, answer.raft_index)
         copy = replace(copy, position=position, committed=answer.raft_index, written=datetime.now(UTC))
@@ -198,7 +198,7 @@ def _at_revision(copy: DataCopy, revision: int, keys: int | None) -> DataCopy:
 
 
 def as_examined(copy: DataCopy, findings: Examination) -> DataCopy:
-    """Complete a copy with what its files can give."""
+    """Complete a copy with the findings from its files."""
     method = findings.method()
     copy = replace(copy, cluster_id=findings.log.cluster_id or copy.cluster_id)
     if method.outcome is Outcome.NOTHING:

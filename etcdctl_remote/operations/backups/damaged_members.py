@@ -71,19 +71,20 @@ def salvage_member(
             session.ui.tell(f"{node}: {sentence}.")
         version = replay_version(session, state, node, findings.minor)
         etcd = choose_temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
-        result = salvage(
+        salvaged = salvage(
             findings, findings.method(partial=request.partial), etcd, folder, partial(single_stage, session)
         )
-    result = replace(result, had_all_writes=has_every_write(findings, {**evidence.examined, node: findings}))
-    if result.outcome is Outcome.EVERYTHING and evidence.revision > result.proof.content.revision:
-        result = replace(result, outcome=Outcome.EARLIER_STATE)  # the files are sound, but old
+    had_all_writes = has_every_write(findings, {**evidence.examined, node: findings})
+    salvaged = replace(salvaged, had_all_writes=had_all_writes)
+    if salvaged.outcome is Outcome.EVERYTHING and evidence.revision > salvaged.proof.content.revision:
+        salvaged = replace(salvaged, outcome=Outcome.EARLIER_STATE)  # the files are sound, but old
     if is_v2_on(session.cluster, state.hosts.values()):  # damaged files may no longer show such keys
-        result = replace(result, lacks_v2_keys=True)
-    return SalvagedMember(node, findings.log.cluster_id, findings.log.member_id, version, result)
+        salvaged = replace(salvaged, lacks_v2_keys=True)
+    return SalvagedMember(node, findings.log.cluster_id, findings.log.member_id, version, salvaged)
 
 
 def has_every_write(chosen: Examination, examined: Mapping[str, Examination]) -> bool:
-    """Whether a majority of the members has whole logs, each of which is a beginning of the chosen one.
+    """Whether a majority of the members has complete logs, each of which is a prefix of the chosen log.
 
     The members are those that the data lists: an inventory may have lost nodes.
     """
@@ -100,7 +101,7 @@ def has_every_write(chosen: Examination, examined: Mapping[str, Examination]) ->
 
 
 def _shares_past(log: MemberLog, chosen: MemberLog) -> bool:
-    """Whether a log was not begun anew. Such a log has the same IDs, but does not show what its member has acknowledged."""
+    """Whether a log has the chosen log's past. One begun anew has the same IDs, but may lack acknowledged writes."""
     index = min(log.committed, chosen.committed)
     entry = log.entry_at(index)
     return log.had_leader and (log is chosen or (bool(entry) and entry == chosen.entry_at(index)))

@@ -145,10 +145,8 @@ def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) ->
     try:
         in_member = drill.read_content_at(host, source.installed.client, in_snapshot.revision, hashed=hashed)
     except drill.Compacted:
-        return (
-            None,
-            f"the backup was not compared with {source.node}: it has already compacted revision {in_snapshot.revision}",
-        )
+        why = f"it has already compacted revision {in_snapshot.revision}"
+        return None, f"the backup was not compared with {source.node}: {why}"
     except (Failed, Unreachable) as problem:
         return None, f"the backup was not compared with {source.node}: {problem.message}"
     if hashed:
@@ -158,6 +156,5 @@ def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) ->
 
 
 def describe(content: Content) -> str:
-    """Describe a member's data in a few words."""
     hashed = f", HashKV {content.hash:08x}" if content.hash else ""
     return f"{counted(content.keys, 'key')} at revision {content.revision}{hashed}"

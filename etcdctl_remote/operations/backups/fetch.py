@@ -38,7 +38,7 @@ from ...values.untrusted import URL, line
 from .copies import NOTHING_WAS_CHANGED, Copy, find_latest, find_named
 
 LATEST = "latest"
-MEMBERS = 50
+MAX_MEMBERS = 50
 """How many of a snapshot's members are shown. A real cluster has at most seven."""
 
 
@@ -71,14 +71,13 @@ class FetchedBackup:
 
     @property
     def content(self) -> Content | None:
-        """What its manifest says it holds."""
         return self.manifest.content if self.manifest else None
 
     @cached_property
     def checksum(self) -> str:
         """The start of the backup's SHA-256. A name would not identify the backup: many files are called snapshot.db."""
-        if known := self.manifest.sha256 if self.manifest else self.replayed:
-            return known[:12]
+        if digest := self.manifest.sha256 if self.manifest else self.replayed:
+            return digest[:12]
         with self.path.open("rb") as file:
             return hashlib.file_digest(file, "sha256").hexdigest()[:12]
 
@@ -153,13 +152,10 @@ class Fetcher:
                 elsewhere = None
                 if with_pki and not backup.pki:
                     elsewhere = find_certificates(self._all_stores(), self.cluster.name)
-                notes = (
-                    *copies.notes,
-                    *_skipped_notes(copy.name, failures),
-                    *_objection_notes(copy.manifest),
-                )
+                skipped = _skipped_notes(copy.name, failures)
+                notes = (*copies.notes, *skipped, *_objection_notes(copy.manifest))
                 return replace(backup, other_certificates=elsewhere, notes=notes, foreign=self.foreign)
-        raise _none_sound(copies.best_first[0].name, {**failures, **copies.silent})
+        raise _no_usable_copy(copies.best_first[0].name, {**failures, **copies.silent})
 
     def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
         """Fetch and check one copy; a Problem if it is bad. The certificates come first, because they are small."""
@@ -239,7 +235,7 @@ def is_plain_file(text: str) -> bool:
 
 
 def fetch_plain_file(text: str, folder: Path, sent: Sent) -> FetchedBackup:
-    """Fetch such a file without an inventory. Its origin is then not proven, so it is only fit to be read."""
+    """Fetch an unencrypted local file without an inventory. Its origin is then not proven, so it may only be read."""
     no_cluster = ClusterSpec("unknown", Version(0, 0, 0), (), folder / "inventory.yaml")
     stores, name = locate_backup(no_cluster, text)
     return Fetcher(no_cluster, stores, folder, sent, foreign=True).take(name)
@@ -258,7 +254,7 @@ def read_members(path: Path) -> Mapping[str, str]:
     members = {
         name: list(filter(URL.fullmatch, urls.split(","))) for name, urls in snapshot.members(path).items()
     }
-    return {line(name, 64): ",".join(urls) for name, urls in islice(members.items(), MEMBERS) if urls}
+    return {line(name, 64): ",".join(urls) for name, urls in islice(members.items(), MAX_MEMBERS) if urls}
 
 
 def _skipped_notes(name: str, failures: Mapping[str, Problem]) -> Iterator[str]:
@@ -271,7 +267,7 @@ def _objection_notes(manifest: Manifest | None) -> Iterator[str]:
         yield f"{manifest.name}: {manifest.objection}"
 
 
-def _none_sound(name: str, failures: Mapping[str, Problem]) -> Problem:
+def _no_usable_copy(name: str, failures: Mapping[str, Problem]) -> Problem:
     """Combine the errors of all stores into one refusal. A single error, or a wrong identity, is returned as it is."""
     problems = list(failures.values())
     if len(problems) == 1 or all(isinstance(problem, UsageError) for problem in problems):
@@ -291,13 +287,11 @@ def _reason_without_store(url: str, problem: Problem) -> str:
 def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:
     """Refuse an encrypted file that has changed since it was stored. A failed decryption would not show that cause."""
     if sha256 != stored_sha256:
-        raise mark_unchanged(
-            Damaged(f"{name} has changed since it was stored", "choose another backup from `backup.list`")
-        )
+        hint = "choose another backup from `backup.list`"
+        raise mark_unchanged(Damaged(f"{name} has changed since it was stored", hint))
 
 
 def _refuse_mismatch(path: Path, sums: snapshot.Sums, manifest: Manifest) -> None:
-    """Refuse a snapshot that does not match its manifest."""
     if (sums.size, sums.sha256) != (manifest.size, manifest.sha256):
         raise mark_unchanged(
             Damaged(

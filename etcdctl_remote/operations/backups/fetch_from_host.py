@@ -32,14 +32,14 @@ from ...salvage.findings import Examination
 from ...salvage.method import Outcome
 from ...salvage.salvage import Salvaged, describe, nothing_true, salvage
 from ...values.untrusted import line
-from .backup_copies import bridge_gap, list_backups, with_only
+from .backup_copies import bridge_gap, list_backups, with_only_backup
 from .damaged_members import choose_temporary_etcd, examine_files, replay_version
 from .drill import DrillSite
 from .fetch import FetchedBackup, Fetcher, read_members
 from .host_copies import MovedFolder, member_paths, read_folders_of
 
 _NAME = re.compile("[A-Za-z0-9._-]{1,200}")
-SHOWN = 20
+MAX_SHOWN = 20
 """How many copies of each kind an error lists: the newest."""
 
 
@@ -67,7 +67,7 @@ ChosenBackup = FetchedBackup | HostCopy
 def parse_host_copy(cluster: ClusterSpec, text: str, folder: Path, *, foreign: bool) -> HostCopy | None:
     """Parse `NODE:NAME`. None if the text names no node in that way, or if it is a URL or an existing file."""
     node, colon, name = text.partition(":")
-    if not colon or node not in {each.name for each in cluster.nodes}:
+    if not colon or node not in {spec.name for spec in cluster.nodes}:
         return None
     if is_address(text) or _is_local_file(cluster, text):
         return None
@@ -95,9 +95,8 @@ def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
         raise mark_unchanged(session.unreachable[copy.node])
     host = session.fleet.hosts[copy.node]
     timer = read_timer_folder(host, schedule.folder(session.cluster))
-    backups = sorted(
-        filter(listing.backup_pattern(session.cluster.name).fullmatch, timer.files), reverse=True
-    )
+    backup_name = listing.backup_pattern(session.cluster.name)
+    backups = sorted(filter(backup_name.fullmatch, timer.files), reverse=True)
     if copy.own_name in backups:
         return _fetch_timers_backup(session, timer, copy)
     state = session.observe()
@@ -109,10 +108,10 @@ def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
             with explain_errors(f"{copy.folder}: the copy cannot be made"):
                 backup = _replay_folder(session, state, moved, copy.folder, dry_run=dry_run)
             return replace(backup, foreign=copy.foreign)
-    raise _unknown(copy, backups, [moved.name for moved in moved_folders])
+    raise _unknown_name(copy, backups, [moved.name for moved in moved_folders])
 
 
-def _unknown(copy: HostCopy, backups: Sequence[str], folders: Sequence[str]) -> UsageError:
+def _unknown_name(copy: HostCopy, backups: Sequence[str], folders: Sequence[str]) -> UsageError:
     names_by_kind = {"backups of its timer": backups, "moved-aside folders": folders}
     lists = {kind: _list_newest(copy.node, names) for kind, names in names_by_kind.items()}
     hint = "give one of these to `--from`" if backups or folders else "`backup.list` shows the other backups"
@@ -120,15 +119,14 @@ def _unknown(copy: HostCopy, backups: Sequence[str], folders: Sequence[str]) -> 
 
 
 def _list_newest(node: str, names: Sequence[str]) -> str:
-    shown = ", ".join(f"{node}:{name}" for name in names[:SHOWN]) or "none"
-    return f"{shown}, and {len(names) - SHOWN} older" if len(names) > SHOWN else shown
+    shown = ", ".join(f"{node}:{name}" for name in names[:MAX_SHOWN]) or "none"
+    return f"{shown}, and {len(names) - MAX_SHOWN} older" if len(names) > MAX_SHOWN else shown
 
 
 def _fetch_timers_backup(session: Session, timer: TimerFolder, copy: HostCopy) -> FetchedBackup:
-    with single_stage(
-        session, f"fetch and check {copy.own_name}", timer.files[copy.own_name], copy.node
-    ) as sent:
-        store = with_only(session, timer, copy.node, copy.own_name)
+    size = timer.files[copy.own_name]
+    with single_stage(session, f"fetch and check {copy.own_name}", size, copy.node) as sent:
+        store = with_only_backup(session, timer, copy.node, copy.own_name)
         fetcher = Fetcher(session.cluster, [store], copy.folder, sent, copy.foreign)
         return replace(fetcher.take(copy.own_name), name=copy.name)
 
@@ -143,23 +141,22 @@ def _replay_folder(
         session.ui.tell(f"{moved}: {sentence}.")
     method = findings.method()
     if method.outcome is Outcome.NOTHING:
-        raise nothing_true(
-            f"keep {moved.path} on {moved.node}. Try another host's folder, or see `backup.list`"
-        )
+        hint = f"keep {moved.path} on {moved.node}. Try another host's folder, or see `backup.list`"
+        raise nothing_true(hint)
     version = replay_version(session, state, moved.node, findings.minor)
     etcd = choose_temporary_etcd(DrillSite(session, state, version), moved.node, dry_run=dry_run)
     return _as_backup(moved, findings, salvage(findings, method, etcd, work, partial(single_stage, session)))
 
 
-def _as_backup(moved: MovedFolder, findings: Examination, result: Salvaged) -> FetchedBackup:
-    result = replace(result, had_all_writes=False)  # the cluster has lived on since the move
+def _as_backup(moved: MovedFolder, findings: Examination, salvaged: Salvaged) -> FetchedBackup:
+    salvaged = replace(salvaged, had_all_writes=False)  # the cluster has kept running since the move
     database = findings.files.database
-    history = f"{findings.log.cluster_id} {result.proof.content}"
+    history = f"{findings.log.cluster_id} {salvaged.proof.content}"
     return FetchedBackup(
-        result.path,
+        salvaged.path,
         str(moved),
         members=read_members(database) if database else {},
-        notes=(f"{moved} has {result.amount}. {result.loss}",),
+        notes=(f"{moved} has {salvaged.amount}. {salvaged.loss}",),
         doubt="it is not signed",
         minor=findings.minor,
         replayed=hashlib.sha256(history.encode()).hexdigest(),

@@ -18,7 +18,7 @@ from ...remote.host import Command, Host
 
 _ENDING = r"\.[A-Za-z0-9][A-Za-z0-9._-]{0,99}"
 _PLACES = f"{_ENDING}|(?:{_ENDING})?/{ASIDE}{_ENDING}"
-"""What the path of a moved folder adds to that of the directory it came from."""
+"""The suffixes that a move adds to the path of a directory."""
 
 
 @dataclass(frozen=True)

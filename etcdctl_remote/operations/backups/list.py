@@ -64,9 +64,8 @@ class StoreListing:
         """The newest backup of known age that passed its drill; None if it cannot be restored."""
         if self.too_new:
             return None
-        return max(
-            (backup for backup in self._dated_and_trusted() if backup.counts), key=_timestamp, default=None
-        )
+        counting = (backup for backup in self._dated_and_trusted() if backup.counts)
+        return max(counting, key=_timestamp, default=None)
 
     def _dated_and_trusted(self) -> Iterator[Manifest]:
         """Yield the backups that are neither dated in the future nor `unproven`."""
@@ -104,9 +103,8 @@ class Listings:
     @property
     def age(self) -> timedelta | None:
         """How old the newest drilled backup is, in any location; None if none was seen."""
-        return min(
-            (self.taken - place.drilled.taken_at for place in self.places if place.drilled), default=None
-        )
+        ages = (self.taken - place.drilled.taken_at for place in self.places if place.drilled)
+        return min(ages, default=None)
 
     @property
     def silent(self) -> Mapping[str, Problem]:
@@ -124,7 +122,7 @@ def read_listings(
 ) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others.
 
-    Whoever deletes what the policy does not keep must `check_files`.
+    A caller that deletes backups must pass `check_files`.
     """
     stores_by_url = {store.url: store for store in stores}
     provenance = read_provenance(cluster)

@@ -25,9 +25,9 @@ def download_member_files(
     *,
     as_they_are: bool = False,
 ) -> MemberFiles:
-    """Copy the files into an empty folder. `places` are the directories of the data, and of the log or nothing.
+    """Copy the files into an empty folder. `places` are the data directory and the log directory, which may be "".
 
-    With `as_they_are`, etcd may be running, and what the disk cannot read is an error instead of zeros.
+    With `as_they_are`, etcd may be running, and an unreadable block is an error instead of being filled with zeros.
     """
     data, _ = places
     words = (*places, "as-they-are") if as_they_are else places
@@ -48,9 +48,8 @@ def download_member_files(
             raise mark_unchanged(
                 Failed(f"{host.name}: its files cannot be copied: {line(errors)}", hint, rerun=True)
             )
-    is_empty = not archive.stat().st_size
-    files = (
-        MemberFiles({}) if is_empty else unpack_member_files(archive, folder, lambda size: None, folders=[""])
-    )
+    files = MemberFiles({})
+    if archive.stat().st_size:
+        files = unpack_member_files(archive, folder, lambda size: None, folders=[""])
     archive.unlink()
     return files

@@ -30,7 +30,7 @@ _BOTH_SIDES = "Both sides have writes of their own, and the cluster can keep onl
 
 
 class Overlap(Enum):
-    """What two databases show of the writes of a member that was ahead, and of those of the others."""
+    """How the writes of a member that was ahead compare with those of the others, judged by two databases."""
 
     BOTH_HAVE_OWN = auto()
     OTHERS_HAVE_ALL = auto()
@@ -42,16 +42,15 @@ def describe_newer(state: ClusterState, names: Sequence[str]) -> Coded:
     members = " and ".join(names)
     others = "serving" if state.has_quorum else "other"
     if all(name in state.serving for name in names):
-        seen = f"the data of {members} had writes that the other members lacked, but has been started beside them"
-        return Coded(CODE, f"{seen}, so they may be overwritten")
+        finding = f"the data of {members} had writes that the other members lacked, but has been started beside them"
+        return Coded(CODE, f"{finding}, so they may be overwritten")
     cause = "they have started without their data, or with older data"
     return Coded(CODE, f"the data of {members} has writes that the {others} members lack: {cause}")
 
 
 def describe_given_up(name: str) -> Coded:
-    return Coded(
-        CODE, f"the data of {name} must not be used, because you have accepted that of the other members"
-    )
+    message = f"the data of {name} must not be used, because you have accepted that of the other members"
+    return Coded(CODE, message)
 
 
 @dataclass(frozen=True)
@@ -124,9 +123,8 @@ class DataChoice:
 
     def _compare_databases(self) -> Overlap:
         state = self.state
-        others = (
-            state.serving.keys() & state.endpoints.keys() & state.installed.keys()
-        ) - self.records.keys()
+        readable = state.serving.keys() & state.endpoints.keys() & state.installed.keys()
+        others = readable - self.records.keys()
         revisions = {copy.name: copy.revision or 0 for copy in self.ranking.copies if copy.name in self.ahead}
         if not (others and revisions):
             return Overlap.UNPROVEN

@@ -28,7 +28,7 @@ from .sightings import record_sighting
 from .surviving_logs import Survivor, read_logs, same_cluster
 
 SMALL_DATABASE = 8 << 20
-"""The most bytes of a database that are read without a sign of a loss. It is downloaded, and every revision is decoded."""
+"""The largest database, in bytes, that is read without a sign of a loss: it is downloaded and fully decoded."""
 
 
 def newer_members(
@@ -39,14 +39,14 @@ def newer_members(
         follow_acceptance(session, state, local_baselines(session.cluster))
     records = remembered(session.cluster, state)
     nodes = {*state.hosts, *records} if nodes is None else nodes
-    known = {name: record for name, record in records.items() if name in nodes}
+    recorded = {name: record for name, record in records.items() if name in nodes}
     down = {
         name: host
         for name, host in state.hosts.items()
-        if name in nodes and name not in known and not (host.health.ok or host.denied)
+        if name in nodes and name not in recorded and not (host.health.ok or host.denied)
     }
     if not (down and state.has_quorum):
-        return known
+        return recorded
     logs = read_logs(session, replace(state, hosts=down))
     by_log = _logs_ahead(session, state, logs.values())
     by_database = (
@@ -54,7 +54,7 @@ def newer_members(
         for name, host in down.items()
         if name not in by_log
     )
-    return {**known, **by_log, **{record.host: record for record in by_database if record}}
+    return {**recorded, **by_log, **{record.host: record for record in by_database if record}}
 
 
 def outvoted_members(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> list[str]:
@@ -71,9 +71,9 @@ def outvoted_members(cluster: ClusterSpec, state: ClusterState, logs: Mapping[st
 
 def remember_outvoted(session: Session, state: ClusterState, logs: Mapping[str, Survivor]) -> None:
     """Record the outvoted members of a cluster that is down: systemd may start the others at any time."""
-    known = remembered(session.cluster, state)
+    records = remembered(session.cluster, state)
     for name in outvoted_members(session.cluster, state, logs):
-        if name not in known:
+        if name not in records:
             _remember(session, _record_of(session, state, logs[name]))
 
 
@@ -103,18 +103,18 @@ def _logs_ahead(session: Session, state: ClusterState, logs: Iterable[Survivor])
     ahead = [log for log in ahead if _is_ahead(later, log)]
     records = {log.node: _record_of(session, state, log) for log in ahead}
     for log in ahead:
-        # During its first start, a member looks forgotten until it has published its name.
+        # During its first start, a member is listed as unstarted until it has published its name.
         if _has_more_entries(later, log) or not state.hosts[log.node].unit.running:
             _remember(session, records[log.node])
     return records
 
 
 def _is_ahead(state: ClusterState, log: Survivor) -> bool:
-    """Whether a log has committed entries beyond the cluster's, or has had a leader in a past that the cluster lacks."""
+    """Whether a log has committed entries beyond the cluster's, or had a leader but its member is listed as unstarted."""
     if not any(host.endpoint and host.cluster_id == log.tail.cluster for host in state.serving.values()):
         return False
-    is_forgotten = any(member.id == log.tail.member and not member.started for member in state.voters)
-    return (is_forgotten and log.had_leader) or _has_more_entries(state, log)
+    is_unstarted = any(member.id == log.tail.member and not member.started for member in state.voters)
+    return (is_unstarted and log.had_leader) or _has_more_entries(state, log)
 
 
 def _has_more_entries(state: ClusterState, log: Survivor) -> bool:
@@ -129,7 +129,7 @@ def _observe_caught_up(session: Session) -> ClusterState:
 
 
 def _database_ahead(session: Session, state: ClusterState, host: HostState) -> NewerMember | None:
-    """Record a member without a log whose revision is above the cluster's, or that has keys and is forgotten."""
+    """Record a member without a log if its revision is above the cluster's, or it has keys but is listed as unstarted."""
     member = member_of(session.cluster, state, session.cluster.node(host.node))
     if not (host.data is Data.NO_LOG and host.installed and member):
         return None
@@ -138,11 +138,8 @@ def _database_ahead(session: Session, state: ClusterState, host: HostState) -> N
         return None
     if member.started:
         later = _observe_caught_up(session)
-        statuses = (
-            status
-            for name, status in later.endpoints.items()
-            if name in later.serving and name in state.serving
-        )
+        serving = later.serving.keys() & state.serving.keys()
+        statuses = (status for name, status in later.endpoints.items() if name in serving)
         if not any(status.revision < (database.revision or 0) for status in statuses):
             return None
     cluster_id = next(serving.cluster_id or 0 for serving in state.serving.values())
@@ -199,7 +196,7 @@ def _record_of(session: Session, state: ClusterState, log: Survivor) -> NewerMem
 
 
 def _accepted_after(session: Session, written: datetime) -> bool:
-    """Whether `backup --accept` has run since. It names no member whose host was away, and in 0.6.0 none at all."""
+    """Whether `backup --accept` has run since `written`. It names no unreachable member, and in 0.6.0 no member."""
     accepting_runs = set()
     for entry in session.past_entries():
         if entry["event"] == "start" and entry.get("arguments", {}).get("accept"):

@@ -50,7 +50,7 @@ def _still_applies(record: NewerMember, state: ClusterState) -> bool:
     if host and host.data_member_id:
         return host.data_member_id == record.member_id
     if host and not (host.log_id or state.last_members):
-        return not record.log_id  # nothing tells the IDs, so it applies if it was made without a log
+        return not record.log_id  # the IDs are unknown, so only a record made without a log applies
     return any(member.id == record.member_id for member in state.last_members)
 
 

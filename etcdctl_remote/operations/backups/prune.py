@@ -17,8 +17,6 @@ from .list import Listings, StoreListing
 
 @dataclass(frozen=True)
 class PruneResult:
-    """What was deleted, and which stores failed."""
-
     deleted: tuple[tuple[str, Manifest], ...]
     """The store's address, and the backup."""
     problems: tuple[Problem, ...]

@@ -1,4 +1,4 @@
-"""Make a backup of a snapshot on this computer: encrypt it, sign its manifest, and put both into every store."""
+"""Turn a local snapshot into a backup: encrypt it, sign its manifest, and put both into every store."""
 
 from __future__ import annotations
 
@@ -30,8 +30,6 @@ from .signing import sign_and_record
 
 @dataclass(frozen=True)
 class SavedBackup:
-    """The result of a backup."""
-
     manifest: Manifest
     stored: tuple[str, ...]
     """The addresses of the stores that took the backup."""

@@ -6,7 +6,7 @@ Dangers, and what is done about them:
   it came from.
 - A member may hold wrong data. The members are compared, and the snapshot comes from their majority.
 - Without a quorum, no member is sure to have every write. The best one is saved, but that backup does not count.
-- The cluster may have lost its data, and serve on. If its revision has fallen, or a member is known to have newer
+- The cluster may have lost its data, and still serve. If its revision has fallen, or a member is known to have newer
   data, the backup does not count.
 - A member that is behind gives an old snapshot. A linearizable read through that member comes first.
 - A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
@@ -157,13 +157,11 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
     with work_folder() as folder:
         path = folder / name_of(cluster.name, taken_at)
         with reporter.stage("save the data of another side", node):
-            downloaded = save_from_remains(
-                session, state, path, SalvageRequest("backup", node), with_log=True
-            )
+            request = SalvageRequest("backup", node)
+            downloaded = save_from_remains(session, state, path, request, with_log=True)
         manifest = replace(_manifest(session, downloaded, taken_at), counted=_count_keys(session, path))
-        saved = publish(
-            reporter, open_backup_stores(cluster, session.ui.password), manifest, SnapshotFile(session, path)
-        )
+        stores = open_backup_stores(cluster, session.ui.password)
+        saved = publish(reporter, stores, manifest, SnapshotFile(session, path))
     if not saved.stored:
         raise Failed("; ".join(saved.problems))
     for problem in saved.problems:
@@ -220,13 +218,13 @@ def save_fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple
     return source, path
 
 
-def local_clock_offset(state: ClusterState, here: datetime) -> timedelta:
+def local_clock_offset(state: ClusterState, local_time: datetime) -> timedelta:
     """Return how far the local clock is ahead of the hosts' (negative: behind).
 
     Zero if the difference is so small that the observation itself may have caused it.
     """
     clocks = [host.clock for host in state.hosts.values() if host.clock]
-    offset = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
+    offset = timedelta(seconds=local_time.timestamp() - median(clocks)) if clocks else timedelta(0)
     return offset if abs(offset) > CLOCK_TOLERANCE else timedelta(0)
 
 
@@ -250,21 +248,20 @@ def _drill(
     try:
         with reporter.stage("test restore and compare", site.place, manifest.size) as sent:
             file_check = start_in_background(_require_unchanged, path, manifest.sha256)
-            restored, result = drill_and_compare(site, state.hosts[manifest.node], path, sent)
+            restored, drill = drill_and_compare(site, state.hosts[manifest.node], path, sent)
             file_check.result()
     except Unrestorable as problem:
-        failed = Drill(
-            datetime.now(UTC).replace(microsecond=0), site.place, ok=False, seconds=0.0, said=problem.message
-        )
+        finished = datetime.now(UTC).replace(microsecond=0)
+        failed = Drill(finished, site.place, ok=False, seconds=0.0, said=problem.message)
         message = f"the snapshot is stored, but is not a usable backup: {problem.message}"
         return manifest.after(failed), (Coded("backup-damaged", message),)
     except Problem as problem:
         message = f"the snapshot is stored, but has had no test restore: {problem}"
         return manifest, (Coded("backup-untested", message),)
-    manifest = replace(manifest, content=restored.content).after(result)
-    if result.ok:
+    manifest = replace(manifest, content=restored.content).after(drill)
+    if drill.ok:
         return manifest, ()
-    message = f"the snapshot is stored, but does not match the data of {manifest.node}: {result.said}"
+    message = f"the snapshot is stored, but does not match the data of {manifest.node}: {drill.said}"
     return manifest, (Coded("backup-differs", message),)
 
 
@@ -334,13 +331,9 @@ def _take_snapshot(
     else:
         with reporter.stage("save a member's data without a quorum"):
             salvage_request = SalvageRequest("backup", request.node, request.partial)
-            downloaded = save_from_remains(
-                session,
-                session.observer.examine(state),
-                path,
-                salvage_request,
-                with_log=has_programs(session.cluster),
-            )
+            examined = session.observer.examine(state)
+            with_log = has_programs(session.cluster)
+            downloaded = save_from_remains(session, examined, path, salvage_request, with_log=with_log)
     return replace(_manifest(session, downloaded, taken_at), seconds=round(time.monotonic() - began, 3))
 
 
@@ -373,8 +366,7 @@ def _disagreement(manifest: Manifest) -> Iterator[Coded]:
             yield Coded("backup-unconfirmed", f"{by_name}. `status` shows what brings the quorum back")
         case Agreement(Confirmation.DISPUTED):
             yield Coded("data-differs", f"{by_name}. {repair}")
-        case Agreement(others=odd) if odd:
-            message = (
-                f"the data of {', '.join(odd)} differs from that of the majority, which this backup holds"
-            )
+        case Agreement(others=differing) if differing:
+            names = ", ".join(differing)
+            message = f"the data of {names} differs from that of the majority, which this backup holds"
             yield Coded("data-differs", f"{message}. {repair}")

@@ -52,8 +52,8 @@ class ScheduleRequest:
 
     def over(self, installed: Schedule) -> Schedule:
         """Return the installed schedule with the requested settings changed."""
-        asked = {field.name: getattr(self, field.name) for field in fields(self)}
-        return replace(installed, **{name: value for name, value in asked.items() if value is not None})
+        settings = {field.name: getattr(self, field.name) for field in fields(self)}
+        return replace(installed, **{name: value for name, value in settings.items() if value is not None})
 
 
 def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
@@ -92,11 +92,11 @@ class ScheduleState:
 def backup_schedule(session: Session, consent: Consent, request: ScheduleRequest) -> Plan:
     """Install or change the schedule. It is done once the schedule has taken a backup."""
     observed = observe(session)
-    planned = plan(session.cluster, observed, request)
-    if not planned or not confirm_and_execute(session, consent, planned, observed.state):
-        return planned
+    schedule_plan = plan(session.cluster, observed, request)
+    if not schedule_plan or not confirm_and_execute(session, consent, schedule_plan, observed.state):
+        return schedule_plan
     refuse_unfinished(plan(session.cluster, observe(session), request))
-    return planned
+    return schedule_plan
 
 
 def refuse_unfinished(remaining: Plan) -> None:
@@ -112,9 +112,9 @@ def refuse_unfinished(remaining: Plan) -> None:
 def remove(session: Session, consent: Consent) -> Plan:
     """Remove the schedule from all nodes. The backups stay."""
     observed = observe(session)
-    if planned := plan_removal(session.cluster, observed):
-        confirm_and_execute(session, consent, planned, observed.state)
-    return planned
+    if schedule_plan := plan_removal(session.cluster, observed):
+        confirm_and_execute(session, consent, schedule_plan, observed.state)
+    return schedule_plan
 
 
 def paths(cluster: ClusterSpec) -> tuple[str, ...]:
@@ -129,9 +129,8 @@ def observe(session: Session) -> ScheduleState:
     certificates = session.certs.load()
     state = observe_stable(session, {node.name: paths(cluster) for node in cluster.nodes})
     refuse_other_store(cluster, certificates, state)
-    return ScheduleState(
-        state, read_node_reports(session), datetime.now(UTC), certificates.token if certificates else None
-    )
+    token = certificates.token if certificates else None
+    return ScheduleState(state, read_node_reports(session), datetime.now(UTC), token)
 
 
 def read_node_reports(session: Session) -> dict[str, OnNode]:
@@ -210,7 +209,6 @@ def _installed_schedule(observed: ScheduleState, member_hosts: Mapping[str, Host
 
 
 def most_common_schedule(reports: Mapping[str, OnNode]) -> Schedule | None:
-    """Return the schedule that most nodes have; None where none has any."""
     counts = Counter(node.schedule for node in reports.values() if node.schedule)
     return max(counts, key=lambda candidate: counts[candidate], default=None)
 
@@ -226,11 +224,9 @@ def _install_steps(
 
 
 def _left_out_notes(names: tuple[str, ...], state: ClusterState) -> Iterator[str]:
+    no_member = "it has no member of this cluster; run the task again once it has one"
     for name in names:
-        why = state.unreachable.get(
-            name, "it has no member of this cluster; run the task again once it has one"
-        )
-        yield f"{name} is skipped: {why}"
+        yield f"{name} is skipped: {state.unreachable.get(name, no_member)}"
 
 
 def is_late(reports: Mapping[str, OnNode], desired: Schedule, at: datetime) -> bool:
@@ -240,12 +236,10 @@ def is_late(reports: Mapping[str, OnNode], desired: Schedule, at: datetime) -> b
 
 
 def newest(reports: Mapping[str, OnNode]) -> datetime | None:
-    """Say when the newest backup on any node was taken."""
     return max((backup.taken_at for node in reports.values() for backup in node.backups), default=None)
 
 
 def describe(desired: Schedule) -> str:
-    """Describe the schedule in a few words."""
     retention = f"{desired.keep}, for {desired.days} days, up to {size(desired.max_size)}"
     return f"one every {duration(desired.every)}; each node keeps {retention}"
 
@@ -270,8 +264,6 @@ def plan_removal(cluster: ClusterSpec, observed: ScheduleState) -> Plan:
 
 @dataclass(frozen=True)
 class ScheduleReport:
-    """The state of the schedule."""
-
     cluster: str
     reports: Mapping[str, OnNode]
     unreachable: Mapping[str, str]
@@ -281,12 +273,10 @@ class ScheduleReport:
 
     @property
     def schedule(self) -> Schedule | None:
-        """The installed schedule; None where there is none."""
         return most_common_schedule(self.reports)
 
     @property
     def newest(self) -> datetime | None:
-        """When the newest backup on any node was taken."""
         return newest(self.reports)
 
     @property

@@ -34,9 +34,9 @@ class SchedulePart(Part):
             return Plan("")
         try:
             self._earlier_reports = schedule.read_node_reports(self._session)
-            return (
-                Plan("", notes=(AFTERWARDS,)) if plan else _plan_update(self._session, self._earlier_reports)
-            )
+            if plan:
+                return Plan("", notes=(AFTERWARDS,))
+            return _plan_update(self._session, self._earlier_reports)
         except Problem as problem:
             return _not_updated(problem)
 

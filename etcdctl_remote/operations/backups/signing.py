@@ -22,9 +22,8 @@ def sign_and_record(session: Session, manifest: Manifest) -> Manifest:
         store = session.certs.store()
         key = store.root / FILE
         key_is_new = not key.exists()
-        manifest = sign_manifest(
-            manifest, store.ensure_backup_signer(needs_certificates=has_store(session.cluster))
-        )
+        signer = store.ensure_backup_signer(needs_certificates=has_store(session.cluster))
+        manifest = sign_manifest(manifest, signer)
         if key_is_new and not has_store(session.cluster):
             session.ui.tell(
                 f"created {key}, which signs backups. Keep a copy, and give it to colleagues who take backups"

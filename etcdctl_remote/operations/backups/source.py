@@ -61,9 +61,8 @@ def agreement(comparison: Comparison, node: str) -> Agreement:
         return Agreement(Confirmation.CONFIRMED, agreeing, differing)
     if comparison.differs:
         return Agreement(Confirmation.DISPUTED, agreeing, differing, comparison.summary)
-    return Agreement(
-        Confirmation.NOT_COMPARED, agreeing, why=comparison.why_skipped or f"{node} is the only member"
-    )
+    why = comparison.why_skipped or f"{node} is the only member"
+    return Agreement(Confirmation.NOT_COMPARED, agreeing, why=why)
 
 
 def choose_member(state: ClusterState, node: str = "") -> str:
@@ -87,10 +86,8 @@ def choose_member(state: ClusterState, node: str = "") -> str:
         raise _auth_refusal(denied, {name: auth.denial(name, state.hosts[name]) for name in denied}, etcdctl)
     if node or not lag_by_candidate:
         who_cannot = f"{node} is unhealthy and cannot" if node else "no member can"
-        raise Refused(
-            f"{who_cannot} provide a snapshot; nothing was saved",
-            "`status` shows why, and what to do",
-        )
+        message = f"{who_cannot} provide a snapshot; nothing was saved"
+        raise Refused(message, "`status` shows why, and what to do")
     return max(lag_by_candidate, key=lambda name: (name != state.leader, -lag_by_candidate[name], name))
 
 

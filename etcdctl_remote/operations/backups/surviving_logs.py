@@ -23,7 +23,7 @@ from ...values.untrusted import digits, line
 from ..compare.compare import compare_files
 from ..compare.refusals import refusal
 
-HEAD = 1 << 10
+MAX_HEADER_BYTES = 1 << 10
 """The maximum size of the two header lines that come before a file."""
 FIRST_FILE = "0000000000000000-0000000000000000.wal"
 
@@ -57,7 +57,6 @@ class Survivor:
         return self.tail.restored or self.last != FIRST_FILE
 
     def __str__(self) -> str:
-        """Say where the log ends."""
         term, _ = self.rank
         return (
             f"term {term}, entry {self.tail.index} (known to be committed: {self.tail.state.commit}), "
@@ -66,7 +65,7 @@ class Survivor:
 
 
 def read_logs(session: Session, state: ClusterState, *, tell: bool = True) -> Mapping[str, Survivor]:
-    """Read on every host where its log ends. A log that cannot be read is left out, and with `tell` reported."""
+    """Read the end of the log on every host. An unreadable log is left out, and is reported if `tell` is set."""
     with_data = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and host.installed]
     answers = session.fleet.spread(
         {name: session.fleet.hosts[name] for name in with_data},
@@ -180,7 +179,7 @@ class _LogReceiver:
         if not self._has_head():
             self.head.extend(data)
             if not self._has_head():
-                if len(self.head) > HEAD:
+                if len(self.head) > MAX_HEADER_BYTES:
                     raise _EndOfLog
                 return
             first, second, data = bytes(self.head).split(b"\n", 2)

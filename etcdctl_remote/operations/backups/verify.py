@@ -44,15 +44,12 @@ class VerifyResult:
 
 @dataclass(frozen=True)
 class Verification:
-    """The results for all backups."""
-
     backups: tuple[VerifyResult, ...]
     silent: tuple[str, ...] = ()
     """Stores that did not respond, and why."""
 
     @property
     def ok(self) -> bool:
-        """Whether all that was asked for could be restored."""
         return not self.silent and not any(backup.problem for backup in self.backups)
 
 
@@ -61,32 +58,29 @@ def verify(
 ) -> Verification:
     """Check and test-restore the newest backup of each store, or the named one, or all of them."""
     state = observe_stable(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
-    run = _Run(session, state, read_provenance(session.cluster), folder)
+    verifier = _Verifier(session, state, read_provenance(session.cluster), folder)
     chosen: list[tuple[BackupStore, Manifest]] = []
     silent: list[Problem] = []
     for store in stores:
         try:
-            chosen += [(store, backup) for backup in run.choose(store, name, everything=everything)]
+            chosen += [(store, backup) for backup in verifier.choose(store, name, everything=everything)]
         except Problem as problem:
             silent.append(problem)
     if not chosen and silent:
         raise silent[0]
     if not chosen:
         missing = name or f"a backup of {session.cluster.name}"
-        raise UsageError(
-            f"no backup location has {missing}",
-            "`backup.list` shows the available backups",
-        )
+        raise UsageError(f"no backup location has {missing}", "`backup.list` shows the available backups")
     reporter = StageReporter(session, len(chosen))
     verified = []
     for store, manifest in chosen:
-        result = run.drill(manifest, store, reporter)
-        verified.append(run.record(manifest, store, result))
+        result = verifier.drill(manifest, store, reporter)
+        verified.append(verifier.record(manifest, store, result))
     return Verification(tuple(verified), tuple(problem.message for problem in silent))
 
 
 @dataclass(frozen=True)
-class _Run:
+class _Verifier:
     """One run of `backup.verify`: it chooses backups, test-restores each, and records the result."""
 
     session: Session
@@ -124,9 +118,8 @@ class _Run:
         at = datetime.now(UTC).replace(microsecond=0)
         try:
             site = self._site(Version.leading(manifest.version))
-            with reporter.stage(
-                f"test restore of {manifest.name} from {store.url}", site.place, manifest.stored_size
-            ) as sent:
+            title = f"test restore of {manifest.name} from {store.url}"
+            with reporter.stage(title, site.place, manifest.stored_size) as sent:
                 restored = self._fetch_and_restore(site, manifest, store, sent)
         except (Damaged, Unrestorable) as error:
             drill = Drill(at, LAPTOP, ok=False, seconds=0.0, said=error.message)

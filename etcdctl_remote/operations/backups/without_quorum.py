@@ -44,9 +44,8 @@ def save_from_remains(
 ) -> DownloadedSnapshot:
     """Save the best member's data. Salvage it if it is known to be damaged, or turns out to be."""
     if request.node:
-        state = replace(
-            state, hosts={name: host for name, host in state.hosts.items() if name == request.node}
-        )
+        hosts = {name: host for name, host in state.hosts.items() if name == request.node}
+        state = replace(state, hosts=hosts)
     with work_folder() as folder:
         survey = CopySurvey(session, state, read_logs(session, state), folder)
         members = members_by_log(survey.ranking.copies)
@@ -67,13 +66,8 @@ def save_from_remains(
 
 def _salvage(survey: CopySurvey, path: Path, request: SalvageRequest) -> DownloadedSnapshot:
     best = choose_member(survey, request)
-    member = salvage_member(
-        survey.session,
-        survey.state,
-        survey.folder,
-        replace(request, node=best.name),
-        evidence_for(survey, best),
-    )
+    request = replace(request, node=best.name)
+    member = salvage_member(survey.session, survey.state, survey.folder, request, evidence_for(survey, best))
     member.result.path.replace(path)
     why = (
         f"{member.result.amount} were salvaged from the damaged files of {member.node}. {member.result.loss}"
