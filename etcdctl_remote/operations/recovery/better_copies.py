@@ -28,7 +28,7 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
     choice = DataChoice(session, state, newer_members(session, state))
     if choice.ahead:
         ranking = choice.ranking
-    elif state.has_quorum:  # the loss already speaks of what the members serve
+    elif state.has_quorum:  # the plan's warning of the loss already covers the members' data
         ranking = rank(list_backups(session, state))
     else:
         with work_folder() as folder:
@@ -37,7 +37,7 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
 
 
 def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
-    """Name the best newer copy of its history, one with more than twice the keys, and the last of a later history."""
+    """Name the best newer copy of the same history, one with over twice the keys, and the last one of a later history."""
     history = (chosen.cluster_id, chosen.side)
     others = [copy for copy in ranking.copies if copy.usable and copy.cluster_id == chosen.cluster_id]
     related = (copy for copy in others if (copy.cluster_id, copy.side) == history)
@@ -51,9 +51,8 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
             f"{describe(largest)} has {counted(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, run {command_for(largest)}"
         )
-    last = max(
-        (chosen, *(copy for copy in ranking.copies if copy.usable and copy.side != ANEW)), key=written_at
-    )
+    usable = (copy for copy in ranking.copies if copy.usable and copy.side != ANEW)
+    last = max((chosen, *usable), key=written_at)
     if last.cluster_id != chosen.cluster_id:
         yield LossNote(
             f"{last.name} is a later copy, from another history: to use it, run {command_for(last)}"

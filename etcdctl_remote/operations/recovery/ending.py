@@ -23,8 +23,8 @@ DO_NOT_REPEAT = (
 )
 
 
-def _owing_its_ending(plan: Plan, unfinished: RestoreNote | None) -> RestoreNote | None:
-    """Return the run whose data is in place after this plan, if it has not ended."""
+def _rebuild_to_end(plan: Plan, unfinished: RestoreNote | None) -> RestoreNote | None:
+    """Return the unfinished rebuild whose data is in place after this plan; None if there is none."""
     switches = [stage.note for stage in plan.stages if isinstance(stage, EndOfSwitch)]
     if switches:
         return switches[-1]
@@ -38,7 +38,7 @@ class VerificationPart(Part):
     unfinished: RestoreNote
 
     def forecast(self, plan: Plan) -> Plan:
-        note = _owing_its_ending(plan, self.unfinished)
+        note = _rebuild_to_end(plan, self.unfinished)
         # After an undo by renames, each member has what it had before, even if the members differed.
         if note is None or note.renaming_back or replaces_data(plan):
             return Plan("")
@@ -77,12 +77,12 @@ class ClosingPart(Part):
     unfinished: RestoreNote | None
     """The run that was unfinished when this task began."""
     catching_up: str
-    """What this folder needs first, if the clients' part was left out for that reason."""
+    """How this outdated folder catches up; empty unless the clients' part was left out for that reason."""
 
     forecasts_again = True
 
     def forecast(self, plan: Plan) -> Plan:
-        note = _owing_its_ending(plan, self.unfinished)
+        note = _rebuild_to_end(plan, self.unfinished)
         if note is None:
             return Plan("")
         if self.catching_up:
@@ -91,7 +91,7 @@ class ClosingPart(Part):
         return Plan("", (installation_of(self.session).close(note),)).as_outline()
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        note = _owing_its_ending(plan, self.unfinished)
+        note = _rebuild_to_end(plan, self.unfinished)
         if note is None:
             self._update_returned_hosts()
             return Plan("")
@@ -105,7 +105,7 @@ class ClosingPart(Part):
         return closing.with_notes([DO_NOT_REPEAT] if is_restore and plan.incomplete else [])
 
     def _update_returned_hosts(self) -> None:
-        """This is no step of the plan, because the other hosts' records outrank these already."""
+        """Update the hosts that missed the end of a rebuild. It needs no plan: the other hosts' records outrank theirs."""
         try:
             for step in installation_of(self.session).steps_for_returned_hosts():
                 step.run(self.session.fleet.hosts[step.host], ignore_progress)

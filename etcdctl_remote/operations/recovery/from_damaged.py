@@ -76,8 +76,8 @@ def recover_salvaged(
 
     `copies` lists the other copies of the data.
     """
-    result = member.result
-    outcome = f"{result.amount} can be recovered. {result.loss}"
+    salvaged = member.result
+    outcome = f"{salvaged.amount} can be recovered. {salvaged.loss}"
     plan = Plan(
         f"recover {job.cluster.name} from the salvaged data of {member.node}",
         (*_before_stop(job), *rebuild.switch(job)),
@@ -90,17 +90,17 @@ def recover_salvaged(
     )
     plan = rebuild.with_warnings(job, plan).then(copies)
 
-    def run(ready: ConfirmedSession) -> None:
+    def prepare_and_switch(ready: ConfirmedSession) -> None:
         signed_job = job.with_certificates()
         with rebuild.cleanup_on_failure(ready, signed_job):
             ready.execute(replace(plan, stages=_before_stop(signed_job)))
-        expected = edited_content(result.proof.content, job.snapshot, job.source)
+        expected = edited_content(salvaged.proof.content, job.snapshot, job.source)
         with hint_on_failure():
             rebuild.switch_and_verify(
                 ready, signed_job, replace(plan, stages=rebuild.switch(signed_job)), expected
             )
 
-    confirm_and_execute(session, consent, plan, job.state, run, canary=False)
+    confirm_and_execute(session, consent, plan, job.state, prepare_and_switch, canary=False)
     return plan
 
 

@@ -176,11 +176,9 @@ def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
         holders = " and ".join(sorted(name for name, log in logs.items() if log.rank == newest.rank))
         missing_entries = newest.tail.index - best.tail.index
         last_term, _ = newest.rank
-        amount = (
-            f"log entries: {missing_entries}"
-            if missing_entries > 0
-            else f"log entries of the later term {last_term}"
-        )
+        amount = f"log entries of the later term {last_term}"
+        if missing_entries > 0:
+            amount = f"log entries: {missing_entries}"
         if data_loss.describe_damage(state.hosts[newest.node]):
             fix = f"its data is damaged, but `recover --node {newest.node}` may keep them"
         else:

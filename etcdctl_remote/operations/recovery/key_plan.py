@@ -18,7 +18,7 @@ from ...values.quantities import counted
 from ..backups.fetch import FetchedBackup
 from .key_source import KeyRequest, has_same_value
 from .kubernetes import order
-from .kubernetes.naming import shortened
+from .kubernetes.naming import join_limited
 from .kubernetes.review import NamespaceReview, review_keys
 
 MAX_KEYS_SHOWN = 100
@@ -27,14 +27,12 @@ MAX_KEYS_SHOWN = 100
 
 @dataclass(frozen=True)
 class KeyPlanner:
-    """What a plan is made from."""
-
     request: KeyRequest
     former: Keys
     objects: Objects
     """Those former keys that are Kubernetes' objects."""
     present: Keys
-    """The values are digests."""
+    """The keys that the cluster has now, with digests in place of their values."""
     step: WriteKeys
     """The template of the plan's steps: it names the member to write through."""
     live: LiveObjects
@@ -53,7 +51,7 @@ class KeyPlanner:
         return plan.with_dangers(self._dangers(plan) if plan else ())
 
     def _of_keys(self, selection: Selection) -> Plan:
-        changed = self._changed()
+        changed = self._changed_keys()
         allowed = [key for key in changed if not self._is_leased(key) and key not in self.patroni_keys]
         chosen = [key for key in allowed if self.request.overwrite or key not in self.present]
         differ = [key for key in allowed if key in self.present]
@@ -71,22 +69,21 @@ class KeyPlanner:
         return plan.then(review_keys(*self._missing_and_present(chosen), self.objects, self.live))
 
     def _of_namespace(self, namespace: NamespaceKeys) -> Plan:
-        changed = [key for key in self._changed() if not self._is_leased(key)]
+        changed = [key for key in self._changed_keys() if not self._is_leased(key)]
         review = NamespaceReview(self.request, namespace.name, self.objects, self.live)
         chosen, plan = review.choose(*self._missing_and_present(changed))
         if others := [untrusted.key(key) for key in changed if key not in self.objects]:
-            plan = plan.with_notes(
-                [f"keys that hold no object of Kubernetes are left out: {shortened(others)}"]
-            )
+            note = f"keys that hold no object of Kubernetes are left out: {join_limited(others)}"
+            plan = plan.with_notes([note])
         return replace(plan, stages=(Stage("Write the objects", self._steps(chosen), outlined=True),))
 
     def _missing_and_present(self, keys: Collection[bytes]) -> tuple[Objects, Objects]:
         """Divide the objects among these keys by whether the cluster has their key."""
         objects = {key: self.objects[key] for key in keys if key in self.objects}
-        missing = {key: each for key, each in objects.items() if key not in self.present}
-        return missing, {key: each for key, each in objects.items() if key not in missing}
+        missing = {key: obj for key, obj in objects.items() if key not in self.present}
+        return missing, {key: obj for key, obj in objects.items() if key not in missing}
 
-    def _changed(self) -> list[bytes]:
+    def _changed_keys(self) -> list[bytes]:
         return [key for key in sorted(self.former) if not has_same_value(self.present, self.former[key])]
 
     def _is_leased(self, key: bytes) -> bool:
@@ -111,9 +108,9 @@ class KeyPlanner:
 
     def _unmatched_notes(self, selection: Selection) -> Iterator[str]:
         absent = [key for key in selection.keys if key not in self.former]
-        absent += [
-            each for each in selection.prefixes if not any(key.startswith(each) for key in self.former)
-        ]
+        for prefix in selection.prefixes:
+            if not any(key.startswith(prefix) for key in self.former):
+                absent.append(prefix)
         if absent:
             yield f"{self.request.origin} has nothing for {list_keys(absent)}: check the spelling"
 
@@ -126,7 +123,7 @@ class KeyPlanner:
             yield f"keys of Patroni that could change PostgreSQL's primary are left out: {list_keys(risky)}"
 
     def _dangers(self, plan: Plan) -> Iterator[Coded]:
-        if overwritten := written_by(plan).keys() & self.present.keys():
+        if overwritten := keys_written_by(plan).keys() & self.present.keys():
             yield Coded(
                 "loses-writes", f"the present value of {counted(len(overwritten), 'key')} is replaced"
             )
@@ -135,14 +132,11 @@ class KeyPlanner:
             yield Coded("unverified-backup", source.unproven)
 
 
-def written_by(plan: Plan) -> Keys:
+def keys_written_by(plan: Plan) -> Keys:
     return {entry.key: entry for step in plan.steps if isinstance(step, WriteKeys) for entry in step.keys}
 
 
 def list_keys(names: Collection[bytes]) -> str:
-    more = (
-        f" and {len(names) - MAX_KEYS_SHOWN} more, which a longer prefix shows"
-        if len(names) > MAX_KEYS_SHOWN
-        else ""
-    )
+    hidden = len(names) - MAX_KEYS_SHOWN
+    more = f" and {hidden} more, which a longer prefix shows" if hidden > 0 else ""
     return " ".join(map(untrusted.key, sorted(names)[:MAX_KEYS_SHOWN])) + more

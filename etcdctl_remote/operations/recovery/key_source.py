@@ -96,21 +96,18 @@ class KeyReader:
 
 
 def read_former(request: KeyRequest, member: KeyReader) -> FormerKeys:
-    """Read the wanted keys from the request's source."""
-    wanted = request.wanted
     source = request.source
-    former = (
-        _read_revision(member, source, wanted)
-        if isinstance(source, int)
-        else _read_backup(source.path, wanted)
-    )
+    if isinstance(source, int):
+        former = _read_revision(member, source, request.wanted)
+    else:
+        former = _read_backup(source.path, request.wanted)
     objects = read_objects(former.entries.values())
     return replace(former, objects=_of_kubernetes(objects), namespaces=_of_kubernetes(former.namespaces))
 
 
 def _of_kubernetes(objects: Objects) -> Objects:
-    """Other programs have keys below /registry/ too."""
-    return {key: each for key, each in objects.items() if each.kind or each.encryption_key}
+    """Keep only Kubernetes' objects: other programs have keys below /registry/ too."""
+    return {key: obj for key, obj in objects.items() if obj.kind or obj.encryption_key}
 
 
 def _read_revision(member: KeyReader, revision: int, wanted: Selection | NamespaceKeys) -> FormerKeys:
@@ -118,25 +115,24 @@ def _read_revision(member: KeyReader, revision: int, wanted: Selection | Namespa
         return FormerKeys(collect(member.read(wanted, revision)), wanted)
     selection = _ranges_of(key for key in member.names(Selection(ROOTS), revision) if key in wanted)
     namespaces = read_objects(member.read(ALL_NAMESPACES, revision))
-    return FormerKeys(
-        collect(member.read(selection, revision), _advise_parts(wanted)), selection, namespaces=namespaces
-    )
+    entries = collect(member.read(selection, revision), _advise_parts(wanted))
+    return FormerKeys(entries, selection, namespaces=namespaces)
 
 
 def _read_backup(path: Path, wanted: Selection | NamespaceKeys) -> FormerKeys:
     in_backup = keys_in_backup(path, lambda key: key in wanted or key.startswith(NAMESPACE_FOLDERS))
-    found = collect(in_backup, _advise_parts(wanted))
-    entries = {key: entry for key, entry in found.items() if key in wanted}
+    all_entries = collect(in_backup, _advise_parts(wanted))
+    entries = {key: entry for key, entry in all_entries.items() if key in wanted}
     selection = wanted if isinstance(wanted, Selection) else _ranges_of(entries)
-    namespaces = read_objects(entry for key, entry in found.items() if key in ALL_NAMESPACES)
+    namespaces = read_objects(entry for key, entry in all_entries.items() if key in ALL_NAMESPACES)
     return FormerKeys(entries, selection, namespaces=namespaces)
 
 
 def _ranges_of(namespace_keys: Iterable[bytes]) -> Selection:
     """Return the namespace's own key, and a prefix for each resource of which it has objects."""
-    found = list(filter(None, map(place_of, namespace_keys)))
-    folders = {place.folder for place in found if place.namespace}
-    return Selection(tuple(sorted(folders)), tuple(place.key for place in found if not place.namespace))
+    places = list(filter(None, map(place_of, namespace_keys)))
+    folders = {place.folder for place in places if place.namespace}
+    return Selection(tuple(sorted(folders)), tuple(place.key for place in places if not place.namespace))
 
 
 def keys_in_backup(path: Path, is_wanted: Callable[[bytes], bool]) -> Iterator[KeyValue]:

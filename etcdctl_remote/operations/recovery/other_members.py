@@ -19,7 +19,7 @@ from ...plan.step import LossNote
 from ...values import untrusted
 
 
-def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]:
+def _unlisted_members(installation: Installation, state: ClusterState) -> dict[str, str]:
     """Map peer URL to name, for members that are in etcd's settings or last member list, but not in the inventory."""
     members = {node: installation.member(state, node) for node in state.hosts}
     new_urls = {url for member in members.values() for url in member.peer_urls}
@@ -42,7 +42,7 @@ def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]
 
 def notes(installation: Installation, state: ClusterState) -> Iterator[str]:
     """Name the old members that must stay off."""
-    if former := [f"{name} ({url})" for url, name in _unlisted(installation, state).items()]:
+    if former := [f"{name} ({url})" for url, name in _unlisted_members(installation, state).items()]:
         yield LossNote(
             f"former members that are not in the inventory: {', '.join(former)}. Keep each one off for good, or you will "
             "have two live clusters"
@@ -52,7 +52,7 @@ def notes(installation: Installation, state: ClusterState) -> Iterator[str]:
 def refuse_running(installation: Installation, state: ClusterState) -> None:
     """Refuse while a member outside the inventory runs: it would keep serving the old data beside the new cluster."""
     session = installation.session
-    unlisted = _unlisted(installation, state)
+    unlisted = _unlisted_members(installation, state)
     if generation := session.certs.load():
         running = _in_member_list(session.cluster, state)
         if not running:

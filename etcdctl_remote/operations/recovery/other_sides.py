@@ -77,20 +77,20 @@ def find_sides(
     ]
 
 
-def describe_own_writes(session: Session, state: ClusterState, node: str, kept: str) -> str:
-    """Name the writes of a `node` that the `kept` member lacks. Count their keys, if both databases can be read."""
+def describe_own_writes(session: Session, state: ClusterState, node: str, chosen: str) -> str:
+    """Name the writes of a `node` that the `chosen` member lacks. Count their keys, if both databases can be read."""
     writes = f"the writes that only {node} has"
-    if node in state.installed and kept in state.installed:
+    if node in state.installed and chosen in state.installed:
         with suppress(Failed, Damaged, Malformed), work_folder() as folder:
             downloads = _Downloads(session, state, folder)
-            digests = [read_digests(downloads.database(name).path) for name in (node, kept)]
-            return f"{writes}: its database has {_count_keys(other_keys(*digests), kept)}"
+            digests = [read_digests(downloads.database(name).path) for name in (node, chosen)]
+            return f"{writes}: its database has {_count_keys(other_keys(*digests), chosen)}"
     return writes
 
 
-def _count_keys(keys: OtherKeys, kept: str) -> str:
+def _count_keys(keys: OtherKeys, chosen: str) -> str:
     missing = counted(len(keys.missing), "key")
-    return f"{missing} that {kept} lacks or has deleted, and {len(keys.different)} with another value"
+    return f"{missing} that {chosen} lacks or has deleted, and {len(keys.different)} with another value"
 
 
 def save_sides(session: Session, state: ClusterState, sides: Sequence[Side], aside: str) -> list[Side]:

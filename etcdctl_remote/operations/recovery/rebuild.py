@@ -128,7 +128,7 @@ def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
 
 
 def begin(job: Rebuild) -> Iterator[Stage]:
-    """Plan to mark the note of the previous run. If this run stops early, an undo must not take that one for it."""
+    """Plan to mark the previous run's note, so that after an early stop an undo does not mistake that run for this one."""
     if former := _former_run(job):
         yield job.installation.write_note(
             replace(former, next_run_began=True), "Record that this task has begun"

@@ -27,7 +27,7 @@ from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import SALVAGED, RestoreNote
 from ...engine.session.consent import Consent
-from ...engine.session.session import Session
+from ...engine.session.session import ConfirmedSession, Session
 from ...observed.data.copies import CopyRanking, DataCopy
 from ...observed.diagnosis.best_copy import cluster_size, command_for, describe, start_is_enough
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -39,11 +39,7 @@ from ..backups.damaged_members import SalvageRequest
 from ..backups.newer_advice import DataChoice
 from ..backups.newer_data import newer_members
 from ..backups.newer_records import undecided
-from ..backups.surviving_logs import (
-    Survivor,
-    read_logs,
-    require_log,
-)
+from ..backups.surviving_logs import Survivor, read_logs, require_log
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import other_members, resume, revisions
@@ -98,9 +94,11 @@ def recover(
     job = replace(job, earlier=earlier)
     size = cluster_size(cluster, state, survey.ranking)
     recovery = plan(job, choice, loss_note(state, size, choice)).then(copies)
-    confirm_and_execute(
-        session, consent, recovery, state, lambda ready: execute(ready, recovery, job, choice), canary=False
-    )
+
+    def rebuild_cluster(ready: ConfirmedSession) -> None:
+        execute(ready, recovery, job, choice)
+
+    confirm_and_execute(session, consent, recovery, state, rebuild_cluster, canary=False)
     return recovery
 
 
@@ -121,10 +119,10 @@ def _compare_with_backups(
     backup = newer_backup(ranking, member, revision)
     if not named:
         refuse_older(ranking, member, backup)
-    notes = (
-        (LossNote(f"{describe(backup)} is newer: to use it, run {command_for(backup)}"),) if backup else ()
-    )
-    return Plan("", notes=notes, copies=ranking)
+    if not backup:
+        return Plan("", copies=ranking)
+    note = LossNote(f"{describe(backup)} is newer: to use it, run {command_for(backup)}")
+    return Plan("", notes=(note,), copies=ranking)
 
 
 def _agrees_with_source(node: str, note: RestoreNote) -> bool:

@@ -49,7 +49,7 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
 
 
 def refuse_new_ca_for(cluster: ClusterSpec, copy: HostCopy) -> None:
-    """Apply the same refusal to a host's copy, which never has certificates."""
+    """Refuse a host's copy, which has no certificates, if this computer has none but another backup has them."""
     if Store.beside(cluster).load() is None:
         _refuse_new_ca(cluster, copy.name, find_certificates(usable_stores(cluster), cluster.name))
 

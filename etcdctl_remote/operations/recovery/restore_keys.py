@@ -36,7 +36,7 @@ from ...values.quantities import size
 from ..backups.fetch import FetchedBackup
 from ..patroni.patroni import read_scopes
 from .backup_checks import refuse_other_cluster
-from .key_plan import KeyPlanner, list_keys, written_by
+from .key_plan import KeyPlanner, keys_written_by, list_keys
 from .key_source import FormerKeys, KeyReader, KeyRequest, bytes_needed, digests, has_same_value, read_former
 from .kubernetes.naming import Naming
 from .kubernetes.second_look import WAIT, ExcusedNote, SecondLook
@@ -58,23 +58,22 @@ def restore_keys(
     results = WriteResults()
     step = WriteKeys(member.node, "", (), member.connect, results=results)
     plan = _plan(request, former, member, state, step)
-    written = written_by(plan)
+    written = keys_written_by(plan)
     naming = Naming(request.wanted.name) if isinstance(request.wanted, NamespaceKeys) else Naming()
     excused: list[str] = []
 
-    def run(session: ConfirmedSession) -> None:
+    def write_and_verify(session: ConfirmedSession) -> None:
         session.execute(plan)
         unwritten = _unwritten(written, former, member)
-        found = SecondLook(session, member.objects, step, results, naming, sleep).judge(
-            written, former.objects
-        )
-        _report(unwritten, found if isinstance(found, Failed) else None)
-        if isinstance(found, ExcusedNote):
-            excused.append(found)
+        second_look = SecondLook(session, member.objects, step, results, naming, sleep)
+        verdict = second_look.judge(written, former.objects)
+        _raise_failures(unwritten, verdict if isinstance(verdict, Failed) else None)
+        if isinstance(verdict, ExcusedNote):
+            excused.append(verdict)
 
     if plan:
         _refuse_without_room(cluster, state, bytes_needed(written.values()))
-        confirm_and_execute(session, consent, plan, state, run)
+        confirm_and_execute(session, consent, plan, state, write_and_verify)
     return plan.with_notes(excused)
 
 
@@ -157,8 +156,8 @@ def _unwritten(written: Keys, former: FormerKeys, member: KeyReader) -> list[byt
     return [entry.key for entry in plain if not has_same_value(present, entry)]
 
 
-def _report(unwritten: Collection[bytes], lost_objects: Failed | None) -> None:
-    """Fail with all that is not back."""
+def _raise_failures(unwritten: Collection[bytes], lost_objects: Failed | None) -> None:
+    """Raise one error for all keys and objects that are not back."""
     failures = [lost_objects] if lost_objects else []
     if unwritten:
         message = f"the other keys are restored, but not these: {list_keys(unwritten)}"
@@ -168,4 +167,5 @@ def _report(unwritten: Collection[bytes], lost_objects: Failed | None) -> None:
         )
         failures.insert(0, Failed(message, hint))
     if failures:
-        raise Failed("; ".join(each.message for each in failures), "; ".join(each.hint for each in failures))
+        message = "; ".join(error.message for error in failures)
+        raise Failed(message, "; ".join(error.hint for error in failures))

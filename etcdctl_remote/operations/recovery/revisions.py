@@ -15,7 +15,7 @@ from ...plan.steps.restore import RAISE
 JUMP = 10_000_000
 """The minimum gap above the old revisions. It covers writes during the confirmation, and after it."""
 PACE = 1_000_000
-"""More revisions per second than any cluster writes. The first revision is at least `PACE` times the seconds since 1970.
+"""More revisions a second than any cluster writes. The first revision is at least `PACE` times the Unix time.
 
 So it is above the revisions of the last restore, even if that was undone or no member is left to ask. It stays below
 2^53 until the year 2255.

@@ -41,7 +41,6 @@ class CopyRequest:
 
 
 def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
-    """Write the snapshot to `request.out`."""
     _refuse_paths(request)
     with work_folder() as folder, explain_errors("the data cannot be copied"):
         files = _find_files(request, folder, stage)

@@ -106,7 +106,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     job = replace(job, installation=installation.with_release(state, dry_run=consent.dry_run))
     undo_plan = plan(job, old_state, furthest(logs))
 
-    def run(session: ConfirmedSession) -> None:
+    def prepare_and_switch(session: ConfirmedSession) -> None:
         nonlocal undo_plan
         signed_job = job.with_certificates()
         if failure := _prepare(session, signed_job, old_state, logs):
@@ -115,7 +115,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         with hint_on_failure():
             rebuild.switch_and_verify(session, signed_job, replace(undo_plan, stages=_switch(signed_job)))
 
-    confirm_and_execute(session, consent, undo_plan, state, run, canary=False)
+    confirm_and_execute(session, consent, undo_plan, state, prepare_and_switch, canary=False)
     return undo_plan
 
 
@@ -142,9 +142,8 @@ def _undo_preparation(
         NO_DATA_CHANGED,
         f"a further `restore --undo` would reach {describe_run(note, datetime.now(UTC))}",
     )
-    undo_plan = Plan(
-        f"undo the preparation of new data in {session.cluster.name}", stages, notes
-    ).as_outline()
+    title = f"undo the preparation of new data in {session.cluster.name}"
+    undo_plan = Plan(title, stages, notes).as_outline()
     confirm_and_execute(session, consent, undo_plan, state, canary=False)
     return undo_plan
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from itertools import chain
 
 from ...desired.inventory.model import ClusterSpec
@@ -51,18 +52,12 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
         undo_plan = replace(undo_plan, title=f"{undo_plan.title} by renaming directories")
         undo_plan = undo_plan.with_notes([note]).with_dangers([WATCHERS])
-    confirm_and_execute(
-        installation.session,
-        consent,
-        undo_plan,
-        state,
-        lambda ready: _execute(ready, undo_plan, why),
-        canary=False,
-    )
+    procedure = partial(_rename_and_start, undo_plan=undo_plan, why=why)
+    confirm_and_execute(installation.session, consent, undo_plan, state, procedure, canary=False)
     return undo_plan
 
 
-def _execute(session: ConfirmedSession, undo_plan: Plan, why: str) -> None:
+def _rename_and_start(session: ConfirmedSession, undo_plan: Plan, why: str) -> None:
     """Rename, and start the members if they can form a quorum. Otherwise end the note, which would block a recovery."""
     *renames, mark_serving = undo_plan.stages
     if renames:
@@ -134,9 +129,8 @@ def _rename_stages(
     steps = []
     for node in note.hosts:
         member = installation.member(state, node)
-        steps.append(
-            PutBack(node, Places(member.data, member.wal, member.config, note.stamp, _undone_stamp(at)))
-        )
+        places = Places(member.data, member.wal, member.config, note.stamp, _undone_stamp(at))
+        steps.append(PutBack(node, places))
     yield Stage("Move the previous data back", tuple(steps), gate=conditions.none_runs(tuple(state.hosts)))
 
 

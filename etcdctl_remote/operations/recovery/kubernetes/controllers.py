@@ -13,25 +13,25 @@ _REMADE_IN_PLACE = (b"replicasets", b"controllerrevisions")
 _RUN_WHEN_WRITTEN = (places.JOBS, places.PODS)
 
 
-def is_left_to_controllers(each: KubeObject) -> bool:
-    """Whether an object describes a moment that has passed, or was being deleted anyway."""
-    return each.deleting or each.place.resource in _SHORT_LIVED or is_disposable(each)
+def is_left_to_controllers(obj: KubeObject) -> bool:
+    """Whether an object is short-lived, disposable, or was being deleted anyway."""
+    return obj.deleting or obj.place.resource in _SHORT_LIVED or is_disposable(obj)
 
 
-def is_disposable(each: KubeObject) -> bool:
+def is_disposable(obj: KubeObject) -> bool:
     """Whether a controller routinely removes an object, and makes what it needs instead.
 
     The API server does that with the IPAddress of each Service.
     """
-    resource = each.place.resource
-    return resource == b"ipaddresses" or (resource in _DISPOSABLE and bool(each.owners))
+    resource = obj.place.resource
+    return resource == b"ipaddresses" or (resource in _DISPOSABLE and bool(obj.owners))
 
 
-def is_replaceable(each: KubeObject) -> bool:
+def is_replaceable(obj: KubeObject) -> bool:
     """Whether a controller's object under the same key does the same work."""
-    return is_disposable(each) or (each.place.resource in _REMADE_IN_PLACE and bool(each.owners))
+    return is_disposable(obj) or (obj.place.resource in _REMADE_IN_PLACE and bool(obj.owners))
 
 
-def may_be_written_twice(each: KubeObject) -> bool:
-    """A Job or a Pod may be gone because it has done its work, and would do it again."""
-    return not is_left_to_controllers(each) and each.place.resource not in _RUN_WHEN_WRITTEN
+def may_be_written_twice(obj: KubeObject) -> bool:
+    """Whether a second write is safe. A Job or a Pod may be gone because it has done its work, and would do it again."""
+    return not is_left_to_controllers(obj) and obj.place.resource not in _RUN_WHEN_WRITTEN

@@ -1,4 +1,4 @@
-"""What happens beside the writes themselves, and is worth a warning: access, Jobs, volumes and encryption."""
+"""Warn of the side effects of writing objects: on access, Jobs, volumes and encryption."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ....plan.step import LossNote
 from ....values import untrusted
 from ....values.codes import Coded
 from .naming import Naming, by_kind
-from .obstacles import after
+from .obstacles import after_writes
 
 MAX_WARNINGS = 20
 """The most warnings of one kind."""
@@ -25,29 +25,29 @@ def warnings(writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming
 
     `doomed` are the objects without owners. The garbage collector deletes a written one at once, a live one at any time.
     """
-    if bindings := sorted(naming.word(each) for each in writes.values() if each.place.resource in _BINDINGS):
+    if bindings := sorted(naming.word(obj) for obj in writes.values() if obj.place.resource in _BINDINGS):
         yield LossNote(
             f"these bindings grant their roles again, even if they were revoked: {', '.join(bindings)}"
         )
-    unfinished = (each for each in writes.values() if each.unfinished)
-    yield from limited(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished)
-    yield from limited(_claims_without_volume(writes, live, naming))
-    yield from limited(_volumes_without_claim(writes, doomed, live, naming))
-    if unchecked := [each for each in writes.values() if each.opaque and each.place.resource in _CHECKED]:
+    unfinished = (obj for obj in writes.values() if obj.unfinished)
+    yield from as_warnings(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished)
+    yield from as_warnings(_claims_without_volume(writes, live, naming))
+    yield from as_warnings(_volumes_without_claim(writes, doomed, live, naming))
+    if unchecked := [obj for obj in writes.values() if obj.opaque and obj.place.resource in _CHECKED]:
         yield f"these are encrypted or unreadable, so the plan cannot warn of them: {by_kind(unchecked)}"
 
 
-def limited(sentences: Iterable[str]) -> Iterator[LossNote]:
+def as_warnings(sentences: Iterable[str]) -> Iterator[LossNote]:
     """Turn sentences of one kind into warnings. The last that is shown counts the others."""
-    found = list(sentences)
-    if len(found) > MAX_WARNINGS:
-        found[MAX_WARNINGS - 1] += f" (and {len(found) - MAX_WARNINGS} more of this kind)"
-    return map(LossNote, found[:MAX_WARNINGS])
+    lines = list(sentences)
+    if len(lines) > MAX_WARNINGS:
+        lines[MAX_WARNINGS - 1] += f" (and {len(lines) - MAX_WARNINGS} more of this kind)"
+    return map(LossNote, lines[:MAX_WARNINGS])
 
 
 def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
-    claims = _bound(writes.values(), places.CLAIMS)
-    volumes = after(writes, live, (claim.bound_to for claim in claims))
+    claims = _bound_objects(writes.values(), places.CLAIMS)
+    volumes = after_writes(writes, live, (claim.bound_to for claim in claims))
     for claim in claims:
         volume = volumes.get(claim.bound_to)
         lost = f"{naming.the(claim)} will be Lost: its volume {_volume_name(claim)}"
@@ -60,16 +60,16 @@ def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -
             yield f"{lost} belongs to another claim"
 
 
-def kept_claims(kept: Objects, present: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
+def kept_claim_warnings(kept: Objects, present: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
     """Warn of claims that were created again, and lack the former volume. `kept` are the former objects."""
-    claims = _bound(kept.values(), places.CLAIMS)
+    claims = _bound_objects(kept.values(), places.CLAIMS)
     volumes = live.get_undeleted(claim.bound_to for claim in claims)
     for claim in claims:
-        now = present.get(claim.key)
+        live_claim = present.get(claim.key)
         volume = volumes.get(claim.bound_to)
-        if now is None or now.opaque:
+        if live_claim is None or live_claim.opaque:
             continue
-        if now.bound_to == claim.bound_to and not (volume and _is_taken(volume, now)):
+        if live_claim.bound_to == claim.bound_to and not (volume and _is_taken(volume, live_claim)):
             continue
         if volume is None or _is_taken(volume, claim):
             advice = f"That volume {'belongs to another claim' if volume else 'is gone'}"
@@ -87,12 +87,14 @@ def kept_claims(kept: Objects, present: Objects, live: LiveObjects, naming: Nami
 def _volumes_without_claim(
     writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming
 ) -> Iterator[str]:
-    """Look at the written volumes, and at those whose present claim is overwritten or doomed."""
-    written_claims = (key for key, each in writes.items() if each.place.resource == places.CLAIMS)
-    replaced = _bound((*live.get(written_claims).values(), *doomed.values()), places.CLAIMS)
-    theirs = after(writes, live, (claim.bound_to for claim in replaced))
-    volumes = [each for each in _bound({**writes, **theirs}.values(), places.VOLUMES) if each.claim_uid]
-    claims = _lasting(after(writes, live, (volume.bound_to for volume in volumes)), writes, doomed, live)
+    """Warn of volumes that will have no claim: written ones, and those whose claim is overwritten or doomed."""
+    written_claims = (key for key, obj in writes.items() if obj.place.resource == places.CLAIMS)
+    replaced = _bound_objects((*live.get(written_claims).values(), *doomed.values()), places.CLAIMS)
+    their_volumes = after_writes(writes, live, (claim.bound_to for claim in replaced))
+    bound_volumes = _bound_objects({**writes, **their_volumes}.values(), places.VOLUMES)
+    volumes = [volume for volume in bound_volumes if volume.claim_uid]
+    their_claims = after_writes(writes, live, (volume.bound_to for volume in volumes))
+    claims = _without_doomed(their_claims, writes, doomed, live)
     for volume in volumes:
         claim = claims.get(volume.bound_to)
         if claim is None or not _is_bound(volume, claim):
@@ -101,16 +103,16 @@ def _volumes_without_claim(
             yield f"{naming.the(volume)} {fate}: with the reclaim policy Delete, its disk is deleted"
 
 
-def _lasting(objects: Objects, writes: Objects, doomed: Objects, live: LiveObjects) -> Objects:
+def _without_doomed(objects: Objects, writes: Objects, doomed: Objects, live: LiveObjects) -> Objects:
     """Leave out the objects that Kubernetes will delete, for themselves or with their namespace."""
-    homes = {each.place.namespace_key for each in objects.values()}
-    namespaces = {**live.get(homes), **{key: writes[key] for key in homes & writes.keys()}}
-    going = {*doomed, *(key for key, each in namespaces.items() if each.deleting)}
-    return {key: each for key, each in objects.items() if going.isdisjoint((key, each.place.namespace_key))}
+    namespace_keys = {obj.place.namespace_key for obj in objects.values()}
+    namespaces = {**live.get(namespace_keys), **{key: writes[key] for key in namespace_keys & writes.keys()}}
+    deleted = {*doomed, *(key for key, obj in namespaces.items() if obj.deleting)}
+    return {key: obj for key, obj in objects.items() if deleted.isdisjoint((key, obj.place.namespace_key))}
 
 
-def _bound(objects: Iterable[KubeObject], resource: bytes) -> list[KubeObject]:
-    return [each for each in objects if each.place.resource == resource and each.bound_to]
+def _bound_objects(objects: Iterable[KubeObject], resource: bytes) -> list[KubeObject]:
+    return [obj for obj in objects if obj.place.resource == resource and obj.bound_to]
 
 
 def _is_bound(volume: KubeObject, claim: KubeObject) -> bool:
@@ -142,16 +144,16 @@ def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Coded]:
 
 
 def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
-    """Find the values that are stored unlike all live ones of their resource. Only the API server knows its keys."""
+    """Warn of values encrypted differently from all live ones of their resource. Only the API server knows its keys."""
     by_resource = defaultdict(list)
-    for each in writes.values():
-        by_resource[each.place.root, each.place.resource].append(each)
+    for obj in writes.values():
+        by_resource[obj.place.root, obj.place.resource].append(obj)
     by_key = defaultdict(list)
     for objects in by_resource.values():
         unused = _unused_keys(objects, live)
-        for each in objects:
-            if each.encryption_key in unused:
-                by_key[each.encryption_key].append(each)
+        for obj in objects:
+            if obj.encryption_key in unused:
+                by_key[obj.encryption_key].append(obj)
     for name, objects in sorted(by_key.items()):
         finding = (
             f"the key {untrusted.key(name)} encrypts {by_kind(objects)} of this plan, but none in the cluster"
@@ -168,11 +170,11 @@ def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
 
 def _unused_keys(of_one_resource: list[KubeObject], live: LiveObjects) -> set[bytes]:
     """Return the encryption keys that no live object uses. "None" is a key too, if the resource has live objects."""
-    unused = {each.encryption_key for each in of_one_resource}
+    unused = {obj.encryption_key for obj in of_one_resource}
     has_objects = False
-    for each in live.like(of_one_resource):
+    for obj in live.like(of_one_resource):
         has_objects = True
-        unused.discard(each.encryption_key)
+        unused.discard(obj.encryption_key)
         if not unused:
             break
     return unused if has_objects else unused - {b""}

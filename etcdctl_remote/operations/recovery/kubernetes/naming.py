@@ -21,36 +21,36 @@ class Naming:
 
     home: bytes = b""
 
-    def name(self, each: KubeObject) -> str:
+    def name(self, obj: KubeObject) -> str:
         """Write `web`, or `shop/web`."""
-        namespace = each.place.namespace
-        parts = (each.place.name,) if namespace in (b"", self.home) else (namespace, each.place.name)
+        namespace = obj.place.namespace
+        parts = (obj.place.name,) if namespace in (b"", self.home) else (namespace, obj.place.name)
         return "/".join(map(untrusted.key, parts))
 
-    def the(self, each: KubeObject) -> str:
+    def the(self, obj: KubeObject) -> str:
         """Write `the Service web`."""
-        return f"the {kind_of(each)} {self.name(each)}"
+        return f"the {kind_of(obj)} {self.name(obj)}"
 
-    def word(self, each: KubeObject) -> str:
+    def word(self, obj: KubeObject) -> str:
         """Write `Service/web`, for lists."""
-        return f"{kind_of(each)}/{self.name(each)}"
+        return f"{kind_of(obj)}/{self.name(obj)}"
 
     def listed(self, objects: Iterable[KubeObject]) -> str:
-        return shortened(sorted(map(self.word, objects)))
+        return join_limited(sorted(map(self.word, objects)))
 
 
-def kind_of(each: KubeObject) -> str:
+def kind_of(obj: KubeObject) -> str:
     """Name an object's kind, or else its resource."""
-    return untrusted.key(each.kind or _USUALLY_ENCRYPTED.get(each.place.resource, each.place.plural), 64)
+    return untrusted.key(obj.kind or _USUALLY_ENCRYPTED.get(obj.place.resource, obj.place.plural), 64)
 
 
 def by_kind(objects: Iterable[KubeObject]) -> str:
     """Write `2 Deployments, 1 Service`."""
     counts = sorted(Counter(map(kind_of, objects)).items())
-    return shortened([f"{count} {kind if count == 1 else _plural(kind)}" for kind, count in counts])
+    return join_limited([f"{count} {kind if count == 1 else _plural(kind)}" for kind, count in counts])
 
 
-def shortened(words: list[str]) -> str:
+def join_limited(words: list[str]) -> str:
     more = f" and {len(words) - MAX_NAMES} more" if len(words) > MAX_NAMES else ""
     return ", ".join(words[:MAX_NAMES]) + more
 

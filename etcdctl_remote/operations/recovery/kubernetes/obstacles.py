@@ -11,7 +11,7 @@ from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....values import untrusted
 from ....values.quantities import join_words
-from .naming import Naming, by_kind, shortened
+from .naming import Naming, by_kind, join_limited
 
 MAX_REPORT = 400
 """The most characters that are shown of a controller's message."""
@@ -26,17 +26,17 @@ class KubeObstacle:
     remedy: str
 
 
-def after(writes: Objects, live: LiveObjects, keys: Iterable[bytes]) -> Objects:
+def after_writes(writes: Objects, live: LiveObjects, keys: Iterable[bytes]) -> Objects:
     """Return the objects at these keys as they will be after the writes, without those that are being deleted."""
     wanted = set(keys)
-    found = {**live.get(wanted - writes.keys()), **{key: writes[key] for key in wanted & writes.keys()}}
-    return {key: each for key, each in found.items() if not each.deleting}
+    objects = {**live.get(wanted - writes.keys()), **{key: writes[key] for key in wanted & writes.keys()}}
+    return {key: obj for key, obj in objects.items() if not obj.deleting}
 
 
 def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[KubeObstacle]:
     """Find the Services whose cluster IP or node port another one has now. The API server would accept both."""
-    services = [each for each in writes.values() if each.addresses]
-    others = (each for each in live.like(services) if each.key not in writes)
+    services = [obj for obj in writes.values() if obj.addresses]
+    others = (obj for obj in live.like(services) if obj.key not in writes)
     holders = {address: other for other in others for address in other.addresses}
     for service in services:
         taken = {address: holders[address] for address in service.addresses if address in holders}
@@ -52,10 +52,10 @@ def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Itera
 def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObstacle]:
     """Find the custom resources that no API server could show. One in an unknown version breaks the list of all."""
     custom = defaultdict(list)
-    for each in writes.values():
-        if key := each.place.definition_key:
-            custom[key, each.version].append(each)
-    definitions = after(writes, live, (key for key, _ in custom))
+    for obj in writes.values():
+        if key := obj.place.definition_key:
+            custom[key, obj.version].append(obj)
+    definitions = after_writes(writes, live, (key for key, _ in custom))
     for (key, version), objects in sorted(custom.items()):
         name = f"the CustomResourceDefinition {untrusted.key(key.rpartition(b'/')[2])}"
         if key not in definitions:
@@ -67,47 +67,45 @@ def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObst
 
 def orphans(writes: Objects, former: Objects, live: LiveObjects) -> Objects:
     """Find the objects that the garbage collector would delete, because none of their owners would be there."""
-    staying = (each for each in writes.values() if not each.deleting)
+    staying = (obj for obj in writes.values() if not obj.deleting)
     index = OwnerIndex((*staying, *_live_owners(writes, former, live)))
-    owners = {
-        key: {owner.key for owner in index.owners_of(each)} for key, each in writes.items() if each.owners
-    }
+    owners = {key: {owner.key for owner in index.owners_of(obj)} for key, obj in writes.items() if obj.owners}
     dependents = defaultdict(list)
     for key, owner_keys in owners.items():
         for owner_key in owner_keys:
             dependents[owner_key].append(key)
-    found = [key for key, owner_keys in owners.items() if not owner_keys]
-    for orphan in found:  # which grows meanwhile
+    orphan_keys = [key for key, owner_keys in owners.items() if not owner_keys]
+    for orphan in orphan_keys:  # the list grows during the loop
         for key in dependents[orphan]:
             owners[key].remove(orphan)
             if not owners[key]:
-                found.append(key)
-    return {key: writes[key] for key in found}
+                orphan_keys.append(key)
+    return {key: writes[key] for key in orphan_keys}
 
 
-def disowned(overwrites: Objects, writes: Objects, live: LiveObjects) -> Objects:
+def find_disowned(overwrites: Objects, writes: Objects, live: LiveObjects) -> Objects:
     """Find the live objects that lose all their owners, because those get other UIDs."""
     present = live.get(overwrites).values()
-    replaced = [now for now in present if not now.opaque and now.uid != overwrites[now.key].uid]
+    replaced = [obj for obj in present if not obj.opaque and obj.uid != overwrites[obj.key].uid]
     if not replaced:
         return {}
     nearby = _possible_dependents(replaced, live)
-    owned = {key: each for key, each in nearby.items() if each.owners and not each.deleting}
+    owned = {key: obj for key, obj in nearby.items() if obj.owners and not obj.deleting}
     not_lost = writes.keys() | orphans(owned, nearby, live).keys()
     return {
-        key: each for key, each in orphans({**owned, **writes}, nearby, live).items() if key not in not_lost
+        key: obj for key, obj in orphans({**owned, **writes}, nearby, live).items() if key not in not_lost
     }
 
 
 def _possible_dependents(owners: list[KubeObject], live: LiveObjects) -> Objects:
     """Read the objects that these may own. A Namespace is taken to own nothing in other namespaces."""
-    homes = {each.place.namespace for each in owners}
-    for each in owners:
-        if each.place.resource == places.NAMESPACES:
-            homes.add(each.place.name)
-        elif not each.place.namespace:
+    namespaces = {obj.place.namespace for obj in owners}
+    for obj in owners:
+        if obj.place.resource == places.NAMESPACES:
+            namespaces.add(obj.place.name)
+        elif not obj.place.namespace:
             return live.find(lambda place: True)
-    return live.find(lambda place: place.namespace in homes)
+    return live.find(lambda place: place.namespace in namespaces)
 
 
 def _live_owners(writes: Objects, former: Objects, live: LiveObjects) -> list[KubeObject]:
@@ -115,37 +113,37 @@ def _live_owners(writes: Objects, former: Objects, live: LiveObjects) -> list[Ku
     index = OwnerIndex(former.values())
     keys = set()
     names = set()
-    for each in writes.values():
-        for owner in each.owners:
-            if known := index.find(each, owner):
-                keys |= {found.key for found in known}
+    for obj in writes.values():
+        for owner in obj.owners:
+            if former_owners := index.find(obj, owner):
+                keys |= {match.key for match in former_owners}
             else:
-                names |= {(each.place.namespace, owner.name), (b"", owner.name)}
+                names |= {(obj.place.namespace, owner.name), (b"", owner.name)}
     by_name = live.find(lambda place: (place.namespace, place.name) in names) if names else {}
-    found = {**live.get(keys - writes.keys()), **by_name}
-    return [each for key, each in found.items() if key not in writes and not each.deleting]
+    candidates = {**live.get(keys - writes.keys()), **by_name}
+    return [obj for key, obj in candidates.items() if key not in writes and not obj.deleting]
 
 
-def terminating(namespace_keys: Iterable[bytes], live: LiveObjects) -> Iterator[str]:
+def describe_terminating(namespace_keys: Iterable[bytes], live: LiveObjects) -> Iterator[str]:
     """Name those namespaces that are being deleted, each with what holds that up."""
-    namespaces = {each.place.name: each for each in live.get(namespace_keys).values() if each.deleting}
-    left = live.find(lambda place: place.namespace in namespaces) if namespaces else {}
+    namespaces = {obj.place.name: obj for obj in live.get(namespace_keys).values() if obj.deleting}
+    remaining = live.find(lambda place: place.namespace in namespaces) if namespaces else {}
     for name, namespace in sorted(namespaces.items()):
-        holds = _holds(namespace, [each for each in left.values() if each.place.namespace == name])
-        waits_for = "; ".join(holds) or "kube-controller-manager"
+        contents = [obj for obj in remaining.values() if obj.place.namespace == name]
+        waits_for = "; ".join(_deletion_blockers(namespace, contents)) or "kube-controller-manager"
         yield f"the namespace {untrusted.key(name)} is terminating, and waits for {waits_for}"
 
 
-def _holds(namespace: KubeObject, left: list[KubeObject]) -> Iterator[str]:
+def _deletion_blockers(namespace: KubeObject, remaining: list[KubeObject]) -> Iterator[str]:
     naming = Naming(namespace.place.name)
-    held = [
-        f"the finalizer {untrusted.key(finalizer)} of {naming.word(each)}"
-        for each in (namespace, *left)
-        for finalizer in each.finalizers
+    finalizers = [
+        f"the finalizer {untrusted.key(finalizer)} of {naming.word(obj)}"
+        for obj in (namespace, *remaining)
+        for finalizer in obj.finalizers
     ]
-    if held:
-        yield shortened(held)
-    if others := [each for each in left if not each.finalizers]:
+    if finalizers:
+        yield join_limited(finalizers)
+    if others := [obj for obj in remaining if not obj.finalizers]:
         yield f"the deletion of {by_kind(others)}"
     for failure in namespace.failures:
         text = untrusted.line(failure.decode(errors="replace"), MAX_REPORT).replace("`", "'")

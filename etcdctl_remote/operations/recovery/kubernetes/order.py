@@ -1,6 +1,6 @@
 """The order in which objects are written, and which share a transaction. Pure.
 
-A running control plane punishes any other order. The garbage collector deletes an object whose owner it cannot find,
+In any other order, a running control plane interferes. The garbage collector deletes an object whose owner it cannot find,
 and a controller makes what it misses: a service account, Endpoints, a claim or a ReplicaSet. So an object comes in its
 `Phase`, but never before its namespace, its definition or its owners. If it has to wait for one of them, it joins
 their *family*, which is written in one transaction.
@@ -34,10 +34,8 @@ Wave = tuple[Batch, ...]
 
 
 class Phase(enum.IntEnum):
-    """The parts of the order."""
-
     NAMESPACES = enum.auto()
-    """With what controllers put into a new namespace at once."""
+    """Also the objects that controllers put into every new namespace at once."""
     CLAIMS_AND_SERVICES = enum.auto()
     VOLUMES = enum.auto()
     """A volume is reclaimed if its claim is missing."""
@@ -65,14 +63,14 @@ _PHASES = {resource: phase for phase, resources in _RESOURCES.items() for resour
 _IN_EVERY_NAMESPACE = ((b"serviceaccounts", b"default"), (b"configmaps", b"kube-root-ca.crt"))
 
 
-def phase_of(each: KubeObject) -> Phase:
-    if _is_in_every_namespace(each):
+def phase_of(obj: KubeObject) -> Phase:
+    if _is_in_every_namespace(obj):
         return Phase.NAMESPACES
-    return _PHASES.get(each.place.resource, Phase.ENCRYPTED if each.opaque else Phase.OTHERS)
+    return _PHASES.get(obj.place.resource, Phase.ENCRYPTED if obj.opaque else Phase.OTHERS)
 
 
-def _is_in_every_namespace(each: KubeObject) -> bool:
-    return (each.place.resource, each.place.name) in _IN_EVERY_NAMESPACE
+def _is_in_every_namespace(obj: KubeObject) -> bool:
+    return (obj.place.resource, obj.place.name) in _IN_EVERY_NAMESPACE
 
 
 def steps(template: WriteKeys, entries: Keys, objects: Objects) -> list[WriteKeys]:
@@ -86,29 +84,29 @@ def steps(template: WriteKeys, entries: Keys, objects: Objects) -> list[WriteKey
 def waves(entries: Keys, objects: Objects) -> list[Wave]:
     """Divide entries into waves of transactions, in their order. Those that are not among the `objects` come first."""
     written = {key: objects[key] for key in entries if key in objects}
-    found: dict[int, list[Batch]] = defaultdict(list)
-    found[0].append(tuple(entries[key] for key in sorted(entries) if key not in written))
+    by_wave: dict[int, list[Batch]] = defaultdict(list)
+    by_wave[0].append(tuple(entries[key] for key in sorted(entries) if key not in written))
     for turn, families in groupby(_families(written), itemgetter(0)):
-        found[turn.wave] += _pack([entries[each.key] for each in family] for _, family in families)
-    return [tuple(filter(None, batches)) for batches in found.values() if any(batches)]
+        by_wave[turn.wave] += _pack([entries[obj.key] for obj in family] for _, family in families)
+    return [tuple(filter(None, batches)) for batches in by_wave.values() if any(batches)]
 
 
 def _families(objects: Objects) -> Iterator[tuple[_Turn, Family]]:
-    """List each object that has nothing more to wait for, with those that have waited for it."""
+    """Yield the families in order: each is an object that waits for nothing more, and those that waited for it."""
     waiting = _Waiting(objects)
-    ready = sorted((waiting.turn(each), key) for key, each in objects.items() if not waiting.missing[key])
+    ready = sorted((waiting.turn(obj), key) for key, obj in objects.items() if not waiting.missing[key])
     turn = _Turn(0, Phase.NAMESPACES)
     while ready:
         turn, first = heapq.heappop(ready)
         family = [objects[first]]
-        for member in family:  # which grows meanwhile
+        for member in family:  # the list grows during the loop
             for follower in waiting.released_by(member, turn.wave):
                 if waiting.turn(follower) <= turn:
                     family.append(follower)
                 else:
                     heapq.heappush(ready, (waiting.turn(follower), follower.key))
         yield turn, family
-    in_cycles = (each for key, each in objects.items() if waiting.missing[key])
+    in_cycles = (obj for key, obj in objects.items() if waiting.missing[key])
     yield turn, sorted(in_cycles, key=_precedence)
 
 
@@ -119,16 +117,16 @@ class _Waiting:
         self._index = OwnerIndex(objects.values())
         self._first_wave = dict.fromkeys(objects, 0)
         self.missing = {
-            key: {needed for needed in _needed(each, self._index) if needed in objects}
-            for key, each in objects.items()
+            key: {needed for needed in _prerequisites(obj, self._index) if needed in objects}
+            for key, obj in objects.items()
         }
         self._followers = defaultdict(list)
-        for each in sorted(objects.values(), key=_precedence):
-            for key in self.missing[each.key]:
-                self._followers[key].append(each)
+        for obj in sorted(objects.values(), key=_precedence):
+            for key in self.missing[obj.key]:
+                self._followers[key].append(obj)
 
-    def turn(self, each: KubeObject) -> _Turn:
-        return _Turn(self._first_wave[each.key], phase_of(each))
+    def turn(self, obj: KubeObject) -> _Turn:
+        return _Turn(self._first_wave[obj.key], phase_of(obj))
 
     def released_by(self, written: KubeObject, wave: int) -> Iterator[KubeObject]:
         """Note that an object comes in this wave, and list those that have waited for nothing else."""
@@ -140,19 +138,19 @@ class _Waiting:
                 yield follower
 
 
-def _needed(each: KubeObject, index: OwnerIndex) -> set[bytes]:
+def _prerequisites(obj: KubeObject, index: OwnerIndex) -> set[bytes]:
     """Return the keys that must not be written later than this object."""
-    place = each.place
+    place = obj.place
     keys = {place.namespace_key, place.definition_key, place.service_key}
-    keys.update(owner.key for owner in index.owners_of(each))
+    keys.update(owner.key for owner in index.owners_of(obj))
     if place.resource == places.VOLUMES:
-        keys.add(each.bound_to)
-    return keys - {each.key}
+        keys.add(obj.bound_to)
+    return keys - {obj.key}
 
 
-def _precedence(each: KubeObject) -> tuple[Phase, bool, bytes]:
+def _precedence(obj: KubeObject) -> tuple[Phase, bool, bytes]:
     """Sort within a family. If it is too large for one transaction, its beginning stays together."""
-    return phase_of(each), not _is_in_every_namespace(each), each.key
+    return phase_of(obj), not _is_in_every_namespace(obj), obj.key
 
 
 def _pack(families: Iterable[list[KeyValue]]) -> Iterator[Batch]:

@@ -31,19 +31,19 @@ def review_keys(missing: Objects, overwrites: Objects, former: Objects, live: Li
     if not writes:
         return Plan("")
     naming = Naming()
-    blocked = (f"{naming.listed(each.objects)}: {each.cause}" for each in _obstacles(writes, live, naming))
+    blocked = _obstacles(writes, live, naming)
     orphans = obstacles.orphans(writes, former, live)
-    disowned = obstacles.disowned(overwrites, writes, live)
+    disowned = obstacles.find_disowned(overwrites, writes, live)
     notes = [
         Fact(f"objects of Kubernetes: {by_kind(writes.values())}"),
         ANNOUNCEMENT,
-        *effects.limited(_namespace_warnings(writes, live)),
-        *effects.limited(blocked),
+        *effects.as_warnings(_namespace_warnings(writes, live)),
+        *effects.as_warnings(f"{naming.listed(obstacle.objects)}: {obstacle.cause}" for obstacle in blocked),
         *effects.warnings(writes, {**orphans, **disowned}, live, naming),
         *map(LossNote, effects.unknown_encryption(writes, live)),
     ]
     deleted_again = {
-        "they were being deleted": [each for each in writes.values() if each.deleting],
+        "they were being deleted": [obj for obj in writes.values() if obj.deleting],
         "their owners are gone": list(orphans.values()),
     }
     notes += (
@@ -55,8 +55,8 @@ def review_keys(missing: Objects, overwrites: Objects, former: Objects, live: Li
 
 
 def _namespace_warnings(writes: Objects, live: LiveObjects) -> Iterator[str]:
-    keys = {each.place.namespace_key for each in writes.values() if each.place.namespace}
-    for sentence in obstacles.terminating(keys - writes.keys(), live):
+    keys = {obj.place.namespace_key for obj in writes.values() if obj.place.namespace}
+    for sentence in obstacles.describe_terminating(keys - writes.keys(), live):
         yield f"{sentence}. Kubernetes will delete the objects in it again"
     for key in sorted(keys - writes.keys() - live.get(keys).keys()):
         name = untrusted.key(key.rpartition(b"/")[2])
@@ -81,14 +81,14 @@ class NamespaceReview:
         self._refuse_terminating()
         naming = Naming(self.name)
         changed = {**missing, **differ} if self.request.overwrite else missing
-        lasting = {key: each for key, each in changed.items() if not is_left_to_controllers(each)}
+        lasting = {key: obj for key, obj in changed.items() if not is_left_to_controllers(obj)}
         blocked = _obstacles(lasting, self.live, naming)
-        left_out = {each.key: each for obstacle in blocked for each in obstacle.objects}
+        left_out = {obj.key: obj for obstacle in blocked for obj in obstacle.objects}
         orphans = obstacles.orphans(_without(lasting, left_out), self.former, self.live)
         self._refuse_orphaned(_without(orphans, differ))
         chosen = _without(lasting, {*left_out, *orphans})
-        disowned = obstacles.disowned(_without(chosen, missing), chosen, self.live)
-        left_out |= {key: each for key, each in orphans.items() if each.place.resource == places.CLAIMS}
+        disowned = obstacles.find_disowned(_without(chosen, missing), chosen, self.live)
+        left_out |= {key: obj for key, obj in orphans.items() if obj.place.resource == places.CLAIMS}
         notes = (
             *self._counts(chosen, missing),
             *self._kept_notes(differ),
@@ -107,39 +107,39 @@ class NamespaceReview:
 
     def _refuse_orphaned(self, missing_orphans: Objects) -> None:
         """Refuse if the namespace itself cannot come back."""
-        for each in missing_orphans.values():
-            if each.place.resource == places.NAMESPACES:
+        for obj in missing_orphans.values():
+            if obj.place.resource == places.NAMESPACES:
                 owners = join_words(
-                    f"the {untrusted.key(owner.kind)} {untrusted.key(owner.name)}" for owner in each.owners
+                    f"the {untrusted.key(owner.kind)} {untrusted.key(owner.name)}" for owner in obj.owners
                 )
-                message = f"Kubernetes would delete the namespace {self._shown} again, because its owner is gone: {owners}"
+                message = f"Kubernetes would delete the namespace {self._label} again, because its owner is gone: {owners}"
                 hint = (
-                    f"restore that owner with `--key`, or run `kubectl create namespace {self._shown}`. Then run "
+                    f"restore that owner with `--key`, or run `kubectl create namespace {self._label}`. Then run "
                     "the task again"
                 )
                 raise mark_unchanged(Refused(Coded("namespace-orphaned", message), hint, rerun=True))
 
     def _refuse_terminating(self) -> None:
-        keys = (key for key, each in self.former.items() if each.place.resource == places.NAMESPACES)
-        for sentence in obstacles.terminating(keys, self.live):
+        keys = (key for key, obj in self.former.items() if obj.place.resource == places.NAMESPACES)
+        for sentence in obstacles.describe_terminating(keys, self.live):
             hint = (
-                f"Kubernetes would delete the objects again, so wait until `kubectl get namespace {self._shown}` no "
+                f"Kubernetes would delete the objects again, so wait until `kubectl get namespace {self._label}` no "
                 "longer finds it, then run the task again. Remove a finalizer by hand only if its controller is gone"
             )
             raise mark_unchanged(Refused(Coded("namespace-terminating", sentence), hint, rerun=True))
 
     @property
-    def _shown(self) -> str:
+    def _label(self) -> str:
         return untrusted.key(self.name)
 
     def _title(self, count: int) -> str:
-        what = f"{counted(count, 'object')} of {self._shown}" if count else f"the namespace {self._shown}"
+        what = f"{counted(count, 'object')} of {self._label}" if count else f"the namespace {self._label}"
         return f"restore {what} from {self.request.origin}"
 
     def _counts(self, chosen: Objects, missing: Objects) -> Iterator[str]:
-        left_to_controllers = {key: each for key, each in missing.items() if is_left_to_controllers(each)}
-        lasting = {key: each for key, each in self.former.items() if not is_left_to_controllers(each)}
-        source = f"{self._shown} in {self.request.origin}"
+        left_to_controllers = {key: obj for key, obj in missing.items() if is_left_to_controllers(obj)}
+        lasting = {key: obj for key, obj in self.former.items() if not is_left_to_controllers(obj)}
+        source = f"{self._label} in {self.request.origin}"
         if chosen and lasting.keys() <= missing.keys():
             yield Fact(f"{source}: {by_kind(lasting.values())}")
         elif chosen:
@@ -152,12 +152,12 @@ class NamespaceReview:
             yield ANNOUNCEMENT
 
     def _kept_notes(self, differ: Objects) -> Iterator[str]:
-        kept = {key: each for key, each in differ.items() if not is_left_to_controllers(each)}
+        kept = {key: obj for key, obj in differ.items() if not is_left_to_controllers(obj)}
         if self.request.overwrite or not kept:
             return
         naming = Naming(self.name)
         present = self.live.get(kept)
-        same = {key for key, now in present.items() if not now.opaque and now.uid == kept[key].uid}
+        same = {key for key, obj in present.items() if not obj.opaque and obj.uid == kept[key].uid}
         if same:  # controllers write to most objects, also straight after a restore
             yield Fact(
                 f"changed since, but with the same UID, and kept without `--overwrite`: {counted(len(same), 'object')}"
@@ -165,12 +165,13 @@ class NamespaceReview:
         if others := _without(kept, same):
             names = naming.listed(others.values())
             yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
-        yield from effects.limited(effects.kept_claims(kept, present, self.live, naming))
+        yield from effects.as_warnings(effects.kept_claim_warnings(kept, present, self.live, naming))
 
     def _left_out_notes(self, blocked: Collection[KubeObstacle], orphans: Objects) -> Iterator[str]:
         naming = Naming(self.name)
-        for each in blocked:
-            yield LossNote(f"left out: {naming.listed(each.objects)}, because {each.cause}; {each.remedy}")
+        for obstacle in blocked:
+            names = naming.listed(obstacle.objects)
+            yield LossNote(f"left out: {names}, because {obstacle.cause}; {obstacle.remedy}")
         if orphans:
             yield LossNote(
                 f"left out, because their owners do not come back: {naming.listed(orphans.values())}"
@@ -178,4 +179,4 @@ class NamespaceReview:
 
 
 def _without(objects: Objects, keys: Collection[bytes]) -> Objects:
-    return {key: each for key, each in objects.items() if key not in keys}
+    return {key: obj for key, obj in objects.items() if key not in keys}

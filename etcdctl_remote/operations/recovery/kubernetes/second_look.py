@@ -40,7 +40,7 @@ class ExcusedNote(str):
 
 @dataclass(frozen=True)
 class SecondLook:
-    """The end of a confirmed run."""
+    """Checks which written objects have stayed, and writes again those that were collected by mistake."""
 
     session: ConfirmedSession
     live: LiveObjects
@@ -53,28 +53,25 @@ class SecondLook:
 
     def judge(self, written: Keys, former: Objects) -> Failed | ExcusedNote | None:
         """Return the error that names the objects which did not stay, or else a note if some are excused."""
-        objects = {key: each for key, each in former.items() if key in written}
+        objects = {key: obj for key, obj in former.items() if key in written}
         if not objects:
             return None
         present = self._look_later(objects)
         gone = self._gone(objects, present)
         # Once its owner is written again, such a Job would look like one that has ended.
-        collected_jobs = obstacles.orphans(_only(gone, _is_job), objects, self.live)
-        if taken := _with_endpoints(self._could_stay(_only(gone, _may_be_taken_by_mistake), objects), gone):
+        collected_jobs = obstacles.orphans(_select(gone, _is_job), objects, self.live)
+        if taken := _with_endpoints(self._could_stay(_select(gone, _may_be_taken_by_mistake), objects), gone):
             self._write_again({key: replace(written[key], modified=0) for key in taken}, taken)
             present = self._look_later(objects)
-        alive = _only(present, lambda now: not now.deleting)
-        not_ours = _only(
-            objects, lambda each: each.key not in alive or not self._is_same(each, alive[each.key])
-        )
-        excused = self._excuse(_only(not_ours, lambda each: each.key not in collected_jobs), alive, objects)
-        if lost := _only(not_ours, lambda each: each.key not in excused):
+        alive = _select(present, lambda obj: not obj.deleting)
+        stayed = _select(objects, lambda obj: obj.key in alive and self._is_same(obj, alive[obj.key]))
+        not_ours = _select(objects, lambda obj: obj.key not in stayed)
+        excused = self._excuse(_select(not_ours, lambda obj: obj.key not in collected_jobs), alive, objects)
+        if lost := _select(not_ours, lambda obj: obj.key not in excused):
             return self._failure(lost, alive, len(objects))
-        return (
-            ExcusedNote(f"Kubernetes has replaced or removed {counted(len(excused), 'object')}")
-            if excused
-            else None
-        )
+        if excused:
+            return ExcusedNote(f"Kubernetes has replaced or removed {counted(len(excused), 'object')}")
+        return None
 
     def _look_later(self, objects: Objects) -> Objects:
         with single_stage(self.session, f"give Kubernetes' controllers {WAIT:g} s"):
@@ -83,20 +80,20 @@ class SecondLook:
 
     def _gone(self, objects: Objects, present: Objects) -> Objects:
         """Find the objects that were written, and then deleted."""
-        return _only(objects, lambda each: each.key not in present and each.key not in self.results.skipped)
+        return _select(objects, lambda obj: obj.key not in present and obj.key not in self.results.skipped)
 
-    def _could_stay(self, some: Objects, objects: Objects) -> Objects:
+    def _could_stay(self, candidates: Objects, objects: Objects) -> Objects:
         """Find the objects whose namespace stays, and which have no owner, a living one, or one among themselves."""
-        namespaces = self.live.get_undeleted(each.place.namespace_key for each in some.values())
-        housed = _only(some, lambda each: each.place.namespace_key in (b"", *namespaces))
-        orphans = obstacles.orphans(housed, objects, self.live)
-        return _only(housed, lambda each: each.key not in orphans)
+        namespaces = self.live.get_undeleted(obj.place.namespace_key for obj in candidates.values())
+        in_namespace = _select(candidates, lambda obj: obj.place.namespace_key in (b"", *namespaces))
+        orphans = obstacles.orphans(in_namespace, objects, self.live)
+        return _select(in_namespace, lambda obj: obj.key not in orphans)
 
     def _write_again(self, entries: Keys, objects: Objects) -> None:
-        """Encrypted values come last now, unless they are owners: they may have come before their own owners."""
+        """Write these objects again. Encrypted ones come last, unless they are owners: they may have hidden owners."""
         self.session.ui.tell(f"the garbage collector may have taken {self.naming.listed(objects.values())}")
         index = OwnerIndex(objects.values())
-        owners = {owner.key for each in objects.values() for owner in index.owners_of(each)}
+        owners = {owner.key for obj in objects.values() for owner in index.owners_of(obj)}
         last = {key: entry for key, entry in entries.items() if objects[key].opaque and key not in owners}
         first = {key: entry for key, entry in entries.items() if key not in last}
         step = replace(self.step, verb="create", results=self.results)
@@ -110,40 +107,40 @@ class SecondLook:
         """Warn of the lost objects whose loss is Kubernetes' normal work, and return their keys."""
         too_large = {key for key, reason in self.results.skipped.items() if reason is SkipReason.TOO_LARGE}
         gone = self._gone(lost, alive)
-        others = _only(lost, lambda each: each.key in alive and each.key not in too_large)
-        candidates = {**_only(others, controllers.is_replaceable), **_only(gone, controllers.is_disposable)}
-        theirs = self._could_stay(candidates, objects)
-        ended = _with_dependents(self._could_stay(_only(gone, _is_job), objects), gone)
-        lists = {
-            "their controllers have replaced these objects": _only(theirs, lambda each: each.key in alive),
-            "these objects are gone again, but their controllers make new ones as needed": _only(
-                theirs, lambda each: each.key in gone
-            ),
+        others = _select(lost, lambda obj: obj.key in alive and obj.key not in too_large)
+        replaceable = _select(others, controllers.is_replaceable)
+        routine = self._could_stay({**replaceable, **_select(gone, controllers.is_disposable)}, objects)
+        ended = _with_dependents(self._could_stay(_select(gone, _is_job), objects), gone)
+        replaced = _select(routine, lambda obj: obj.key in alive)
+        removed = _select(routine, lambda obj: obj.key in gone)
+        by_warning = {
+            "their controllers have replaced these objects": replaced,
+            "these objects are gone again, but their controllers make new ones as needed": removed,
             "these Jobs are gone again, with what they own. They may have ended, so they are not written again": ended,
         }
-        for what, some in lists.items():
-            if some:
-                self.session.ui.warn(f"{what}: {self.naming.listed(some.values())}")
-        return {*theirs, *ended}
+        for warning, group in by_warning.items():
+            if group:
+                self.session.ui.warn(f"{warning}: {self.naming.listed(group.values())}")
+        return {*routine, *ended}
 
-    def _is_same(self, written: KubeObject, now: KubeObject) -> bool:
+    def _is_same(self, written: KubeObject, present: KubeObject) -> bool:
         """Whether a present object is the written one, which controllers may have changed since.
 
         Without a UID to compare, it is another object if its key was created after our write.
         """
-        if now.digest == written.digest:
+        if present.digest == written.digest:
             return True
         if written.key in self.results.skipped:
             return False
-        if written.opaque or now.opaque:
-            return now.created <= self.results.revisions[written.key]
-        return now.uid == written.uid
+        if written.opaque or present.opaque:
+            return present.created <= self.results.revisions[written.key]
+        return present.uid == written.uid
 
     def _failure(self, lost: Objects, alive: Objects, total: int) -> Failed:
         by_fate = defaultdict(list)
-        for key, each in lost.items():
-            by_fate[_fate(self.results.skipped.get(key), is_alive=key in alive)].append(each)
-        names = "; ".join(f"{fate}: {self.naming.listed(some)}" for fate, some in sorted(by_fate.items()))
+        for key, obj in lost.items():
+            by_fate[_fate(self.results.skipped.get(key), is_alive=key in alive)].append(obj)
+        names = "; ".join(f"{fate}: {self.naming.listed(group)}" for fate, group in sorted(by_fate.items()))
         return Failed(
             f"{len(lost)} of {counted(total, 'object')} did not stay. These were {names}",
             "the logs of kube-controller-manager and of your operators say why. Run the task again to create what is "
@@ -160,25 +157,25 @@ def _fate(skipped: SkipReason | None, *, is_alive: bool) -> str:
     return "deleted by someone else, and not written" if skipped else "deleted again"
 
 
-def _may_be_taken_by_mistake(each: KubeObject) -> bool:
-    return (bool(each.owners) or each.opaque) and controllers.may_be_written_twice(each)
+def _may_be_taken_by_mistake(obj: KubeObject) -> bool:
+    return (bool(obj.owners) or obj.opaque) and controllers.may_be_written_twice(obj)
 
 
-def _is_job(each: KubeObject) -> bool:
-    return each.place.resource == places.JOBS
+def _is_job(obj: KubeObject) -> bool:
+    return obj.place.resource == places.JOBS
 
 
-def _with_endpoints(some: Objects, among: Objects) -> Objects:
+def _with_endpoints(objects: Objects, among: Objects) -> Objects:
     """Add the Endpoints of the Services here. They have no owner, but their controller deletes them with the Service."""
-    return {**some, **_only(among, lambda each: each.place.service_key in some)}
+    return {**objects, **_select(among, lambda obj: obj.place.service_key in objects)}
 
 
 def _with_dependents(owners: Objects, among: Objects) -> Objects:
     """Add what these objects own, directly or not."""
     index = OwnerIndex(owners.values())
-    found = {**owners, **_only(among, lambda each: bool(index.owners_of(each)))}
-    return _with_dependents(found, among) if len(found) > len(owners) else found
+    with_children = {**owners, **_select(among, lambda obj: bool(index.owners_of(obj)))}
+    return _with_dependents(with_children, among) if len(with_children) > len(owners) else with_children
 
 
-def _only(objects: Objects, matches: Callable[[KubeObject], bool]) -> Objects:
-    return {key: each for key, each in objects.items() if matches(each)}
+def _select(objects: Objects, matches: Callable[[KubeObject], bool]) -> Objects:
+    return {key: obj for key, obj in objects.items() if matches(obj)}

@@ -24,7 +24,7 @@ from ...backups.backup_copies import fetch_copy, list_backups
 from ...backups.fetch import FetchedBackup
 from ..key_source import ALL_NAMESPACES, FormerKeys, KeyReader, KeyRequest, keys_in_backup
 
-SIMILAR = 5
+MAX_SIMILAR = 5
 """The most similar names that are offered."""
 _SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)
 """This namespace cannot be deleted, so its UID identifies a cluster. etcd's own IDs change with every full restore."""
@@ -35,8 +35,8 @@ def check_same_cluster(request: KeyRequest, former: FormerKeys, live: LiveObject
     backup = request.source
     if not isinstance(backup, FetchedBackup) or not former.objects:
         return Plan("")
-    uids = {key: each.uid for key, each in former.namespaces.items() if key in _SYSTEM and each.uid}
-    if all(now.opaque or now.uid == uids[key] for key, now in live.get(uids).items()):
+    uids = {key: obj.uid for key, obj in former.namespaces.items() if key in _SYSTEM and obj.uid}
+    if all(obj.opaque or obj.uid == uids[key] for key, obj in live.get(uids).items()):
         return Plan("")
     message = (
         f"{backup.name} is a backup of another Kubernetes cluster: its namespace kube-system has another UID"
@@ -59,22 +59,19 @@ def require_namespace(
     if not isinstance(request.wanted, NamespaceKeys):
         return
     name = untrusted.key(request.wanted.name)
-    known = _active_names(former.namespaces)
-    if name in known:
+    names = _active_names(former.namespaces)
+    if name in names:
         return
     is_terminating = any(key in former.namespaces for key in former.entries)
-    lack = (
-        f"has the namespace {name} only while it was being deleted"
-        if is_terminating
-        else f"has no namespace {name}"
-    )
-    message = f"{request.origin} {lack}"
+    message = f"{request.origin} has no namespace {name}"
+    if is_terminating:
+        message = f"{request.origin} has the namespace {name} only while it was being deleted"
     if isinstance(request.source, int) and is_terminating:
         revision = _last_active_revision(member, former.selection, request.source)
         hint = f"run `restore --revision {revision} --namespace {name}{_flags(request)}`"
         raise mark_unchanged(UsageError(message, hint))
-    member.session.ui.tell(message if is_terminating else f"{message}{_similar(name, known)}")
-    hint = _search(member.session, state, request, name, None if is_terminating else known)
+    member.session.ui.tell(message if is_terminating else f"{message}{_similar_hint(name, names)}")
+    hint = _search_backups(member.session, state, request, name, None if is_terminating else names)
     raise mark_unchanged(UsageError(message, hint))
 
 
@@ -85,7 +82,7 @@ def _flags(request: KeyRequest) -> str:
 
 
 def _active_names(namespaces: Objects) -> set[str]:
-    return {untrusted.key(each.place.name) for each in namespaces.values() if not each.deleting}
+    return {untrusted.key(obj.place.name) for obj in namespaces.values() if not obj.deleting}
 
 
 def _last_active_revision(member: KeyReader, selection: Selection, revision: int) -> int:
@@ -98,34 +95,36 @@ def _last_active_revision(member: KeyReader, selection: Selection, revision: int
     return revision
 
 
-def _search(
-    session: Session, state: ClusterState, request: KeyRequest, name: str, known: set[str] | None
+def _search_backups(
+    session: Session, state: ClusterState, request: KeyRequest, name: str, source_names: set[str] | None
 ) -> str:
     """Advise the newest backup that has the namespace, or else the similar names in all backups.
 
-    `known` are the names in the request's source; None if the spelling is not in doubt.
+    `source_names` are the names in the request's source; None if the spelling is not in doubt.
     """
-    others = [each for each in list_backups(session, state, sys.maxsize) if each.name != request.origin]
-    copies = [each for each in others if each.usable]
+    others = [copy for copy in list_backups(session, state, sys.maxsize) if copy.name != request.origin]
+    copies = [copy for copy in others if copy.usable]
     if copies:
         session.ui.tell(
             f"looking for it in up to {counted(len(copies), 'other backup')}, newest first. Ctrl-C is safe"
         )
     copies.sort(key=lambda copy: copy.written.timestamp() if copy.written else 0, reverse=True)
     searched = 0
-    seen: set[str] = set()
+    other_names: set[str] = set()
     for copy, names in _namespaces_in(session, copies):
         if name in names:
             command = f"`restore --from {copy.name} --namespace {name}{_flags(request)}`"
             return f"the newest backup that has it is {copy.name}: run {command}"
-        seen |= names
+        other_names |= names
         searched += 1
     hint = f"it is not in the {counted(searched, 'other backup')} either"
     if not searched:
         hint = "no other backup could be read" if others else "there is no other backup"
     elif searched < len(others):
         hint += f", and {len(others) - searched} more could not be read"
-    return hint if known is None else hint + (_similar(name, known | seen) or "; check the spelling")
+    if source_names is None:
+        return hint
+    return hint + (_similar_hint(name, source_names | other_names) or "; check the spelling")
 
 
 def _namespaces_in(session: Session, copies: Collection[DataCopy]) -> Iterator[tuple[DataCopy, set[str]]]:
@@ -141,8 +140,8 @@ def _namespaces_in(session: Session, copies: Collection[DataCopy]) -> Iterator[t
             yield copy, _active_names(namespaces)
 
 
-def _similar(name: str, known: Collection[str]) -> str:
-    close = difflib.get_close_matches(name, known, SIMILAR)
-    containing = sorted(each for each in known if name in each or each in name)
-    names = list(dict.fromkeys((*close, *containing)))[:SIMILAR]
+def _similar_hint(name: str, candidates: Collection[str]) -> str:
+    close = difflib.get_close_matches(name, candidates, MAX_SIMILAR)
+    containing = sorted(other for other in candidates if name in other or other in name)
+    names = list(dict.fromkeys((*close, *containing)))[:MAX_SIMILAR]
     return f"; similar names: {join_words(names)}" if names else ""
