@@ -20,30 +20,29 @@ class Promotion:
     """Whether the doubt may end once all members run."""
 
 
-def listed(members: Iterable[bytes]) -> str:
-    """Name members in a message."""
+def list_names(members: Iterable[bytes]) -> str:
     return ", ".join(map(untrusted.key, sorted(members)))
 
 
 def candidate(scope: PatroniScope, record: PauseRecord) -> Promotion:
     """Find the member that should get the leader key. None is chosen until all members have reported."""
-    if absent := listed(set(record.members) - scope.members.keys()):
+    if absent := list_names(set(record.members) - scope.members.keys()):
         return Promotion(
             doubt=f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)",
             awaits_member=True,
         )
     if len(scope.primaries) > 1:
-        return Promotion(doubt=f"{listed(scope.primaries)} all run as primaries")
+        return Promotion(doubt=f"{list_names(scope.primaries)} all run as primaries")
     if not record.members:
         return Promotion(doubt="the restored data lists no members, so the primary may be absent")
     if scope.config.get("standby_cluster"):
         return Promotion(scope.primaries[0]) if scope.primaries else Promotion(doubt="no standby leader runs")
     if scope.primaries:
         return Promotion(
-            doubt=f"{listed(scope.primaries)} runs as the primary, but has not taken the leader key",
+            doubt=f"{list_names(scope.primaries)} runs as the primary, but has not taken the leader key",
             awaits_member=True,
         )
-    if silent := listed(name for name in scope.members if not _reports_position(scope, name)):
+    if silent := list_names(name for name in scope.members if not _reports_position(scope, name)):
         return Promotion(
             doubt=f"PostgreSQL on {silent} reports no WAL position, and may be stopped", awaits_member=True
         )
@@ -74,14 +73,14 @@ def _among_replicas(scope: PatroniScope, record: PauseRecord) -> Promotion:
         )
     sources = [name for name in furthest if _may_have_led(scope, name)]
     if not sources:
-        return Promotion(doubt=f"the newest WAL is on {listed(furthest)}, but came from another server")
+        return Promotion(doubt=f"the newest WAL is on {list_names(furthest)}, but came from another server")
     if len(sources) == 1:
         return Promotion(sources[0])
     # Patroni 3.0.2 does not report who streams, so a replica that has caught up looks like its source.
     if record.primary in sources and record.timeline == newest.timeline:
         return Promotion(record.primary)
     return Promotion(
-        doubt=f"{listed(sources)} have the same WAL position, and nothing shows which of them led"
+        doubt=f"{list_names(sources)} have the same WAL position, and nothing shows which of them led"
     )
 
 

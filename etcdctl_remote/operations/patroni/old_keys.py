@@ -44,9 +44,8 @@ class OldKeys:
         if self.revision is None:
             yield "keys with a lease (locks, leaders) were not counted, nor Patroni's: the data cannot be read"
         elif returning:
-            names = " ".join(map(untrusted.key, returning[:MAX_KEYS_SHOWN])) + (
-                " …" if len(returning) > MAX_KEYS_SHOWN else ""
-            )
+            more = " …" if len(returning) > MAX_KEYS_SHOWN else ""
+            names = " ".join(map(untrusted.key, returning[:MAX_KEYS_SHOWN])) + more
             yield (
                 f"{counted(len(returning), 'key')} with a lease (locks, leaders) will come back, with the owners of that "
                 f"time, until each lease expires: {names}"

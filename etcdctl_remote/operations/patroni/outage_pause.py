@@ -33,7 +33,7 @@ from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.keys import write_unchanged
 from ...plan.steps.reboot import Reboot
 from ...plan.unsafe_starts import hosts_to_start
-from .last_primary import listed
+from .last_primary import list_names
 from .patroni import ask, require_scopes, serving
 from .record import config_key, paused_by_us, write_record
 
@@ -107,9 +107,8 @@ class PlannedOutage:
         try:
             obstacle = self._pause()
         except Failed as problem:
-            obstacle = (
-                "; ".join(f"{node}: {why}" for node, why in problem.hosts.items()) or "no member serves"
-            )
+            errors = "; ".join(f"{node}: {why}" for node, why in problem.hosts.items())
+            obstacle = errors or "no member serves"
         if obstacle:
             self.session.ui.warn(
                 f"Patroni, if you use it, may demote its primary, because its pause is not confirmed ({obstacle}). The "
@@ -120,7 +119,8 @@ class PlannedOutage:
         """Pause Patroni, and return which confirmations were still missing at the deadline."""
         scopes = require_scopes(self.session, again=False)
         if not any(
-            _needs_pause(scope) or _unconfirmed(scope) or paused_by_us(scope) for scope in scopes.values()
+            _needs_pause(scope) or _unconfirmed_members(scope) or paused_by_us(scope)
+            for scope in scopes.values()
         ):
             return ""
         deadline = time.monotonic() + min(PATIENCE, max(scope.cycle for scope in scopes.values()))
@@ -142,8 +142,8 @@ class PlannedOutage:
                 self.may_have_paused = True
                 write_unchanged(etcd, [config_key(scope, paused=True)])
                 missing.append(f"{scope} is not paused yet")
-            elif members := _unconfirmed(scope):
-                missing.append(f"{scope}: no answer from {listed(members)}")
+            elif members := _unconfirmed_members(scope):
+                missing.append(f"{scope}: no answer from {list_names(members)}")
         return "; ".join(missing)
 
 
@@ -151,8 +151,7 @@ def _needs_pause(scope: PatroniScope) -> bool:
     return scope.configured and scope.led and not scope.paused
 
 
-def _unconfirmed(scope: PatroniScope) -> list[bytes]:
+def _unconfirmed_members(scope: PatroniScope) -> list[bytes]:
     """Name the members of a paused scope that do not report the pause yet."""
-    return [
-        name for name, report in scope.members.items() if scope.paused and report.get("pause") is not True
-    ]
+    members = scope.members if scope.paused else {}
+    return [name for name, report in members.items() if report.get("pause") is not True]

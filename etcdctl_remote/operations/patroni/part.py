@@ -15,8 +15,8 @@ from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 class PatroniPart(Part):
     """Keeps Patroni paused during an outage in the task's plan.
 
-    A task that `revives` the cluster, or that has set a pause, fails unless all pauses that tasks have set end. Any other
-    task may be the rerun of a killed one, so it ends the pause of each scope whose primary leads.
+    A task that `revives` the cluster, or that has set a pause, fails if a pause set by any task remains. Any other task
+    may be the rerun of a killed one, so it ends the pause of each scope whose primary leads.
     """
 
     forecasts_again = True

@@ -1,4 +1,4 @@
-"""Find Patroni, and the versions of it that fail with some versions of etcd. The numbers are Patroni's issues."""
+"""Find Patroni, and the versions of it that fail with some versions of etcd. Each #number is in Patroni's bug tracker."""
 
 from __future__ import annotations
 
@@ -95,9 +95,8 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     uses_distribution_package = session.cluster.release.distribution
     for name, patroni in read_versions(session).items():
         if patroni is None:
-            plan = plan.with_notes(
-                [f"{name}: Patroni's version could not be read, so it was not compared with etcd's"]
-            )
+            note = f"{name}: Patroni's version could not be read, so it was not compared with etcd's"
+            plan = plan.with_notes([note])
             continue
         prefix = f"{name}: Patroni {patroni}"
         fatal = failures(patroni, etcd, debians=uses_distribution_package) if auth else ()
@@ -167,6 +166,5 @@ def weaknesses(patroni: Version, *, auth: bool) -> Iterator[str]:
 
 def _includes_change(version: Version, first_patches: Sequence[Version]) -> bool:
     """Whether a version has a change, given the first patch with it in each minor version."""
-    return version >= next(
-        (patch for patch in first_patches if patch.line == version.line), first_patches[-1]
-    )
+    same_minor = (patch for patch in first_patches if patch.line == version.line)
+    return version >= next(same_minor, first_patches[-1])

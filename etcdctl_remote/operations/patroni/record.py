@@ -80,6 +80,5 @@ def write_record(etcd: MemberApi, scope: PatroniScope) -> None:
 
 
 def delete_record(etcd: MemberApi, prefix: bytes) -> None:
-    """Forget a pause that has ended."""
     for key in (_PRIMARY + prefix, RECORD + prefix):
         etcd.ask("/v3/kv/deleterange", {"key": keys.to_base64(key)})

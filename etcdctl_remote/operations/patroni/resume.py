@@ -55,7 +55,7 @@ Records = Mapping[bytes, PauseRecord]
 
 def resume(session: Session) -> Plan:
     """Wait for each paused scope, and resume it. Return notes on those that stay paused; Failed if none can be read."""
-    records, paused = ask(session, _read)
+    records, paused = ask(session, _read_pauses)
     remaining = _end_pauses(session, records, paused)
     _delete_records(session, records.keys() - remaining.keys())
     notes = tuple(
@@ -68,7 +68,7 @@ def resume(session: Session) -> Plan:
 def with_resume_notes(session: Session, plan: Plan) -> Plan:
     """Add to a plan what `resume` would do."""
     try:
-        records, paused = ask(session, _read, again=False)
+        records, paused = ask(session, _read_pauses, again=False)
     except Failed:
         declared = any(client.kind == "patroni" for client in session.cluster.clients)
         return plan.with_notes([_IF_PAUSED]) if declared or session.found_unfinished else plan
@@ -90,7 +90,7 @@ def _forecast(scope: PatroniScope, record: PauseRecord) -> str:
 def resume_led(session: Session) -> None:
     """End the pauses that an earlier run has left, where the primary leads. Never fails."""
     with suppress(Failed):
-        records, paused = ask(session, _read, again=False)
+        records, paused = ask(session, _read_pauses, again=False)
         led = {prefix: scope for prefix, scope in paused.items() if scope.led}
         remaining = _end_pauses(session, records, led)
         _delete_records(session, led.keys() - remaining.keys())
@@ -99,7 +99,7 @@ def resume_led(session: Session) -> None:
 def still_paused(session: Session) -> Iterator[Coded]:
     """Report the scopes that a task has left paused. If there are none, this costs one request. Never fails."""
     with suppress(Failed):
-        records, paused = ask(session, _read, again=False)
+        records, paused = ask(session, _read_pauses, again=False)
         for prefix, scope in paused.items():
             advice = describe(scope, records[prefix])
             yield Coded(
@@ -107,12 +107,12 @@ def still_paused(session: Session) -> Iterator[Coded]:
             )
 
 
-def _read(etcd: MemberApi) -> tuple[Records, Scopes]:
+def _read_pauses(etcd: MemberApi) -> tuple[Records, Scopes]:
     records = read_records(etcd)
-    return records, _paused(etcd, records)
+    return records, _paused_scopes(etcd, records)
 
 
-def _paused(etcd: MemberApi, prefixes: Iterable[bytes]) -> Scopes:
+def _paused_scopes(etcd: MemberApi, prefixes: Iterable[bytes]) -> Scopes:
     return {prefix: scope for prefix, scope in patroni.read(etcd, prefixes).items() if paused_by_us(scope)}
 
 
@@ -142,15 +142,11 @@ def _wait(session: Session, records: Records, paused: Scopes, seconds: float) ->
 
     def advance(etcd: MemberApi) -> Scopes:
         remaining = {}
-        for prefix, scope in _paused(etcd, paused).items():
-            if (
-                scope.led
-                and leases.renewed(etcd, scope)
-                and write_unchanged(etcd, [config_key(scope, paused=False)])
-            ):
-                session.ui.tell(
-                    f"{scope} is resumed, and {untrusted.key(scope.value(LEADER))} is the primary"
-                )
+        for prefix, scope in _paused_scopes(etcd, paused).items():
+            primary_leads = scope.led and leases.renewed(etcd, scope)
+            if primary_leads and write_unchanged(etcd, [config_key(scope, paused=False)]):
+                primary = untrusted.key(scope.value(LEADER))
+                session.ui.tell(f"{scope} is resumed, and {primary} is the primary")
                 continue
             if request := failover_request(scope, records[prefix], time.monotonic() - began):
                 write_unchanged(etcd, [request])
@@ -162,9 +158,8 @@ def _wait(session: Session, records: Records, paused: Scopes, seconds: float) ->
             paused = ask(session, advance)
         if not paused or time.monotonic() > deadline:
             return paused
-        session.announce(
-            Waiting("; ".join(describe_wait(scope, records[prefix]) for prefix, scope in paused.items()))
-        )
+        reasons = (describe_wait(scope, records[prefix]) for prefix, scope in paused.items())
+        session.announce(Waiting("; ".join(reasons)))
         time.sleep(INTERVAL)
 
 
