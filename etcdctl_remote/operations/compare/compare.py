@@ -20,7 +20,7 @@ from .revisions import observed_gap
 def compare(session: Session, state: ClusterState) -> Comparison:
     """Compare every member that has data, running or not, and find the first keys that differ."""
     comparison = compare_hashes(session, state)
-    stopped = _stopped(state)
+    stopped = _stopped_voters(state)
     serving_without_hash = comparison.serving.intersection(comparison.skipped)
     if comparison.differs or stopped or serving_without_hash:
         with work_folder() as folder:
@@ -107,7 +107,7 @@ def _voters(state: ClusterState) -> list[str]:
     return sorted(by_id[voter.id] for voter in state.voters if voter.id in by_id)
 
 
-def _stopped(state: ClusterState) -> list[str]:
+def _stopped_voters(state: ClusterState) -> list[str]:
     return [
         name for name in _voters(state) if name not in state.serving and state.hosts[name].data is Data.MEMBER
     ]

@@ -20,7 +20,7 @@ from ...observed.state import ClusterState, quorum
 from ...plan.steps import snapshot
 from .comparison import Comparison
 
-SHOWN = 10
+MAX_DIFFERENCES = 10
 """How many differences are looked for."""
 
 
@@ -51,7 +51,7 @@ class Databases:
         for history in self._read(self._still_needed(hashed)):
             self._add(history)
         # The newest first: an old database can agree with two newer ones that differ.
-        for history in sorted(self._read(stopped), key=lambda each: each.last, reverse=True):
+        for history in sorted(self._read(stopped), key=lambda history: history.last, reverse=True):
             self._add(history)
         return self._result(hashed)
 
@@ -91,9 +91,8 @@ class Databases:
         self.session.ui.tell(f"downloading the database of {name} to compare it")
         if name in self.state.serving and (status := self.state.endpoints.get(name)):
             refuse_full(self.folder, status.db_size)
-            with suppress(
-                snapshot.Incomplete
-            ):  # under the alarm CORRUPT, etcd gives no snapshot, so the file is copied
+            # Under the alarm CORRUPT, etcd gives no snapshot, so the file is copied.
+            with suppress(snapshot.Incomplete):
                 snapshot.fetch(host, config.client, path, lambda size: None, status.db_size)
                 return path
         snapshot.fetch_file(host, config.data, path, lambda size: None)
@@ -139,7 +138,7 @@ class Databases:
         skipped = {**hashed.skipped, **self._skipped}
         keys = {}
         for history in largest_first[1:]:
-            keys[history.node] = tuple(islice(self._differences(largest_first[0], history), SHOWN))
+            keys[history.node] = tuple(islice(self._differences(largest_first[0], history), MAX_DIFFERENCES))
         return replace(
             hashed,
             groups=tuple(groups),

@@ -57,7 +57,7 @@ def group_by_hashes(session: Session, state: ClusterState, comparison: Compariso
     return replace(
         comparison,
         groups=tuple(sorted(map(tuple, groups.values()), key=len, reverse=True)),
-        revision=max((each.revision for each in groups), default=0),
+        revision=max((answer.revision for answer in groups), default=0),
         evidence={
             name: f"HashKV {answer.value:08x} at revision {answer.revision}"
             for name, answer in sorted(hashes.items())

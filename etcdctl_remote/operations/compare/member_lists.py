@@ -24,8 +24,8 @@ def refuse_list_mismatch(cluster: ClusterSpec, state: ClusterState) -> None:
         return
     ((common, count),) = counts.most_common(1)
     if 2 * count > len(lists):
-        odd = (name for name in lists if lists[name] != common)
-        commands = ", then ".join(wording_of(cluster, state).say(Remedy.REPLACE, name) for name in odd)
+        differing = (name for name in lists if lists[name] != common)
+        commands = ", then ".join(wording_of(cluster, state).say(Remedy.REPLACE, name) for name in differing)
         fix = f"run {commands} to copy the data from the other members"
     else:
         fix = "check each list against the inventory before you replace a member, because no majority agrees"

@@ -36,7 +36,7 @@ class RevisionsPart(Part):
 
 
 def _advise(plan: Plan, gap: RevisionGap) -> str:
-    """A member that has just joined would be no better after another replacement."""
+    """Advise `compare`, or a restore if only new members lack data: another replacement would not help them."""
     joined = {step.target for step in plan.steps if isinstance(step, PromoteMember)}
     if not joined.issuperset(gap.lower):
         return COMPARE

@@ -34,11 +34,8 @@ def refuse_different(
 
 
 def refusal(comparison: Comparison) -> Refused:
-    """Say which members differ, and what helps."""
     shown = "`compare` shows the keys that differ"
-    hint = (
-        f"{advise(comparison)}; {shown}"
-        if comparison.majority
-        else f"{shown}, and how to decide which data is right"
-    )
+    hint = f"{shown}, and how to decide which data is right"
+    if comparison.majority:
+        hint = f"{advise(comparison)}; {shown}"
     return mark_unchanged(Refused(comparison.summary, hint, comparison.evidence))

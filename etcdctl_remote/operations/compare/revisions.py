@@ -55,9 +55,9 @@ def observed_gap(fleet: Fleet, state: ClusterState) -> RevisionGap | None:
 def find_gap(
     fleet: Fleet, statuses: Mapping[str, Endpoint], clients: Mapping[str, Client]
 ) -> RevisionGap | None:
-    """Read the members again whose status has a lower revision than another's. One that is still lower has other data.
+    """Ask again the members that reported a lower revision than another. One that is still lower has different data.
 
-    Only voters with a client are compared, and not those whose read fails, as when etcd's auth denies it.
+    Only voters in `clients` are compared. One whose read fails, as when etcd's auth denies it, is left out.
     """
     voters = {name: status for name, status in statuses.items() if name in clients and not status.learner}
     if len({status.cluster_id for status in voters.values()}) != 1:
