@@ -26,11 +26,10 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
     )
     if may_need_restart:
         pauses = "stop with --pause-before-leaves and --pause-before-drop to restart it, or to copy its files"
-        plan = plan.with_notes(
-            [
-                f"{', '.join(may_need_restart)}: there is no `reload`. Unless it reads its files again, {pauses}"
-            ]
+        note = (
+            f"{', '.join(may_need_restart)}: there is no `reload`. Unless it reads its files again, {pauses}"
         )
+        plan = plan.with_notes([note])
     danger = "has no `reload`, and reads its CAs only when it starts: it will be locked out"
     return plan.with_dangers(
         Coded("locks-out", f"{client.name} {danger}")

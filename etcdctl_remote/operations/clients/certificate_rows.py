@@ -57,17 +57,13 @@ def _flaws(
     elif stored and leaf.fingerprint != stored.leaf.fingerprint:
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)
     elif stored and stored.key_pem and (key is None or key.sha256 != FileSpec("", stored.key_pem).sha256):
-        yield Flaw(
-            Validity.WRONG_KEY, f"{KEY} is not the one that was issued" if key else f"{KEY} is missing", RENEW
-        )
+        problem = f"{KEY} is not the one that was issued" if key else f"{KEY} is missing"
+        yield Flaw(Validity.WRONG_KEY, problem, RENEW)
     if generation and delivered.texts[CA] != generation.ca_bundle:
         problem = "has other CAs than the certificate store" if delivered.texts[CA] else "is missing or empty"
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", RENEW)
     if key and key.mode & 0o007:
-        yield Flaw(
-            Validity.OPEN_KEY,
-            f"every user can read {KEY}",
-            f"`certs.revoke --name {client.name}`, then {RENEW}",
-        )
+        fix = f"`certs.revoke --name {client.name}`, then {RENEW}"
+        yield Flaw(Validity.OPEN_KEY, f"every user can read {KEY}", fix)
     if (client.reload or client.ready) and delivered.loaded != delivered.current:
         yield Flaw(Validity.NOT_LOADED, "the client has not been reloaded since it got these files", RENEW)

@@ -14,7 +14,6 @@ from .state import observe_directories, places_of
 
 
 def findings(session: Session) -> Iterator[Finding]:
-    """Judge every place of every client."""
     delivered, problems = observe_directories(session)
     for client in session.cluster.clients:
         for place in places_of(client):

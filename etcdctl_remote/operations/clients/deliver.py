@@ -3,8 +3,8 @@
 Dangers, and what is done about them:
 - New files that do not work lock a client out: its access is granted and tried before it gets them.
 - A reload takes an instance down: one host at a time, and after a failure the client's other hosts are skipped.
-- Enabling auth locks out what is not prepared: it comes last, once every client has its files. All are tried again at
-  once, and if one is denied, auth is turned off again.
+- Enabling auth locks out unprepared clients: it comes last, once every client has its files. Then each client's access is
+  tried again, and if one is denied, auth is turned off again.
 - The run may be killed: secrets are saved first, and the link `loaded` shows which client still needs a reload.
 """
 

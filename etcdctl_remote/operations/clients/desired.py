@@ -81,7 +81,6 @@ class DesiredClients:
 
     @property
     def node_accounts(self) -> list[Account]:
-        """The users of the nodes."""
         return node_users.accounts(self.generation, self.nodes)
 
     @property
@@ -151,7 +150,7 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
     return replace(desired, logins={name: login(name) for name in with_password}, retired=retired)
 
 
-def superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
+def is_superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
     """Whether this user has been replaced by a change of passwords: its client has a later user, whose login works."""
     login = desired.logins.get(client_of(user)) if desired.cluster.auth else None
     return login is not None and login in accounts.logins and _number(user) < _number(login.user)

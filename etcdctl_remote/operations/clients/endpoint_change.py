@@ -76,11 +76,10 @@ class EndpointChange(Part):
             self.going = {
                 name for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
             }
-        for_clients = Plan("").with_dangers(_not_reloaded(session, {**before, **after}.values()))
+        for_clients = Plan("").with_dangers(_reload_dangers(session, {**before, **after}.values()))
         if self.going and session.cluster.clients:
-            for_clients = for_clients.with_notes(
-                [Fact("a client is also updated and reloaded before its last endpoint goes")]
-            )
+            note = Fact("a client is also updated and reloaded before its last endpoint goes")
+            for_clients = for_clients.with_notes([note])
         return for_clients.then(self._for_patroni(before, {name: after[name] for name in changed}))
 
     def _for_patroni(self, before: Mapping[str, str], changed: Mapping[str, str]) -> Plan:
@@ -158,7 +157,7 @@ def _host_ports(urls: Iterable[str]) -> set[str]:
     return {url.lower().partition("://")[2] for url in urls}
 
 
-def _stranded(session: Session, staying: Iterable[str]) -> list[Place]:
+def _stranded_places(session: Session, staying: Iterable[str]) -> list[Place]:
     """List the places whose files have none of these endpoints, or that have not been reloaded with their files."""
     staying_endpoints = _host_ports(staying)
     if not session.cluster.clients:
@@ -179,12 +178,12 @@ def _delivered_host_ports(delivered: Delivered) -> set[str]:
     return _host_ports(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
 
 
-def _not_reloaded(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
+def _reload_dangers(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
     """Warn of each client that knows no staying endpoint and has no `reload`.
 
     Prometheus needs no reload because it watches its files, and Patroni because it reads the member list.
     """
-    stranded = {place.client for place in _stranded(session, staying)}
+    stranded = {place.client for place in _stranded_places(session, staying)}
     for client in session.cluster.clients:
         if client.name in stranded and not client.reload and client.kind not in ("patroni", "prometheus"):
             text = "knows no endpoint that stays, and has no `reload`: it is locked out until it reads its new files"
@@ -204,7 +203,7 @@ def _rebuild_dangers(
         any_stays = bool({*before.values()} & {*after.values()})
     else:
         any_stays = bool(certified & {urlsplit(url).hostname for url in after.values()})
-    if not any_stays or _stranded(session, after.values()):
+    if not any_stays or _stranded_places(session, after.values()):
         yield Coded("locks-out", f"{_NONE_STAYS}. {RESTART}")
 
 
@@ -213,7 +212,7 @@ def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) ->
     other_urls = [
         url for other, url in _endpoints(session).items() if other != name and other in state.serving
     ]
-    if not (stranded := _stranded(session, other_urls)):
+    if not (stranded := _stranded_places(session, other_urls)):
         return
     behind = deliver(session.allowing(*STEPS), ClientUpdate())
     if failed := {str(place): behind[place] for place in stranded if place in behind}:
@@ -245,15 +244,13 @@ def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
     unit = state.hosts[name].unit
     port = session.observer.running(name).ports.client
     other_ages = [state.hosts[other].unit.age or 0 for other in state.serving if other != name]
-    if not (
-        seconds := seconds_until_others_known(unit.age or float("inf"), other_ages, _refresh_seconds(session))
-    ):
+    seconds = seconds_until_others_known(unit.age or float("inf"), other_ages, _refresh_seconds(session))
+    if not seconds:
         return
     last_used = time.monotonic()
     end = last_used + seconds
-    with single_stage(
-        session, f"wait up to {seconds:.0f} s, until Patroni knows another endpoint", where=name
-    ):
+    title = f"wait up to {seconds:.0f} s, until Patroni knows another endpoint"
+    with single_stage(session, title, where=name):
         while time.monotonic() < min(end, last_used + UNUSED_AFTER_SECONDS):
             time.sleep(1)
             if clients := read_client_addresses(session.fleet.hosts[name], port, unit.pid):

@@ -135,22 +135,20 @@ def auth_lockouts(
         reasons = [
             why
             for place in places
-            if (why := _unprepared(desired, observed, deliveries, clients[place.client], place))
+            if (why := _why_shut_out(desired, observed, deliveries, clients[place.client], place))
         ]
         if places and not reasons:
             names = ", ".join(map(str, places))
-            plan = plan.with_notes(
-                [LossNote(f"{address} is taken to be {names}: other programs on that host are shut out")]
-            )
+            note = LossNote(f"{address} is taken to be {names}: other programs on that host are shut out")
+            plan = plan.with_notes([note])
         else:
-            why = "; ".join(reasons) or _undeclared(desired)
-            plan = plan.with_dangers(
-                [Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")]
-            )
+            why = "; ".join(reasons) or _why_unknown(desired)
+            danger = Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")
+            plan = plan.with_dangers([danger])
     return plan
 
 
-def _undeclared(desired: DesiredClients) -> str:
+def _why_unknown(desired: DesiredClients) -> str:
     """Explain a connected address that belongs to no client's host.
 
     The files of a client without `hosts` may have been copied to any host.
@@ -175,9 +173,8 @@ def _list_connected(session: Session, observed: ClientState) -> list[str]:
 
     def ask(host: Host) -> set[str]:
         member = members[host.name]
-        addresses = read_client_addresses(
-            host, ports_of(member, session.cluster.ports).client, member.unit.pid
-        )
+        port = ports_of(member, session.cluster.ports).client
+        addresses = read_client_addresses(host, port, member.unit.pid)
         node_address = session.observer.running(host.name).node(host.name).bind
         return {
             node_address if ipaddress.ip_address(address).is_loopback else address for address in addresses
@@ -187,7 +184,7 @@ def _list_connected(session: Session, observed: ClientState) -> list[str]:
     return sorted(set().union(*by_member.values()))
 
 
-def _unprepared(
+def _why_shut_out(
     desired: DesiredClients, observed: ClientState, deliveries: Deliveries, client: ClientSpec, place: Place
 ) -> str:
     """Say why enabling auth would shut out this place; empty if it would not."""

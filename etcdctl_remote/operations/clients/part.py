@@ -34,21 +34,21 @@ class ClientsPart(Part):
         A problem with the clients refuses only a task that sets auth and rebuilds nothing. It must not hold up a repair.
         """
         session = self._session
-        own = Plan("")
+        clients_plan = Plan("")
         try:
             if _has_clients_or_auth(session):
-                own = forecast(session, *survey(session, self._update, ahead=bool(plan)))
-            changes_users = any(isinstance(step, ChangeAuth) for step in (*plan.steps, *own.steps))
+                clients_plan = forecast(session, *survey(session, self._update, ahead=bool(plan)))
+            changes_users = any(isinstance(step, ChangeAuth) for step in (*plan.steps, *clients_plan.steps))
             if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
-                own = own.then(patroni.stale_token_warnings(session))
+                clients_plan = clients_plan.then(patroni.stale_token_warnings(session))
         except Problem as problem:
             if self._update.sets_auth and not self._update.rebuilds:
                 raise
             why = f"the clients' part cannot be planned now: {problem.what}"
-            own = Plan("", notes=(why,), incomplete=True)
+            clients_plan = Plan("", notes=(why,), incomplete=True)
         if plan and session.cluster.clients:
-            own = own.with_notes([AFTERWARDS])
-        return own.with_notes(departed(session))
+            clients_plan = clients_plan.with_notes([AFTERWARDS])
+        return clients_plan.with_notes(departed(session))
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
@@ -90,7 +90,7 @@ def _has_clients_or_auth(session: Session) -> bool:
 
 
 def _finish(session: ConfirmedSession, update: ClientUpdate) -> Mapping[Place, str]:
-    """Carry out the clients' part; return the places that stay behind.
+    """Carry out the clients' part; return the places that still lack their files.
 
     After a failure, the advice must not be to repeat the task: a second restore would make the first impossible
     to undo.
@@ -122,7 +122,7 @@ def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
 
 
 def _with_result(shown: Plan, behind: Mapping[Place, str], update: ClientUpdate) -> Plan:
-    """Add the places that turned out to stay behind. The task then exits with 1."""
+    """Add the places that did not get their files to the `shown` plan. The task then exits with 1."""
     newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
     advice = [f"when that is fixed, {_advise_finishing(update, behind.values())}"] if behind else []

@@ -18,7 +18,7 @@ from ...pki.generation import State
 from ...plan.step import Stage, Step
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ..auth.changes import DISABLE, ENABLE, Change, plan_deletions, plan_grants, plan_password_end
-from .desired import DesiredClients, needs_password, superseded
+from .desired import DesiredClients, is_superseded, needs_password
 from .state import ClientState, Place, places_of
 
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
@@ -102,13 +102,13 @@ def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Col
     with_old_passwords = [
         user
         for user in accounts.ours
-        if auth.client_of(user) not in waiting and superseded(desired, accounts, user)
+        if auth.client_of(user) not in waiting and is_superseded(desired, accounts, user)
     ]
     return [*of_former_nodes, *with_old_passwords]
 
 
 def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[str]:
-    """Name the users that tasks log in as, earlier ones too, as long as a host may still have an earlier login."""
+    """Name the present and earlier users of our tasks, as long as a host may still have an earlier login."""
     generation = desired.generation
     has_login = generation and generation.login
     replacing_login = generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
@@ -152,14 +152,8 @@ def _steps(client: ClientSpec, host: str, files: ClientFiles, delivered: Deliver
         title = _title(client, files, delivered)
         if client.hosts:
             folder = (DirSpec(f"{client.to}/{files.name}", 0o755),)
-            yield WriteClientFiles(
-                host,
-                title,
-                files.files,
-                folder,
-                tuple(LinkSpec(f"{client.to}/{link}", files.name) for link in links),
-                to=client.to,
-            )
+            link_specs = tuple(LinkSpec(f"{client.to}/{link}", files.name) for link in links)
+            yield WriteClientFiles(host, title, files.files, folder, link_specs, to=client.to)
         else:
             yield WriteFolder(host, title, Path(client.to), files, links)
     if reloads and (differs or delivered.loaded != files.name):

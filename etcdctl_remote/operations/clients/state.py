@@ -80,11 +80,10 @@ def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[
         client = clients[place.client]
         if client.hosts and place.host in unreachable:
             raise unreachable[place.host]
-        directory = (
-            delivered.observe_on_host(fleet.hosts[place.host], client)
-            if client.hosts
-            else delivered.observe_on_this_computer(client)
-        )
+        if client.hosts:
+            directory = delivered.observe_on_host(fleet.hosts[place.host], client)
+        else:
+            directory = delivered.observe_on_this_computer(client)
         _refuse_others_files(session.cluster, client, directory)
         return directory
 
