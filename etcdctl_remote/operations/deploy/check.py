@@ -59,9 +59,8 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     certificate_faults = [
         Finding(name, "member", Grade.FAIL, why) for name, why in certificate_causes(survey).items()
     ]
-    state = narrowed.observer.with_unusable(
-        narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE)), on_disk
-    )
+    examined = narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE))
+    state = narrowed.observer.with_unusable(examined, on_disk)
     if certificate_faults or session.access.behind:
         findings = tuple(finding for finding in findings if not finding.tls)
     return (*certificate_faults, *findings, *_member_findings(narrowed.cluster, state))

@@ -40,15 +40,13 @@ def describe_empty(name: str) -> Coded:
 
 def advise_empty(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     replacement = wording_of(cluster, state).say(Remedy.REPLACE, name)
-    return (
-        f"run {replacement}"
-        if state.has_quorum
-        else f"once `start` has started the others, run {replacement}"
-    )
+    if state.has_quorum:
+        return f"run {replacement}"
+    return f"once `start` has started the others, run {replacement}"
 
 
 def _may_be_unstarted_founder(cluster: ClusterSpec, state: ClusterState, host: HostState) -> bool:
-    """Select by the observation alone, so that an ordinary start reads no log. An added member has no name yet."""
+    """Whether this may be an original member that never started. It reads no log. An added member has no name yet."""
     if host.health.ok or host.denied:
         return False
     if state.has_quorum:

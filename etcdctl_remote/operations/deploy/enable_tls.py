@@ -53,7 +53,7 @@ def run_second_restart(session: ConfirmedSession, desired: DesiredState) -> None
     apply.converge(session, desired, state, planner.plan(desired, state))
 
 
-def ending_http(desired: DesiredState, state: ClusterState) -> list[str]:
+def members_ending_http(desired: DesiredState, state: ClusterState) -> list[str]:
     """Name the members that serve http to clients now, and will not afterwards."""
     modes = {name: host.unit.tls for name, host in state.hosts.items()}
     return [
@@ -66,27 +66,24 @@ def ending_http(desired: DesiredState, state: ClusterState) -> list[str]:
 def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
     order = get_args(ClientTls)
-    wanted = desired.cluster.tls.clients
+    new_mode = desired.cluster.tls.clients
     running_modes = [tls.clients for host in state.hosts.values() if (tls := host.unit.tls)]
-    if any(order.index(mode) > order.index(wanted) for mode in running_modes):
-        effect = (
-            "serve only http, so clients with https are locked out"
-            if wanted == "off"
-            else "serve http to all that reach it"
-        )
-        danger = Coded("no-tls", f"`tls.clients: {wanted}` is a step back: the client port will {effect}")
+    if any(order.index(mode) > order.index(new_mode) for mode in running_modes):
+        effect = "serve http to all that reach it"
+        if new_mode == "off":
+            effect = "serve only http, so clients with https are locked out"
+        danger = Coded("no-tls", f"`tls.clients: {new_mode}` is a step back: the client port will {effect}")
         return plan.with_dangers([danger])
-    if ending_http(desired, state):
-        return plan.with_notes(
-            [LossNote("the client port stops serving http: clients without TLS are locked out")]
-        )
+    if members_ending_http(desired, state):
+        note = LossNote("the client port stops serving http: clients without TLS are locked out")
+        return plan.with_notes([note])
     return plan
 
 
 def with_plain_clients(plan: Plan, session: Session, desired: DesiredState, state: ClusterState) -> Plan:
     """Object to ending http while clients are seen to use it."""
     cluster = desired.cluster
-    names = ending_http(desired, state)
+    names = members_ending_http(desired, state)
     if not names:
         return plan
 

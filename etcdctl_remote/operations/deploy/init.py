@@ -39,7 +39,6 @@ def anchored(login: SshFlags, target: Path) -> SshFlags:
 
 
 def refuse_existing(target: Path) -> None:
-    """Refuse to overwrite a file with a new inventory."""
     if os.path.lexists(target):
         raise UsageError(
             f"{target} already exists; nothing was written", "choose another path with --inventory"
@@ -47,7 +46,6 @@ def refuse_existing(target: Path) -> None:
 
 
 def write_new(target: Path, text: str) -> None:
-    """Write an inventory that does not exist yet."""
     refuse_existing(target)
     try:
         _create(target, text)

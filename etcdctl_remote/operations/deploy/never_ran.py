@@ -31,7 +31,7 @@ def never_ran(session: Session, state: ClusterState) -> frozenset[str]:
 
 
 def _has_no_log(cluster: ClusterSpec, host: HostState) -> bool:
-    """Whether it has no log, and its settings still lead to the directory that it was attached with."""
+    """Whether a member has no log, and its settings still name the directory that it was attached with."""
     attached_with = cluster.attach.members.get(host.node, MemberPlace()).data_dir
     is_same_directory = host.installed is not None and attached_with in (None, host.installed.data)
     looks_new = host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE)

@@ -29,7 +29,7 @@ class OtherEtcd:
     is_started: bool
     """Whether it runs, or systemd keeps trying to start it."""
     addresses: frozenset[str] = frozenset()
-    """Those of its host."""
+    """The IP addresses of its host."""
 
     def in_the_way(self, cluster: ClusterSpec) -> bool:
         urls = urls_in(*(self.etcd.flags.get(side.listen, DEFAULT_URLS[side.listen]) for side in Port))
@@ -38,7 +38,7 @@ class OtherEtcd:
 
 
 def find_others(session: Session, nodes: Collection[str]) -> list[OtherEtcd]:
-    """List every other etcd on those of these hosts where one is in the way."""
+    """On each of these hosts where another etcd is in the way, list all other etcds."""
 
     def on_host(host: Host) -> list[OtherEtcd]:
         others = read_others(host)
@@ -61,14 +61,13 @@ def read_others(host: Host) -> list[OtherEtcd]:
 
 @contextmanager
 def naming_other_units(session: Session, state: ClusterState) -> Iterator[None]:
-    """Add the ways out to the refusal of a first deploy, if the hosts have another etcd. It may never have made data."""
+    """If a first deploy is refused, add advice for any other etcd on the hosts, even one that has no data."""
     try:
         yield
     except Refused as refusal:
         with suppress(Problem):
-            if not state.formed and (
-                others := find_others(session, refusal.hosts.keys() & state.hosts.keys())
-            ):
+            refused_hosts = refusal.hosts.keys() & state.hosts.keys()
+            if not state.formed and (others := find_others(session, refused_hosts)):
                 nodes = join_words(other.node for other in others)
                 both_ways = advise_both_ways(session.cluster)
                 refusal.hint = (

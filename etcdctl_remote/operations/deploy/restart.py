@@ -47,29 +47,29 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     restart_plan = plan(installation, state, nodes).with_notes(installation.restart_notes())
     refuse_diverging_start(session, state, restart_plan)
 
-    def run(session: ConfirmedSession) -> None:
+    def restart_and_verify(session: ConfirmedSession) -> None:
         _verify(restart_plan, state, session.execute(restart_plan, state) or observe_stable(session))
 
     if restart_plan:
-        confirm_and_execute(session, consent, restart_plan, state, run)
+        confirm_and_execute(session, consent, restart_plan, state, restart_and_verify)
     return restart_plan
 
 
 def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) -> Plan:
     """Plan the restart of each member that can be reached."""
     cluster = installation.cluster
-    wanted = [node.name for node in cluster.nodes if not nodes or node.name in nodes]
-    reached = [name for name in wanted if name in state.hosts]
-    refuse_obstacles(state, reached)
-    installation.refuse_unrestartable(state, reached)
-    retrying = [name for name in reached if state.hosts[name].unit.retrying]
-    refuse_unfit(cluster, state, reached, may_be_stopped=retrying)
+    selected = [node.name for node in cluster.nodes if not nodes or node.name in nodes]
+    reachable = [name for name in selected if name in state.hosts]
+    refuse_obstacles(state, reachable)
+    installation.refuse_unrestartable(state, reachable)
+    retrying = [name for name in reachable if state.hosts[name].unit.retrying]
+    refuse_unfit(cluster, state, reachable, may_be_stopped=retrying)
     refuse_too_few(cluster, state, starting=retrying)
-    due = order(reached, state)
+    due = order(reachable, state)
     together = len(due) > 1 and not (state.has_quorum or state.denied)
     restarts = _together if together else _one_by_one
     stages = (*installation.trial_stages(due), *restarts(installation, state, due))
-    unreachable = [name for name in wanted if name not in state.hosts]
+    unreachable = [name for name in selected if name not in state.hosts]
     return Plan(
         f"restart {', '.join(due) or 'no member'} of {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
@@ -86,7 +86,7 @@ def _one_by_one(installation: Installation, state: ClusterState, due: Sequence[s
             state,
             prepare=(),
             stayed=data_unchanged(None, state, [name]),
-            back=_restarted(state.hosts[name]),
+            back=_restart_gate(state.hosts[name]),
             repaired=due,
             step=installation.restart_step(state, name),
         )
@@ -105,7 +105,7 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
         f"Restart {', '.join(due)} together, because no member serves",
         tuple(installation.restart_step(state, name) for name in due),
         gate=permit(*intents, accepted=verdict.risks, also=data_unchanged(None, state, due, ready)),
-        until=conditions.all_gates(*(_restarted(state.hosts[name]) for name in due)),
+        until=conditions.all_gates(*(_restart_gate(state.hosts[name]) for name in due)),
         deadline=RESTART_DEADLINE,
     )
 
@@ -113,13 +113,13 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
 def _refuse_unasked(state: ClusterState) -> None:
     if split := describe_split(state):
         raise mark_unchanged(Refused(Coded("several-clusters", split), "`status` shows each side"))
-    if unasked := _unasked(state):
+    if unasked := _unasked_members(state):
         message = Coded("quorum-unknown", "some members run, and could not be asked whether they serve")
         hint = "fix the problem shown for each host, or restart one member after the other by hand"
         raise mark_unchanged(Refused(message, hint, unasked))
 
 
-def _unasked(state: ClusterState) -> dict[str, str]:
+def _unasked_members(state: ClusterState) -> dict[str, str]:
     """Say why each member that may serve could not be asked. A member that rejects us still has its open connections."""
     rejecting = {name for name, host in state.hosts.items() if host.wire and host.wire.client.refused}
     return {
@@ -130,12 +130,12 @@ def _unasked(state: ClusterState) -> dict[str, str]:
 
 
 def _none_serves(state: ClusterState) -> str | None:
-    if unasked := _unasked(state):
+    if unasked := _unasked_members(state):
         return f"{', '.join(unasked)} may serve, and could not be asked"
     return conditions.no_quorum(state) if state.has_quorum else None
 
 
-def _restarted(before: HostState) -> Gate:
+def _restart_gate(before: HostState) -> Gate:
     """Return the gate that waits until a new process runs, is healthy, and has caught up."""
     return conditions.has_restarted(before.node, lambda unit: unit.pid == before.unit.pid)
 
@@ -185,6 +185,6 @@ def _why_unfit(cluster: ClusterSpec, host: HostState, may_be_stopped: bool) -> s
 
 def _verify(plan: Plan, before: ClusterState, state: ClusterState) -> None:
     """Fail unless every member of the plan has a new process and is healthy."""
-    all_restarted = conditions.all_gates(*(_restarted(before.hosts[name]) for name in plan.hosts))
+    all_restarted = conditions.all_gates(*(_restart_gate(before.hosts[name]) for name in plan.hosts))
     if reason := all_restarted(state):
         raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

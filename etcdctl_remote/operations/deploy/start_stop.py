@@ -66,18 +66,17 @@ def start(session: Session, consent: Consent) -> Plan:
         state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
     started = hosts_to_start(plan_start(session.cluster, state, generation, new).steps)
     held_back = _hold_back(session, state, started)
-    plan = with_restore_ended(
-        installation, state, plan_whole_start(installation, state, generation, new, held_back)
-    )
+    start_plan = plan_whole_start(installation, state, generation, new, held_back)
+    plan = with_restore_ended(installation, state, start_plan)
     if plan:
         confirm_and_execute(session, consent, plan, state, canary=False)
     return plan
 
 
 def _hold_back(session: Session, state: ClusterState, started: set[str]) -> dict[str, str]:
-    """Say which of these members would not have the data of the others. They must not keep the others from starting.
+    """Return the members in `started` whose data differs from the others', and why. The others start without them.
 
-    If there are no others, the task is refused: for newer data by `NewerDataPart`.
+    If no other member is left, the task is refused: here for an empty member, and by `NewerDataPart` for newer data.
     """
     newer = started & remembered(session.cluster, state).keys()
     empty = empty_beside_restored(session, state, started - newer)
@@ -111,13 +110,13 @@ def stop(session: Session, consent: Consent) -> Plan:
     state, generation = _observe(session)
     plan = plan_stop(session.cluster, state, generation)
 
-    def run(session: ConfirmedSession) -> None:
+    def replan_and_stop(session: ConfirmedSession) -> None:
         nonlocal plan
         plan = plan_stop(session.cluster, *_observe(session))
         session.execute(plan)
 
     if plan:
-        confirm_and_execute(session, consent, plan, state, run, canary=False)
+        confirm_and_execute(session, consent, plan, state, replan_and_stop, canary=False)
     return plan
 
 
@@ -142,7 +141,7 @@ def plan_start(
     """Start every member that can start. A majority is enough, so an unreachable host must not block this.
 
     A member without its data is never started: it could bootstrap a new cluster, or rejoin without its log.
-    Only the `new` members are, which have never run. `held_back` has the reasons to leave out others.
+    The exception is the `new` members, which have never run. `held_back` names more members to leave out, and why.
     """
     if not state.hosts:
         refuse_unreachable(state)
@@ -219,9 +218,8 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
 def _refuse_old_addresses(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
     moved = {name: state.hosts[name] for name in data_loss.readdressed_nodes(cluster, state)}
-    if data_loss.majority_readdressed(cluster, state) and all(
-        h.unit.active in UP_STATES for h in moved.values()
-    ):
+    all_up = all(host.unit.active in UP_STATES for host in moved.values())
+    if data_loss.majority_readdressed(cluster, state) and all_up:
         raise Refused(
             f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
             data_loss.advise_start(cluster, state),

@@ -60,14 +60,14 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
         if dangers(deploy_plan):  # the operator is then asked again
             consent.show(deploy_plan)
 
-    def run(session: ConfirmedSession) -> None:
+    def move_back_and_deploy(session: ConfirmedSession) -> None:
         session.begin()
         session.certs.save(former)
         session.execute(undo_plan)
         agreed = replace(consent, yes=True, show=show_if_dangerous, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
 
-    confirm_and_execute(session, consent, undo_plan, state, run, canary=False)
+    confirm_and_execute(session, consent, undo_plan, state, move_back_and_deploy, canary=False)
     return undo_plan
 
 
@@ -195,18 +195,15 @@ def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     """Deploy to the nodes that have their data. If a node is missing, the result is not verified against the inventory."""
     cluster = require_addresses(session.cluster)
     generation = session.certs.prepare(moving=True)
-    execute = apply.converge if len(nodes) == len(cluster.nodes) else apply.save_and_execute
+    apply_plan = apply.converge if len(nodes) == len(cluster.nodes) else apply.save_and_execute
     session = session.among(nodes)
     desired = DesiredState(session.cluster, generation if consent.dry_run else session.certs.sign(generation))
     state = apply.observe(session, desired)
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     deploy_plan = planner.plan(desired, state)
-    confirm_and_execute(
-        session,
-        consent,
-        deploy_plan,
-        state,
-        lambda ready: execute(ready, desired, state, deploy_plan),
-        canary=False,
-    )
+
+    def roll_out(ready: ConfirmedSession) -> None:
+        apply_plan(ready, desired, state, deploy_plan)
+
+    confirm_and_execute(session, consent, deploy_plan, state, roll_out, canary=False)
     return deploy_plan
