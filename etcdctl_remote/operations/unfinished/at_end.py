@@ -58,9 +58,8 @@ def _unfinished_in_time(session: Session) -> list[Coded]:
 
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(session.cluster))
     with suppress(Problem):
-        state = (
-            result_within(SECONDS, start_in_background(session.observe, paths)) or session.observer.last_seen
-        )
+        observed = result_within(SECONDS, start_in_background(session.observe, paths))
+        state = observed or session.observer.last_seen
         changes = result_within(SECONDS, start_in_background(unfinished_changes, session, state))
         if changes is not None:
             return changes

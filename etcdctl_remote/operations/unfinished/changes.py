@@ -57,7 +57,7 @@ def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
 
 
 def _leftovers(state: ClusterState, returned_hosts: Collection[str]) -> Iterator[Coded]:
-    """A host with other data than the cluster is left out, because `start` fails until its member is replaced."""
+    """Report the hosts that missed the end of a restore. Skip one with other data: `start` fails until it is replaced."""
     for name, host in state.hosts.items():
         if name in returned_hosts and not describe_other_data(state, host):
             yield Coded(

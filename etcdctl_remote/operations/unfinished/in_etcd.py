@@ -55,7 +55,7 @@ def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) 
     connections = session.contact.connections
     if connections is None:
         return None
-    serving = [name for name, seen in dict(session.contact.listening).items() if seen.health.serves_reads]
+    serving = [name for name, host in dict(session.contact.listening).items() if host.health.serves_reads]
     for name, host in sorted(session.fleet.hosts.items(), key=lambda item: item[0] not in serving):
         with suppress(*ERRORS):
             address = session.cluster.node(name).bind

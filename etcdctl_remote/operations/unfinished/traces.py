@@ -25,7 +25,7 @@ def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Ve
 
 
 def other_versions_at_next_start(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
-    """Return the version that a member's link leads to, where the member still runs another one of our releases."""
+    """Return the release that each member's link points to, if the member still runs another of our releases."""
     linked = {}
     for name, host in state.hosts.items():
         link = host.paths.get(cluster.paths.etcd)
