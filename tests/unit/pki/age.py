@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.hmac import HMAC
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
-REAL = pyrage.passphrase.encrypt
+REAL_ENCRYPT = pyrage.passphrase.encrypt
 COST = 4
 """The base-2 logarithm of scrypt's work factor."""
 CHUNK = 1 << 16
@@ -29,20 +29,20 @@ def encrypt(content: bytes, passphrase: str) -> bytes:
     label = b"age-encryption.org/v1/scrypt"
     wrap = Scrypt(salt=label + salt, length=32, n=1 << COST, r=8, p=1).derive(passphrase.encode())
     wrapped = ChaCha20Poly1305(wrap).encrypt(bytes(12), key, None)
-    stanza = b"-> scrypt %s %d\n%s\n" % (_encoded(salt), COST, _encoded(wrapped))
+    stanza = b"-> scrypt %s %d\n%s\n" % (_base64(salt), COST, _base64(wrapped))
     header = b"age-encryption.org/v1\n" + stanza + b"---"
-    mac = HMAC(_derived(key, b"", b"header"), hashes.SHA256())
+    mac = HMAC(_derive_key(key, b"", b"header"), hashes.SHA256())
     mac.update(header)
-    stream = ChaCha20Poly1305(_derived(key, nonce, b"payload"))
+    stream = ChaCha20Poly1305(_derive_key(key, nonce, b"payload"))
     chunks = [content[at : at + CHUNK] for at in range(0, len(content), CHUNK)] or [b""]
     numbered = ((number, number == len(chunks) - 1, chunk) for number, chunk in enumerate(chunks))
     sealed = (stream.encrypt(n.to_bytes(11) + bytes([last]), chunk, None) for n, last, chunk in numbered)
-    return b"%s %s\n" % (header, _encoded(mac.finalize())) + nonce + b"".join(sealed)
+    return b"%s %s\n" % (header, _base64(mac.finalize())) + nonce + b"".join(sealed)
 
 
-def _derived(key: bytes, salt: bytes, info: bytes) -> bytes:
+def _derive_key(key: bytes, salt: bytes, info: bytes) -> bytes:
     return HKDF(hashes.SHA256(), 32, salt, info).derive(key)
 
 
-def _encoded(content: bytes) -> bytes:
+def _base64(content: bytes) -> bytes:
     return base64.b64encode(content).rstrip(b"=")

@@ -13,7 +13,7 @@ from etcdctl_remote.pki.store import Store
 from tests.unit.memory_folders import in_memory
 
 from . import openssl
-from .external_ca import signed_by
+from .external_ca import with_sign_commands
 from .stores import NODES, NOW
 
 
@@ -49,7 +49,7 @@ def peer_ca(tmp_path: Path) -> openssl.Made:
 
 
 @pytest.fixture
-def folder(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made) -> ClusterSpec:
+def folder_cluster(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made) -> ClusterSpec:
     """Return a cluster with two external CAs, which get their requests through a folder."""
     root = ca.certificate.with_name("root.crt")
     place = cluster.source.parent / "certs/demo/requests"
@@ -57,6 +57,10 @@ def folder(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made) -> Clu
 
 
 @pytest.fixture
-def commanded(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path) -> ClusterSpec:
+def command_cluster(
+    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+) -> ClusterSpec:
     """Return a cluster with two external CAs, which sign through commands."""
-    return signed_by(cluster, ca, peer_ca, openssl.command(ca, tmp_path), openssl.command(peer_ca, tmp_path))
+    return with_sign_commands(
+        cluster, ca, peer_ca, openssl.command(ca, tmp_path), openssl.command(peer_ca, tmp_path)
+    )

@@ -17,11 +17,11 @@ from etcdctl_remote.pki.store import Store
 from . import handshakes, openssl
 
 
-def signed_by(
-    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, command: list[str], peer: list[str]
+def with_sign_commands(
+    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, command: list[str], peer_command: list[str]
 ) -> ClusterSpec:
     root = ca.certificate.with_name("root.crt")
-    spec = ExternalSpec(root, peer_ca.certificate, None, tuple(command), tuple(peer))
+    spec = ExternalSpec(root, peer_ca.certificate, None, tuple(command), tuple(peer_command))
     return replace(cluster, pki=PkiSpec(external=spec))
 
 
@@ -33,32 +33,36 @@ def deploy(cluster: ClusterSpec, due: Due | None = None) -> Generation:
     """Do what a task does with certificates: prepare them, have them signed, save them, and tidy up."""
     store = Store.beside(cluster)
     now = datetime.now(UTC)
-    made = store.sign_pending(store.prepare(cluster, now, due or Due()), cluster, now)
-    store.save(made)
-    store.tidy(cluster, tuple(made.credentials.values()))
-    found = store.load()
-    assert found
-    return found
+    signed = store.sign_pending(store.prepare(cluster, now, due or Due()), cluster, now)
+    store.save(signed)
+    store.tidy(cluster, tuple(signed.credentials.values()))
+    loaded = store.load()
+    assert loaded
+    return loaded
 
 
-def refusal(cluster: ClusterSpec, kind: type[Problem], due: Due | None = None) -> Problem:
+def deploy_error(cluster: ClusterSpec, kind: type[Problem], due: Due | None = None) -> Problem:
     with pytest.raises(kind) as caught:
         deploy(cluster, due)
     return caught.value
 
 
-def assert_mutual_trust(found: Generation, cluster: ClusterSpec, tmp_path: Path) -> None:
+def assert_mutual_trust(generation: Generation, cluster: ClusterSpec, tmp_path: Path) -> None:
     """Assert that both ends accept each other on both ports, only roots are trusted, and nothing is left to do."""
-    server = found.credential("n1", Kind.SERVER)
-    client = found.client("n2")
+    server = generation.credential("n1", Kind.SERVER)
+    client = generation.client("n2")
     assert server.certificate_pem.count(b"BEGIN CERT") == 2
-    met = handshakes.handshake(tmp_path, server, found.ca_bundle, "10.0.0.1", client, found.ca_bundle)
-    assert met == ("etcd-server-n1", "etcdctl-n2")
-    one = found.credential("n1", Kind.PEER)
-    two = found.credential("n2", Kind.PEER)
-    met = handshakes.handshake(tmp_path, one, found.peer_ca_bundle, "10.0.0.1", two, found.peer_ca_bundle)
-    assert met == ("etcd-peer-n1", "etcd-peer-n2")
-    assert found.ca_bundle.count(b"BEGIN CERT") == found.peer_ca_bundle.count(b"BEGIN CERT") == 1
+    names = handshakes.handshake(
+        tmp_path, server, generation.ca_bundle, "10.0.0.1", client, generation.ca_bundle
+    )
+    assert names == ("etcd-server-n1", "etcdctl-n2")
+    n1_peer = generation.credential("n1", Kind.PEER)
+    n2_peer = generation.credential("n2", Kind.PEER)
+    names = handshakes.handshake(
+        tmp_path, n1_peer, generation.peer_ca_bundle, "10.0.0.1", n2_peer, generation.peer_ca_bundle
+    )
+    assert names == ("etcd-peer-n1", "etcd-peer-n2")
+    assert generation.ca_bundle.count(b"BEGIN CERT") == generation.peer_ca_bundle.count(b"BEGIN CERT") == 1
     assert planned_generation(cluster).issued == ()
     assert not list(Store.beside(cluster).root.glob("ca/*/*.key*"))
 
@@ -69,6 +73,6 @@ def sign_requests(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made,
     assert external
     assert external.folder
     for csr in external.folder.glob(f"{pattern}.csr"):
-        by = peer_ca if csr.stem.endswith("-peer") else ca
-        leaf = openssl.sign(by, csr.read_bytes(), ca.key.parent)
-        csr.with_suffix(".crt").write_bytes(leaf + by.chain.read_bytes())
+        signer = peer_ca if csr.stem.endswith("-peer") else ca
+        leaf = openssl.sign(signer, csr.read_bytes(), ca.key.parent)
+        csr.with_suffix(".crt").write_bytes(leaf + signer.chain.read_bytes())

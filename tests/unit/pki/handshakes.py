@@ -11,7 +11,7 @@ from etcdctl_remote.pki.authority import Credential
 def handshake(
     folder: Path, server: Credential, trust: bytes, name: str, client: Credential | None, roots: bytes
 ) -> tuple[str, str]:
-    """Shake hands. The server demands a certificate from `trust`, and the client expects `name` and trusts `roots`.
+    """Do a handshake. The server demands a certificate from `trust`, and the client expects `name` and trusts `roots`.
 
     Returns the common names of the server's certificate and of the client's.
     """
@@ -21,12 +21,12 @@ def handshake(
     return _pump(listener, dialler, name)
 
 
-def _context(protocol: int, place: Path, own: Credential | None, trust: bytes) -> ssl.SSLContext:
+def _context(protocol: int, place: Path, credential: Credential | None, trust: bytes) -> ssl.SSLContext:
     context = ssl.SSLContext(protocol)
     context.verify_flags |= ssl.VERIFY_X509_STRICT
     context.load_verify_locations(cadata=trust.decode())
-    if own:
-        place.write_bytes(own.certificate_pem + own.key_pem.reveal)
+    if credential:
+        place.write_bytes(credential.certificate_pem + credential.key_pem.reveal)
         context.load_cert_chain(place)
     return context
 
@@ -51,7 +51,7 @@ def _pump(listener: ssl.SSLContext, dialler: ssl.SSLContext, name: str) -> tuple
 
 def _common_name(end: ssl.SSLObject) -> str:
     """Return the common name in the certificate of this end's peer."""
-    shown = end.getpeercert()
-    assert shown
-    names = [value for part in shown["subject"] for key, value in part if key == "commonName"]  # type: ignore[str-unpack]
+    certificate = end.getpeercert()
+    assert certificate
+    names = [value for part in certificate["subject"] for key, value in part if key == "commonName"]  # type: ignore[str-unpack]
     return str(*names)

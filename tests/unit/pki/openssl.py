@@ -16,11 +16,11 @@ NO_SYSTEM_ROOTS = {"SSL_CERT_FILE": os.devnull}
 def openssl(*words: object, stdin: bytes = b"") -> bytes:
     """Run openssl, and return its standard output."""
     argv = ["openssl", *map(str, words)]
-    done = subprocess.run(
+    process = subprocess.run(
         argv, input=stdin, env=os.environ | NO_SYSTEM_ROOTS, capture_output=True, check=False
     )
-    assert done.returncode == 0, (argv, done.stderr.decode())
-    return done.stdout
+    assert process.returncode == 0, (argv, process.stderr.decode())
+    return process.stdout
 
 
 @dataclass(frozen=True)
@@ -55,57 +55,57 @@ def root(
     folder: Path, name: str, *, kind: str = "ec", extensions: str = CA, options: tuple[str, ...] = ()
 ) -> Made:
     """Make a self-signed CA; the certificate has openssl's text in front of it, as easy-rsa leaves it."""
-    own = key(folder / f"{name}.key", kind)
+    key_file = key(folder / f"{name}.key", kind)
     certificate = folder / f"{name}.crt"
     config = folder / f"{name}.cnf"
     config.write_text(f"[req]\ndistinguished_name=dn\nx509_extensions=v3\n[dn]\n[v3]\n{extensions}")
-    made = openssl(
-        "req", "-x509", "-new", "-key", own, "-subj", f"/O=Example/CN={name}", "-config", config,
+    pem = openssl(
+        "req", "-x509", "-new", "-key", key_file, "-subj", f"/O=Example/CN={name}", "-config", config,
         "-days", "3650", "-text", *options,
     )  # fmt: skip
-    certificate.write_bytes(made)
-    return Made(certificate, own, certificate)
+    certificate.write_bytes(pem)
+    return Made(certificate, key_file, certificate)
 
 
 def below(
-    above: Made, folder: Path, name: str, *, kind: str = "ec", extensions: str = CA, days: int = 1825
+    issuer: Made, folder: Path, name: str, *, kind: str = "ec", extensions: str = CA, days: int = 1825
 ) -> Made:
     """Make an intermediate CA, and a chain file that starts with its certificate."""
-    own = key(folder / f"{name}.key", kind)
-    csr = openssl("req", "-new", "-key", own, "-subj", f"/O=Example/CN={name}")
+    key_file = key(folder / f"{name}.key", kind)
+    csr = openssl("req", "-new", "-key", key_file, "-subj", f"/O=Example/CN={name}")
     certificate = folder / f"{name}.crt"
     chain = folder / f"{name}-chain.crt"
-    certificate.write_bytes(sign(above, csr, folder, extensions, days=days))
-    chain.write_bytes(certificate.read_bytes() + above.chain.read_bytes())
-    return Made(certificate, own, chain)
+    certificate.write_bytes(sign(issuer, csr, folder, extensions, days=days))
+    chain.write_bytes(certificate.read_bytes() + issuer.chain.read_bytes())
+    return Made(certificate, key_file, chain)
 
 
 def sign(ca: Made, csr: bytes, folder: Path, extensions: str = "", *, days: int = 365) -> bytes:
     """Sign a request; its own extensions are copied unless others are given."""
     config = folder / "sign.cnf"
     config.write_text(extensions)
-    given = ("-extfile", config) if extensions else ("-copy_extensions", "copyall")
+    options = ("-extfile", config) if extensions else ("-copy_extensions", "copyall")
     return openssl(
-        "x509", "-req", "-CA", ca.certificate, "-CAkey", ca.key, "-days", days, "-sha256", *given, stdin=csr
+        "x509", "-req", "-CA", ca.certificate, "-CAkey", ca.key, "-days", days, "-sha256", *options, stdin=csr
     )
 
 
-def command(ca: Made, folder: Path, *, behind: bool = True) -> list[str]:
-    """Write a signing script around `openssl x509 -req`. With `behind`, it prints the chain after the leaf."""
+def command(ca: Made, folder: Path, *, with_chain: bool = True) -> list[str]:
+    """Write a signing script around `openssl x509 -req`. With `with_chain`, it prints the chain after the leaf."""
     script = folder / f"sign-with-{ca.certificate.stem}"
-    carried = f"cat {ca.chain}" if behind else ":"
+    print_chain = f"cat {ca.chain}" if with_chain else ":"
     script.write_text(
         "#!/bin/sh\nset -e\n"
         "export SSL_CERT_FILE=/dev/null\n"  # see NO_SYSTEM_ROOTS
         f"openssl x509 -req -CA {ca.certificate} -CAkey {ca.key} -days $ETCDCTL_REMOTE_DAYS -sha256 "
-        f"-copy_extensions copyall\n{carried}\n"
+        f"-copy_extensions copyall\n{print_chain}\n"
         f'echo "$ETCDCTL_REMOTE_NODE $ETCDCTL_REMOTE_KIND $ETCDCTL_REMOTE_USAGES $ETCDCTL_REMOTE_NAMES" >>{folder}/log\n'
     )
     script.chmod(0o700)
     return [str(script)]
 
 
-_LIST = """
+_CRL_CONFIG = """
 [ca]
 default_ca = etcd
 [etcd]
@@ -124,10 +124,10 @@ authorityKeyIdentifier = keyid
 def revoke(ca: Made, certificate: Path, folder: Path) -> Path:
     """Revoke a certificate with the CA's key, and return the path of the CRL in PEM."""
     config = folder / "crl.cnf"
-    made = folder / "their.crl"
-    config.write_text(_LIST.format(folder=folder, ca=ca))
+    crl = folder / "their.crl"
+    config.write_text(_CRL_CONFIG.format(folder=folder, ca=ca))
     (folder / "index.txt").write_text("")
     (folder / "crlnumber").write_text("01\n")
     openssl("ca", "-config", config, "-revoke", certificate)
-    openssl("ca", "-config", config, "-gencrl", "-out", made)
-    return made
+    openssl("ca", "-config", config, "-gencrl", "-out", crl)
+    return crl

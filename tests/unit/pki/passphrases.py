@@ -14,6 +14,6 @@ class PassphraseTypist:
     types: str = "correct horse"
     asked: list[str] = field(default_factory=list)
 
-    def __call__(self, what: str) -> Secret:
-        self.asked.append(what)
+    def __call__(self, prompt: str) -> Secret:
+        self.asked.append(prompt)
         return Secret(self.types.encode())

@@ -1,4 +1,4 @@
-"""What tests of the store share."""
+"""Helpers for tests of the certificate store: read its files, and watch or kill its writes."""
 
 from __future__ import annotations
 
@@ -28,15 +28,15 @@ def contents(root: Path) -> dict[str, bytes]:
 def before_each_change(hook: Callable[[str], object]) -> Iterator[None]:
     """Call `hook` before each system call that changes the disk, with a description of the call."""
 
-    def watch(name: str, line: Callable[..., str]) -> None:
+    def watch(name: str, describe: Callable[..., str]) -> None:
         call = getattr(os, name)
 
-        def watched(*args: Any, **more: Any) -> Any:
-            if said := line(*args):
-                hook(said)
-            return call(*args, **more)
+        def wrapper(*args: Any, **kwargs: Any) -> Any:
+            if description := describe(*args):
+                hook(description)
+            return call(*args, **kwargs)
 
-        patch.setattr(os, name, watched)
+        patch.setattr(os, name, wrapper)
 
     with pytest.MonkeyPatch.context() as patch:
         watch("open", lambda path, flags, *_: f"write {path}" if flags & os.O_EXCL else "")

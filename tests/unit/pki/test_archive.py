@@ -24,7 +24,7 @@ STORE = StoreArchive(
 
 
 def tar(entries: Iterable[tuple[str, bytes | str]]) -> Secret:
-    """A tar of files and, where a text is given, links."""
+    """Build a tar archive. Bytes become a file, and a string becomes a symlink to that target."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w") as file:
         for name, content in entries:
@@ -41,8 +41,8 @@ def tar(entries: Iterable[tuple[str, bytes | str]]) -> Secret:
 
 @pytest.mark.parametrize("target", ["generations/0003", "/home/you/certs/demo/generations/0003"])
 def test_current_link_is_rewritten_to_point_into_the_store(target: str, tmp_path: Path) -> None:
-    found = unpack(tar([("demo/generations/0003/n1/x", b"x"), ("demo/current", target)]), "x.age")
-    write(found, tmp_path / "demo")
+    unpacked = unpack(tar([("demo/generations/0003/n1/x", b"x"), ("demo/current", target)]), "x.age")
+    write(unpacked, tmp_path / "demo")
     assert (tmp_path / "demo" / "current").resolve() == tmp_path / "demo" / "generations" / "0003"
 
 
@@ -66,13 +66,13 @@ def test_entries_outside_the_store_are_refused(entries: list[tuple[str, bytes | 
         unpack(tar(entries), "x.age")
 
 
-def test_the_finders_files_in_an_older_archive_are_left_out() -> None:
+def test_ds_store_files_in_an_older_archive_are_left_out() -> None:
     """Otherwise the archive would never equal the store that was restored from it."""
     entries = [("demo/.DS_Store", b"Bud1"), ("demo/ca/.DS_Store", b"Bud1"), ("demo/ca/0001/ca.crt", b"crt")]
     assert unpack(tar(entries), "x.age").tree == {"ca/0001/ca.crt": b"crt"}
 
 
-def sparse(size: int) -> Secret:
+def sparse_tar(size: int) -> Secret:
     """Return a tiny archive with a GNU sparse file that claims this size."""
     head = bytearray(tarfile.TarInfo("demo/ca/0001/ca.crt").tobuf(tarfile.GNU_FORMAT))
     head[156:157] = tarfile.GNUTYPE_SPARSE
@@ -86,10 +86,10 @@ def sparse(size: int) -> Secret:
 
 
 def test_sparse_file_is_refused() -> None:
-    with tarfile.open(fileobj=io.BytesIO(sparse(1 << 50).reveal)) as file:
+    with tarfile.open(fileobj=io.BytesIO(sparse_tar(1 << 50).reveal)) as file:
         assert file.getmembers()[0].size == 1 << 50
     with pytest.raises(UsageError, match="is not a regular file or the link"):
-        unpack(sparse(1 << 50), "x.age")
+        unpack(sparse_tar(1 << 50), "x.age")
 
 
 def test_archive_with_too_many_files_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -99,24 +99,24 @@ def test_archive_with_too_many_files_is_refused(monkeypatch: pytest.MonkeyPatch)
         unpack(tar((f"demo/{number}", b"") for number in range(10)), "x.age")
 
 
-def headers(count: int) -> bytes:
+def long_name_headers(count: int) -> bytes:
     """Return this many consecutive GNU long-name headers."""
     entry = tarfile.TarInfo("././@LongLink")
     entry.type = tarfile.GNUTYPE_LONGNAME
     return entry.tobuf(tarfile.GNU_FORMAT) * count
 
 
-WHOLE = pack(STORE).reveal
+INTACT = pack(STORE).reveal
 
 
 @settings(deadline=None)
-@given(st.integers(0, len(WHOLE)), st.binary(max_size=12), st.integers(0, 9))
-@example(0, headers(5000), 0)
+@given(st.integers(0, len(INTACT)), st.binary(max_size=12), st.integers(0, 9))
+@example(0, long_name_headers(5000), 0)
 @example(124, b"\x80" + struct.pack(">QHB", 1 << 60, 0, 0), 0)
 @example(124, b"\xff" * 12, 0)
-def test_damaged_archive_unpacks_or_is_refused_without_a_crash(at: int, piece: bytes, gone: int) -> None:
+def test_damaged_archive_unpacks_or_is_refused_without_a_crash(at: int, piece: bytes, removed: int) -> None:
     try:
-        found = unpack(Secret(WHOLE[:at] + piece + WHOLE[at + len(piece) + gone :]), "x.age")
+        unpacked = unpack(Secret(INTACT[:at] + piece + INTACT[at + len(piece) + removed :]), "x.age")
     except UsageError:
         return
-    assert all(isinstance(content, bytes) or name == "current" for name, content in found.tree.items())
+    assert all(isinstance(content, bytes) or name == "current" for name, content in unpacked.tree.items())

@@ -34,7 +34,7 @@ CLIENT = Profile("etcdctl-n1", (), (), ("client",), 365, uris=("urn:etcdctl-remo
 KEYS: tuple[KeyType, ...] = ("ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072")
 
 
-def _parsed(credential: Credential) -> x509.Certificate:
+def _certificate(credential: Credential) -> x509.Certificate:
     return x509.load_pem_x509_certificate(credential.certificate_pem)
 
 
@@ -51,26 +51,26 @@ def ca() -> Authority:
 @pytest.mark.parametrize("key", KEYS)
 def test_strict_verifiers_accept_every_key_type(key: KeyType) -> None:
     ca = Authority.create("demo etcd CA", key, 3650, NOW)
-    server = _parsed(ca.issue(replace(SERVER, key=key), NOW))
+    server = _certificate(ca.issue(replace(SERVER, key=key), NOW))
     for name in SERVER.dns:
         assert _policy(ca).build_server_verifier(x509.DNSName(name)).verify(server, [])
     for address in SERVER.addresses:
         assert _policy(ca).build_server_verifier(x509.IPAddress(address)).verify(server, [])
     assert _policy(ca).build_client_verifier().verify(server, []).chain[0] == server
-    client = _parsed(ca.issue(replace(CLIENT, key=key), NOW))
+    client = _certificate(ca.issue(replace(CLIENT, key=key), NOW))
     assert _policy(ca).build_client_verifier().verify(client, []).chain[0] == client
 
 
 def test_client_certificate_is_refused_as_a_server_certificate(ca: Authority) -> None:
     """Whoever steals an etcdctl certificate cannot pose as a server with it."""
-    client = _parsed(ca.issue(replace(CLIENT, dns=("n1",)), NOW))
+    client = _certificate(ca.issue(replace(CLIENT, dns=("n1",)), NOW))
     with pytest.raises(verification.VerificationError):
         _policy(ca).build_server_verifier(x509.DNSName("n1")).verify(client, [])
 
 
 def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None:
     twin = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
-    leaf = _parsed(twin.issue(SERVER, NOW))
+    leaf = _certificate(twin.issue(SERVER, NOW))
     assert twin.signed(leaf)
     assert not ca.signed(leaf)
     with pytest.raises(verification.VerificationError):
@@ -94,7 +94,9 @@ def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
 @pytest.mark.parametrize(("key", "enciphers"), [("ecdsa-p256", False), ("rsa-2048", True)])
 def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType, enciphers: bool) -> None:
     """Key encipherment applies only to RSA key exchange. A leaf never signs certificates."""
-    usage = _parsed(ca.issue(replace(SERVER, key=key), NOW)).extensions.get_extension_for_class(x509.KeyUsage)
+    usage = _certificate(ca.issue(replace(SERVER, key=key), NOW)).extensions.get_extension_for_class(
+        x509.KeyUsage
+    )
     assert usage.value.digital_signature
     assert usage.value.key_encipherment is enciphers
     assert not usage.value.key_cert_sign
@@ -102,37 +104,37 @@ def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType
 
 def test_a_leaf_points_to_the_key_of_its_issuer(ca: Authority) -> None:
     """The authority key identifier is the CA's own, so that chains are found during a rotation."""
-    leaf = _parsed(ca.issue(SERVER, NOW)).extensions
-    own = ca.parsed.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
-    pointed = leaf.get_extension_for_class(x509.AuthorityKeyIdentifier).value
-    assert pointed.key_identifier == own.key_identifier
+    leaf = _certificate(ca.issue(SERVER, NOW)).extensions
+    subject_key = ca.parsed.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+    authority_key = leaf.get_extension_for_class(x509.AuthorityKeyIdentifier).value
+    assert authority_key.key_identifier == subject_key.key_identifier
 
 
-def test_a_leaf_begins_five_minutes_ago(ca: Authority) -> None:
+def test_a_leaf_is_backdated_by_five_minutes(ca: Authority) -> None:
     """A node whose clock lags a little accepts it at once."""
-    leaf = _parsed(ca.issue(SERVER, NOW + timedelta(days=1)))
-    whole = NOW.replace(microsecond=0) + timedelta(days=1)
-    assert leaf.not_valid_before_utc == whole - timedelta(minutes=5)
-    assert leaf.not_valid_after_utc == whole + timedelta(days=365)
+    leaf = _certificate(ca.issue(SERVER, NOW + timedelta(days=1)))
+    issued_at = NOW.replace(microsecond=0) + timedelta(days=1)
+    assert leaf.not_valid_before_utc == issued_at - timedelta(minutes=5)
+    assert leaf.not_valid_after_utc == issued_at + timedelta(days=365)
 
 
 def test_a_leaf_never_outlives_its_ca() -> None:
     ca = Authority.create("short", "ecdsa-p256", 30, NOW)
-    leaf = _parsed(ca.issue(SERVER, NOW))
+    leaf = _certificate(ca.issue(SERVER, NOW))
     assert leaf.not_valid_after_utc == ca.not_after
     assert leaf.not_valid_before_utc == ca.parsed.not_valid_before_utc
 
 
 @pytest.mark.parametrize(
-    ("days", "word", "way"),
+    ("days", "word", "hint"),
     [(31, "expired", "`rotate-certs --ca`"), (-1, "clock", "move the cluster's folder in certs/ aside")],
 )
-def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, way: str) -> None:
+def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, hint: str) -> None:
     ca = Authority.create("short", "ecdsa-p256", 30, NOW)
     with pytest.raises(Refused) as caught:
         ca.issue(SERVER, NOW + timedelta(days=days))
     assert word in str(caught.value)
-    assert way in caught.value.hint
+    assert hint in caught.value.hint
     assert ca.common_name in str(caught.value)
     assert caught.value.hint
 
@@ -144,7 +146,7 @@ def test_ca_without_its_key_names_the_missing_file(ca: Authority) -> None:
 
 def test_serials_and_keys_never_repeat(ca: Authority) -> None:
     pairs = [ca.issue(SERVER, NOW) for _ in range(20)]
-    assert len({_parsed(pair).serial_number for pair in pairs}) == 20
+    assert len({_certificate(pair).serial_number for pair in pairs}) == 20
     assert len({pair.key_pem.reveal for pair in pairs}) == 20
 
 
@@ -170,15 +172,15 @@ def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
     (tmp_path / "leaf").write_bytes(ca.issue(replace(SERVER, key=key), NOW).certificate_pem)
     at = str(int(NOW.timestamp()))
     base = ["openssl", "verify", "-x509_strict", "-attime", at, "-CAfile", str(tmp_path / "ca")]
-    for more in (
+    for options in (
         ["-purpose", "sslserver", "-verify_hostname", "n1"],
         ["-purpose", "sslserver", "-verify_ip", "fd00::1"],
         ["-purpose", "sslclient"],
     ):
-        done = subprocess.run(
-            [*base, *more, str(tmp_path / "leaf")], capture_output=True, text=True, check=False
+        process = subprocess.run(
+            [*base, *options, str(tmp_path / "leaf")], capture_output=True, text=True, check=False
         )
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert process.returncode == 0, process.stdout + process.stderr
 
 
 @given(st.from_regex(r"[a-z]([a-z0-9-]{0,20}[a-z0-9])?(\.[a-z]([a-z0-9]{0,10})?){0,3}", fullmatch=True))
@@ -186,5 +188,5 @@ def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
 def test_any_host_name_the_profile_accepts_verifies(name: str) -> None:
     authority = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     dns, _ = split_names([name])
-    leaf = _parsed(authority.issue(replace(SERVER, dns=dns), NOW))
+    leaf = _certificate(authority.issue(replace(SERVER, dns=dns), NOW))
     assert _policy(authority).build_server_verifier(x509.DNSName(name)).verify(leaf, [])

@@ -33,10 +33,10 @@ def cluster(tmp_path: Path) -> ClusterSpec:
     return ClusterSpec("demo", Version(3, 6, 14), specs, tmp_path / "inventory.yaml", pki=pki)
 
 
-def held(store: Store) -> Generation:
-    found = store.load()
-    assert found is not None
-    return found
+def load_generation(store: Store) -> Generation:
+    generation = store.load()
+    assert generation is not None
+    return generation
 
 
 # -- the nodes -------------------------------------------------------------------------------
@@ -46,10 +46,10 @@ def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1", "n2": "10.1.0.2"}))
     with pytest.raises(Refused) as caught:
         store.prepare(other, NOW)
-    said = caught.value.message
-    assert "n1 (10.0.0.1, " in said
-    assert "n3 (10.9.9.9, etcd.example, fd00::3)" in said
-    assert f"{cluster.source} has none of these addresses. It lists n1 (10.1.0.1), n2 (10.1.0.2)" in said
+    message = caught.value.message
+    assert "n1 (10.0.0.1, " in message
+    assert "n3 (10.9.9.9, etcd.example, fd00::3)" in message
+    assert f"{cluster.source} has none of these addresses. It lists n1 (10.1.0.1), n2 (10.1.0.2)" in message
     assert "another `cluster:` name or put its inventory in its own folder" in caught.value.hint
 
 
@@ -62,11 +62,11 @@ def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster
         {"n3": "FD00:0::3"},
     ],
 )
-def test_one_address_in_common_is_enough(
+def test_store_accepts_an_inventory_with_one_address_in_common(
     store: Store, cluster: ClusterSpec, addresses: Mapping[str, str]
 ) -> None:
     after = store.prepare(replace(cluster, nodes=nodes(addresses)), NOW)
-    assert (after.token, after.ca_bundle) == (held(store).token, held(store).ca_bundle)
+    assert (after.token, after.ca_bundle) == (load_generation(store).token, load_generation(store).ca_bundle)
 
 
 def test_old_addresses_are_refused_once_all_nodes_have_moved(store: Store, cluster: ClusterSpec) -> None:
@@ -85,7 +85,7 @@ def test_advertised_addresses_are_compared_not_bind_addresses(store: Store, clus
     with pytest.raises(Refused, match=r"It lists n1 \(198\.51\.100\.1\)"):
         store.prepare(replace(cluster, nodes=(behind,)), NOW)
     dialled = replace(behind, address="192.168.0.1", advertise="10.0.0.1")
-    assert store.prepare(replace(cluster, nodes=(dialled,)), NOW).token == held(store).token
+    assert store.prepare(replace(cluster, nodes=(dialled,)), NOW).token == load_generation(store).token
 
 
 def test_nodes_advertised_by_name_match_the_store(store: Store, cluster: ClusterSpec) -> None:
@@ -96,14 +96,14 @@ def test_nodes_advertised_by_name_match_the_store(store: Store, cluster: Cluster
 
 def test_unresolved_interface_address_is_not_a_mismatch(store: Store, cluster: ClusterSpec) -> None:
     unread = tuple(replace(node, address=None, interface="eth1") for node in cluster.nodes)
-    refuse_other_nodes(held(store), replace(cluster, nodes=unread))
+    refuse_other_nodes(load_generation(store), replace(cluster, nodes=unread))
     moved = NodeSpec("n1", "n1", address="10.1.0.1")
     with pytest.raises(Refused):
-        refuse_other_nodes(held(store), replace(cluster, nodes=(moved, *unread[1:])))
+        refuse_other_nodes(load_generation(store), replace(cluster, nodes=(moved, *unread[1:])))
 
 
 def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterSpec) -> None:
-    store.save(held(store).with_new_token())
+    store.save(load_generation(store).with_new_token())
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1"}))
     store.save(store.prepare(other, NOW))
     assert store.prepare(other, NOW).issued == ()
@@ -115,46 +115,46 @@ def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterS
 
 
 def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: ClusterSpec) -> None:
-    assert held(store).formed is None
-    store.record_formed(held(store).token, SERVED)
-    store.record_formed(held(store).token, replace(SERVED, seen=NOW.replace(year=2031)))
-    assert held(store).formed == SERVED
+    assert load_generation(store).formed is None
+    store.record_formed(load_generation(store).token, SERVED)
+    store.record_formed(load_generation(store).token, replace(SERVED, seen=NOW.replace(year=2031)))
+    assert load_generation(store).formed == SERVED
     assert str(SERVED) == "cluster abc123, seen running on 2030-05-17"
     store.save(store.prepare(replace(cluster, pki=PkiSpec(names=("more.example",))), NOW))
-    assert held(store).formed == SERVED
+    assert load_generation(store).formed == SERVED
     assert store.prepare(cluster, NOW).formed == SERVED
 
 
 def test_relinking_the_old_generation_restores_token_and_cluster_record(store: Store) -> None:
-    before = held(store)
+    before = load_generation(store)
     store.record_formed(before.token, SERVED)
-    store.save(held(store).with_new_token())
-    assert held(store).formed is None
+    store.save(load_generation(store).with_new_token())
+    assert load_generation(store).formed is None
     (store.root / "current").unlink()
     (store.root / "current").symlink_to("generations/0001")
-    assert (held(store).token, held(store).formed) == (before.token, SERVED)
+    assert (load_generation(store).token, load_generation(store).formed) == (before.token, SERVED)
 
 
-def test_two_destroys_later_the_first_can_still_be_undone(store: Store, cluster: ClusterSpec) -> None:
-    token = held(store).token
-    store.save(held(store).with_new_token())
+def test_first_destroy_can_be_undone_after_a_second_one(store: Store, cluster: ClusterSpec) -> None:
+    token = load_generation(store).token
+    store.save(load_generation(store).with_new_token())
     store.save(store.prepare(cluster, NOW))
-    store.save(held(store).with_new_token())
+    store.save(load_generation(store).with_new_token())
     (store.root / "current").unlink()
     (store.root / "current").symlink_to("generations/0001")
-    assert held(store).token == token
-    assert held(store).leaves
+    assert load_generation(store).token == token
+    assert load_generation(store).leaves
 
 
 def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, cluster: ClusterSpec) -> None:
     for change in itertools.count():
-        token = held(store).token
-        store.save(held(store).with_new_token())
-        token = held(store).token
+        token = load_generation(store).token
+        store.save(load_generation(store).with_new_token())
+        token = load_generation(store).token
         status = killed_at(change, partial(store.record_formed, token, SERVED))
-        assert held(store).formed in (None, SERVED)
+        assert load_generation(store).formed in (None, SERVED)
         store.record_formed(token, SERVED)
-        assert held(store).formed == SERVED
+        assert load_generation(store).formed == SERVED
         store.save(store.prepare(cluster, NOW))
         assert not list(store.root.rglob(".partial-*")), change
         if not os.WIFSIGNALED(status):
@@ -166,8 +166,8 @@ def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, clus
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"cluster_id": "xyz", "seen": "2030-05-17"}'])
 def test_damaged_cluster_record_is_a_usage_error(store: Store, content: str) -> None:
     """Treating it as missing would make the cluster count as a new one."""
-    store.record_formed(held(store).token, SERVED)
-    path = store.root / "formed" / held(store).token / "cluster.json"
+    store.record_formed(load_generation(store).token, SERVED)
+    path = store.root / "formed" / load_generation(store).token / "cluster.json"
     path.write_text(content)
     with pytest.raises(UsageError, match=r"cluster\.json is damaged") as caught:
         store.load()
@@ -175,7 +175,7 @@ def test_damaged_cluster_record_is_a_usage_error(store: Store, content: str) -> 
 
 
 def test_unwritable_cluster_record_fails_with_the_path(store: Store) -> None:
-    token = held(store).token
+    token = load_generation(store).token
     (store.root / "formed").write_text("in the way")
     with pytest.raises(Failed, match=f"{store.root}/formed"):
         store.record_formed(token, SERVED)

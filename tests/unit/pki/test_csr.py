@@ -1,4 +1,4 @@
-"""Every node's certificate answers a signing request, which the store keeps beside it."""
+"""Every node's certificate is made from a signing request, which the store keeps beside it."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def delete_requests(store):
         path.unlink()
 
 
-@pytest.mark.parametrize("signer", ["cluster", "commanded"], ids=["our CA", "a command"])
+@pytest.mark.parametrize("signer", ["cluster", "command_cluster"], ids=["our CA", "a command"])
 def test_each_certificate_has_its_request_beside_it(signer, request):
     cluster = request.getfixturevalue(signer)
     deploy(cluster)

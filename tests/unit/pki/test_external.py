@@ -20,7 +20,7 @@ from etcdctl_remote.pki.store import Store
 from tests.unit.observed.certificates.tls_servers import connect_tls
 
 from . import openssl
-from .external_ca import assert_mutual_trust, deploy, planned_generation, refusal, signed_by
+from .external_ca import assert_mutual_trust, deploy, deploy_error, planned_generation, with_sign_commands
 
 ALL = Due(force=True)
 
@@ -29,19 +29,19 @@ ALL = Due(force=True)
 
 
 def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
-    commanded: ClusterSpec, tmp_path: Path
+    command_cluster: ClusterSpec, tmp_path: Path
 ) -> None:
-    plan = planned_generation(commanded)
+    plan = planned_generation(command_cluster)
     assert plan.news[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
     assert not (tmp_path / "log").exists()
-    assert not Store.beside(commanded).root.exists()
-    assert_mutual_trust(deploy(commanded), commanded, tmp_path)
+    assert not Store.beside(command_cluster).root.exists()
+    assert_mutual_trust(deploy(command_cluster), command_cluster, tmp_path)
     log = (tmp_path / "log").read_text().splitlines()
     assert len(log) == 9
     assert "n2 peer serverAuth,clientAuth 10.0.0.2,n2" in log
     assert "n3 client clientAuth urn:etcdctl-remote:demo:n3" in log
-    before = deploy(commanded)
-    after = deploy(commanded, ALL)
+    before = deploy(command_cluster)
+    after = deploy(command_cluster, ALL)
     assert not {leaf.serial for leaf in before.leaves.values()} & {
         leaf.serial for leaf in after.leaves.values()
     }
@@ -50,16 +50,16 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
 def test_leaves_are_renewed_once_their_intermediate_has_expired(
     cluster: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Such a leaf is rejected whatever its own dates say. Renewing earlier would not help, as a new one ends as soon."""
+    """Such a leaf is rejected whatever its own dates say. Renewing earlier would not help: a new leaf fails as early."""
     signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=2)
     commands = (openssl.command(signer, tmp_path), openssl.command(peer_ca, tmp_path))
-    spec = signed_by(cluster, signer, peer_ca, *commands)
+    spec = with_sign_commands(cluster, signer, peer_ca, *commands)
     store = Store.beside(spec)
     now = datetime.now(UTC)
     deploy(spec)
     assert store.prepare(spec, now + timedelta(days=1)).issued == ()
-    (held,) = {leaf.not_after.date() for leaf in planned_generation(spec).leaves.values()}
-    assert held > (now + timedelta(days=300)).date()
+    (expiry,) = {leaf.not_after.date() for leaf in planned_generation(spec).leaves.values()}
+    assert expiry > (now + timedelta(days=300)).date()
     lines = store.prepare(spec, now + timedelta(days=3)).news
     assert [line.partition(" (")[0] for line in lines] == [
         f"{kind} certificate for {node}" for node in ("n1", "n2", "n3") for kind in ("server", "client")
@@ -85,19 +85,19 @@ def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_pa
     )
     script.chmod(0o700)
     spec = ExternalSpec(root.certificate, None, None, ("./sign",))
-    wish = replace(cluster, pki=PkiSpec(peer_ca="same", external=spec))
-    found = deploy(wish)
+    desired = replace(cluster, pki=PkiSpec(peer_ca="same", external=spec))
+    generation = deploy(desired)
     assert len((tmp_path / "index.txt").read_text().splitlines()) == 9
-    assert {leaf.issuer for leaf in found.leaves.values()} == {"root"}
-    assert planned_generation(wish).issued == ()
+    assert {leaf.issuer for leaf in generation.leaves.values()} == {"root"}
+    assert planned_generation(desired).issued == ()
 
 
 def test_failed_signing_command_is_reported_and_nothing_is_saved(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
     peer = ["sh", "-c", "echo 'the vault is sealed' >&2; exit 3"]
-    broken = signed_by(cluster, ca, peer_ca, ["./none"], peer)
-    problem = refusal(broken, Failed)
+    broken = with_sign_commands(cluster, ca, peer_ca, ["./none"], peer)
+    problem = deploy_error(broken, Failed)
     assert "9 of 9 certificates were not signed" in problem.message
     assert len(problem.hosts) == 9
     assert problem.hosts["n1-peer"] == "sh exited with code 3: the vault is sealed"
@@ -105,11 +105,11 @@ def test_failed_signing_command_is_reported_and_nothing_is_saved(
     assert not Store.beside(broken).root.exists()
 
 
-def test_a_command_that_hangs_is_waited_for_once(
+def test_signing_stops_at_the_first_command_that_times_out(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("etcdctl_remote.pki.external.TIMEOUT", 0.1)
-    problem = refusal(signed_by(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
+    problem = deploy_error(with_sign_commands(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
     assert "9 of 9 certificates were not signed" in problem.message
     assert problem.hosts == {"n1-server": "sleep did not finish within 0 s"}
 
@@ -121,9 +121,9 @@ def test_wrong_certificate_from_the_command_is_refused(
     csr = openssl.openssl("req", "-new", "-key", own, "-subj", "/CN=root", "-addext", "subjectAltName=DNS:n1")
     stranger = openssl.root(tmp_path, "stranger")
     (tmp_path / "wrong.pem").write_bytes(openssl.sign(stranger, csr, tmp_path))
-    wrong = signed_by(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
-    said = refusal(wrong, Failed).hosts
-    assert said["n1-peer"].startswith("contains no certificate")
+    wrong = with_sign_commands(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
+    reasons = deploy_error(wrong, Failed).hosts
+    assert reasons["n1-peer"].startswith("contains no certificate")
     for part in (
         "has a different key than the request",
         "has the common name 'root', not 'etcd-server-n1'",
@@ -131,30 +131,38 @@ def test_wrong_certificate_from_the_command_is_refused(
         "lacks the usages serverAuth, clientAuth",
         "does not chain to 'root': it was signed by 'stranger'",
     ):
-        assert part in said["n1-server"], part
-    bare = signed_by(
-        cluster, ca, peer_ca, openssl.command(ca, tmp_path, behind=False), openssl.command(peer_ca, tmp_path)
+        assert part in reasons["n1-server"], part
+    bare = with_sign_commands(
+        cluster,
+        ca,
+        peer_ca,
+        openssl.command(ca, tmp_path, with_chain=False),
+        openssl.command(peer_ca, tmp_path),
     )
-    assert "does not chain to 'root': it was signed by 'signer'" in refusal(bare, Failed).hosts["n1-server"]
+    assert (
+        "does not chain to 'root': it was signed by 'signer'" in deploy_error(bare, Failed).hosts["n1-server"]
+    )
 
 
 # -- whom to trust -------------------------------------------------------------------------------
 
 
 def test_non_root_and_unreadable_trust_files_are_refused(
-    folder: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    folder_cluster: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    spec = folder.pki.external
+    spec = folder_cluster.pki.external
     assert spec
     wrong = replace(spec, trust=ca.certificate, peer_trust=tmp_path / "none.crt")
-    problem = refusal(replace(folder, pki=PkiSpec(external=wrong)), UsageError)
+    problem = deploy_error(replace(folder_cluster, pki=PkiSpec(external=wrong)), UsageError)
     assert "'signer' is not a root" in problem.hosts[str(ca.certificate)]
     assert problem.hosts[str(tmp_path / "none.crt")] == "cannot be read: No such file or directory"
 
 
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
-def test_a_trust_file_may_be_of_any_form(folder: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
-    spec = folder.pki.external
+def test_a_trust_file_may_be_der_or_pkcs7(
+    folder_cluster: ClusterSpec, ca: openssl.Made, tmp_path: Path
+) -> None:
+    spec = folder_cluster.pki.external
     assert spec
     plain, _ = external_roots.read(spec)
     packed = tmp_path / "chain.p7b"
@@ -165,82 +173,86 @@ def test_a_trust_file_may_be_of_any_form(folder: ClusterSpec, ca: openssl.Made, 
 
 
 def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
-    commanded: ClusterSpec, cluster: ClusterSpec, tmp_path: Path
+    command_cluster: ClusterSpec, cluster: ClusterSpec, tmp_path: Path
 ) -> None:
-    deploy(commanded)
-    inside = replace(commanded, pki=PkiSpec())
-    assert "`pki.external`" in refusal(inside, Refused).message
+    deploy(command_cluster)
+    without_external = replace(command_cluster, pki=PkiSpec())
+    assert "`pki.external`" in deploy_error(without_external, Refused).message
     other = openssl.root(tmp_path, "other")
-    external = commanded.pki.external
+    external = command_cluster.pki.external
     assert external
-    changed = replace(commanded, pki=PkiSpec(external=replace(external, trust=other.certificate)))
-    problem = refusal(changed, Refused)
+    changed = replace(command_cluster, pki=PkiSpec(external=replace(external, trust=other.certificate)))
+    problem = deploy_error(changed, Refused)
     assert "does not contain the CA that demo trusts, 'root'" in problem.message
     assert "rotate-certs --ca" in problem.hint
     ours = replace(cluster, name="ours")
     deploy(ours)
-    assert "but ours does not use one" in refusal(replace(commanded, name="ours"), Refused).message
+    assert "but ours does not use one" in deploy_error(replace(command_cluster, name="ours"), Refused).message
 
 
-def test_an_outside_ca_is_replaced_in_three_states(
-    commanded: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
+def test_an_external_ca_is_replaced_in_three_states(
+    command_cluster: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    before = deploy(commanded)
+    before = deploy(command_cluster)
     other = openssl.root(tmp_path, "other")
-    store = Store.beside(commanded)
+    store = Store.beside(command_cluster)
     now = datetime.now(UTC)
-    spec = commanded.pki.external
+    spec = command_cluster.pki.external
     assert spec
-    coming = replace(spec, trust=other.certificate, command=tuple(openssl.command(other, tmp_path)))
-    wish = replace(commanded, pki=PkiSpec(external=coming))
+    new_external = replace(spec, trust=other.certificate, command=tuple(openssl.command(other, tmp_path)))
+    desired = replace(command_cluster, pki=PkiSpec(external=new_external))
     with pytest.raises(Refused, match="already trusts"):
-        rotation.trust_both(before, commanded, now)
+        rotation.trust_both(before, command_cluster, now)
 
-    both = rotation.trust_both(store.prepare(wish, now, replacing=True), wish, now, ["client"])
-    store.save(store.sign_pending(both, wish, now))
-    held = deploy(wish)
-    assert held.ca_bundle.count(b"BEGIN CERT") == 2
-    assert held.peer_ca_bundle == before.peer_ca_bundle
-    assert held.leaf("n1", Kind.SERVER) == before.leaf("n1", Kind.SERVER)
+    both = rotation.trust_both(store.prepare(desired, now, replacing=True), desired, now, ["client"])
+    store.save(store.sign_pending(both, desired, now))
+    generation = deploy(desired)
+    assert generation.ca_bundle.count(b"BEGIN CERT") == 2
+    assert generation.peer_ca_bundle == before.peer_ca_bundle
+    assert generation.leaf("n1", Kind.SERVER) == before.leaf("n1", Kind.SERVER)
     for issuer, roots in (("other", 2), ("other", 1), ("other", 1)):
-        store.save(store.sign_pending(renew_leaves(rotation.next_ca_state(held), wish, now), wish, now))
-        held = deploy(wish)
-        assert held.leaf("n1", Kind.SERVER).issuer == issuer
-        assert held.ca_bundle.count(b"BEGIN CERT") == roots
-    assert held.leaf("n1", Kind.PEER) == before.leaf("n1", Kind.PEER)
-    assert held.rotation is None
+        store.save(
+            store.sign_pending(renew_leaves(rotation.next_ca_state(generation), desired, now), desired, now)
+        )
+        generation = deploy(desired)
+        assert generation.leaf("n1", Kind.SERVER).issuer == issuer
+        assert generation.ca_bundle.count(b"BEGIN CERT") == roots
+    assert generation.leaf("n1", Kind.PEER) == before.leaf("n1", Kind.PEER)
+    assert generation.rotation is None
 
 
 def test_local_ca_is_replaced_by_an_external_ca(
-    cluster: ClusterSpec, commanded: ClusterSpec, tmp_path: Path
+    cluster: ClusterSpec, command_cluster: ClusterSpec, tmp_path: Path
 ) -> None:
     deploy(cluster)
     store = Store.beside(cluster)
     now = datetime.now(UTC)
-    store.save(rotation.trust_both(store.prepare(commanded, now, replacing=True), commanded, now))
-    held = deploy(commanded)
+    store.save(rotation.trust_both(store.prepare(command_cluster, now, replacing=True), command_cluster, now))
+    generation = deploy(command_cluster)
     for _ in range(3):
         store.save(
-            store.sign_pending(renew_leaves(rotation.next_ca_state(held), commanded, now), commanded, now)
+            store.sign_pending(
+                renew_leaves(rotation.next_ca_state(generation), command_cluster, now), command_cluster, now
+            )
         )
-        held = deploy(commanded)
-    assert held.leaf("n1", Kind.SERVER).issuer == "signer"
-    assert planned_generation(commanded).issued == ()
-    assert held.authorities.client.outside
+        generation = deploy(command_cluster)
+    assert generation.leaf("n1", Kind.SERVER).issuer == "signer"
+    assert planned_generation(command_cluster).issued == ()
+    assert generation.authorities.client.outside
 
 
-def test_placeholder_certificates_complete_a_tls_handshake(commanded: ClusterSpec) -> None:
+def test_placeholder_certificates_complete_a_tls_handshake(command_cluster: ClusterSpec) -> None:
     """The preflight tests the network before any certificate is signed."""
-    roles = contexts(planned_generation(commanded), ["n1", "n2"])
+    roles = contexts(planned_generation(command_cluster), ["n1", "n2"])
     for kind in ("client", "peer"):
         connect_tls(roles["n1"].serve[kind], roles["n2"].dial[kind], "10.0.0.1")
     with pytest.raises(ssl.SSLCertVerificationError):
         connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.0.0.2")
 
 
-def test_placeholder_certificates_work_against_running_members(commanded: ClusterSpec) -> None:
-    running = contexts(deploy(commanded), ["n1"])["n1"]
-    probing = contexts(planned_generation(commanded, ALL), ["n1", "n2"])
+def test_placeholder_certificates_work_against_running_members(command_cluster: ClusterSpec) -> None:
+    running = contexts(deploy(command_cluster), ["n1"])["n1"]
+    probing = contexts(planned_generation(command_cluster, ALL), ["n1", "n2"])
     for kind in ("client", "peer"):
         connect_tls(running.serve[kind], probing["n2"].dial[kind], "10.0.0.1")
         connect_tls(probing["n1"].serve[kind], probing["n2"].dial[kind], "10.0.0.1")

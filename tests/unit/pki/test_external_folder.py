@@ -17,17 +17,17 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 
 from . import openssl
-from .external_ca import assert_mutual_trust, deploy, planned_generation, refusal, sign_requests
+from .external_ca import assert_mutual_trust, deploy, deploy_error, planned_generation, sign_requests
 from .stores import contents
 
 
 def test_first_run_writes_requests_and_second_run_takes_the_certificates(
-    folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    planned_generation(folder)
-    root = Store.beside(folder).root
+    planned_generation(folder_cluster)
+    root = Store.beside(folder_cluster).root
     assert not root.exists()
-    problem = refusal(folder, Refused)
+    problem = deploy_error(folder_cluster, Refused)
     assert problem.exit_code == 4
     assert "9 of 9 certificates must be signed by the external CA" in problem.message
     assert (
@@ -41,17 +41,17 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     assert {path.stat().st_mode & 0o777 for path in root.glob("pending/*.key")} == {0o600}
     assert len(list(root.glob("pending/*.key"))) == 9
 
-    refusal(folder, Refused)
+    deploy_error(folder_cluster, Refused)
     assert contents(root / "requests") == requests, "the same requests wait"
-    sign_requests(folder, ca, peer_ca, "n[12]-*")
-    problem = refusal(folder, Refused)
+    sign_requests(folder_cluster, ca, peer_ca, "n[12]-*")
+    problem = deploy_error(folder_cluster, Refused)
     assert sorted(problem.hosts) == ["n3-client.csr", "n3-peer.csr", "n3-server.csr"]
-    sign_requests(folder, ca, peer_ca, "n3-*")
-    assert_mutual_trust(deploy(folder), folder, tmp_path)
+    sign_requests(folder_cluster, ca, peer_ca, "n3-*")
+    assert_mutual_trust(deploy(folder_cluster), folder_cluster, tmp_path)
     assert not list(root.glob("pending/*"))
     assert not list(root.glob("requests/*.csr"))
 
-    problem = refusal(folder, Refused, Due(kinds=(Kind.SERVER,), only=("n1",), force=True))
+    problem = deploy_error(folder_cluster, Refused, Due(kinds=(Kind.SERVER,), only=("n1",), force=True))
     assert (
         "not signed yet: the existing n1-server.crt answers an earlier request"
         in problem.hosts["n1-server.csr"]
@@ -59,81 +59,81 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
 
 
 def test_signed_requests_are_kept_beside_their_certificates(
-    folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    refusal(folder, Refused)
-    root = Store.beside(folder).root
+    deploy_error(folder_cluster, Refused)
+    root = Store.beside(folder_cluster).root
     request = (root / "requests/n1-peer.csr").read_bytes()
-    sign_requests(folder, ca, peer_ca)
-    deploy(folder)
+    sign_requests(folder_cluster, ca, peer_ca)
+    deploy(folder_cluster)
     assert (root / "current/n1/peer.csr").read_bytes() == request
 
 
 def test_used_certificate_is_not_reused_after_a_killed_run(
-    folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """The run was killed after it saved the certificate, and before it removed the request. The next renewal asks again."""
-    refusal(folder, Refused)
-    sign_requests(folder, ca, peer_ca)
-    pending = Store.beside(folder).root / "pending"
+    deploy_error(folder_cluster, Refused)
+    sign_requests(folder_cluster, ca, peer_ca)
+    pending = Store.beside(folder_cluster).root / "pending"
     before = contents(pending)
-    found = deploy(folder)
+    generation = deploy(folder_cluster)
     for name, content in before.items():
         (pending / name).write_bytes(content)
-    problem = refusal(folder, Refused, Due(kinds=(Kind.PEER,), only=("n2",), force=True))
+    problem = deploy_error(folder_cluster, Refused, Due(kinds=(Kind.PEER,), only=("n2",), force=True))
     assert "not signed yet" in problem.hosts["n2-peer.csr"]
     assert (pending / "n2-peer.key").read_bytes() not in before.values()
-    assert Store.beside(folder).load() == found
+    assert Store.beside(folder_cluster).load() == generation
 
 
 def test_changed_names_need_new_requests(
-    folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    refusal(folder, Refused)
-    sign_requests(folder, ca, peer_ca)
-    more = replace(folder, pki=replace(folder.pki, names=("etcd.example",)))
-    problem = refusal(more, Refused)
+    deploy_error(folder_cluster, Refused)
+    sign_requests(folder_cluster, ca, peer_ca)
+    with_new_name = replace(folder_cluster, pki=replace(folder_cluster.pki, names=("etcd.example",)))
+    problem = deploy_error(with_new_name, Refused)
     assert len(problem.hosts) == 6
     assert all("earlier request" in line for line in problem.hosts.values())
-    sign_requests(more, ca, peer_ca)
-    assert "etcd.example" in deploy(more).leaf("n1", Kind.SERVER).names
+    sign_requests(with_new_name, ca, peer_ca)
+    assert "etcd.example" in deploy(with_new_name).leaf("n1", Kind.SERVER).names
 
 
 def test_all_wrong_certificates_are_reported_together(
-    folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    refusal(folder, Refused)
-    sign_requests(folder, peer_ca, ca)
-    requests = Store.beside(folder).root / "requests"
+    deploy_error(folder_cluster, Refused)
+    sign_requests(folder_cluster, peer_ca, ca)
+    requests = Store.beside(folder_cluster).root / "requests"
     (requests / "n3-client.crt").write_text("junk")
-    problem = refusal(folder, UsageError)
+    problem = deploy_error(folder_cluster, UsageError)
     assert problem.exit_code == 2
     assert len(problem.hosts) == 9
     assert problem.hosts["n1-peer.crt"].startswith("does not chain to 'peer-root': it was signed by")
     assert problem.hosts["n3-client.crt"].startswith("contains no certificate in PEM, DER or PKCS#7 format")
-    assert Store.beside(folder).load() is None
+    assert Store.beside(folder_cluster).load() is None
 
 
 def test_a_missing_intermediate_is_appended(
-    folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    refusal(folder, Refused)
-    requests = Store.beside(folder).root / "requests"
+    deploy_error(folder_cluster, Refused)
+    requests = Store.beside(folder_cluster).root / "requests"
     for csr in requests.glob("*.csr"):
-        by = peer_ca if csr.stem.endswith("-peer") else ca
-        leaf = openssl.sign(by, csr.read_bytes(), tmp_path)
+        signer = peer_ca if csr.stem.endswith("-peer") else ca
+        leaf = openssl.sign(signer, csr.read_bytes(), tmp_path)
         csr.with_suffix(".crt").write_bytes(openssl.openssl("x509", "-outform", "DER", stdin=leaf))
-    problem = refusal(folder, UsageError)
+    problem = deploy_error(folder_cluster, UsageError)
     assert len(problem.hosts) == 6
     assert "append the certificate of 'signer'" in problem.hosts["n1-server.crt"]
     for name in problem.hosts:
         (requests / name).write_bytes((requests / name).read_bytes() + ca.certificate.read_bytes())
-    assert_mutual_trust(deploy(folder), folder, tmp_path)
+    assert_mutual_trust(deploy(folder_cluster), folder_cluster, tmp_path)
 
 
-def test_private_keys_are_only_in_the_pending_folder(folder: ClusterSpec, tmp_path: Path) -> None:
-    refusal(folder, Refused)
-    root = Store.beside(folder).root
+def test_private_keys_are_only_in_the_pending_folder(folder_cluster: ClusterSpec, tmp_path: Path) -> None:
+    deploy_error(folder_cluster, Refused)
+    root = Store.beside(folder_cluster).root
     for path, content in contents(tmp_path).items():
         if b"PRIVATE KEY" in content and not path.endswith((".key", "sign.cnf")):
             raise AssertionError(path)
@@ -143,37 +143,37 @@ def test_private_keys_are_only_in_the_pending_folder(folder: ClusterSpec, tmp_pa
 
 
 def test_application_certificate_is_signed_by_the_external_ca(
-    folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, command_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    wanted = IssueOptions("app", "", "client", "", 30)
+    options = IssueOptions("app", "", "client", "", 30)
     now = datetime.now(UTC)
-    deploy(commanded)
-    handed = issue(commanded, wanted, now)
-    assert handed.certificate.leaf.issuer == "signer"
-    assert handed.certificate.credential
+    deploy(command_cluster)
+    issuance = issue(command_cluster, options, now)
+    assert issuance.certificate.leaf.issuer == "signer"
+    assert issuance.certificate.credential
     with pytest.raises(Refused, match="must be signed by the external CA") as caught:
-        issue(folder, wanted, now)
+        issue(folder_cluster, options, now)
     assert list(caught.value.hosts) == ["app-application.csr"]
-    sign_requests(folder, ca, peer_ca)
-    assert issue(folder, wanted, now).certificate.leaf.serial != handed.certificate.leaf.serial
-    assert not list(Store.beside(folder).root.glob("pending/*"))
+    sign_requests(folder_cluster, ca, peer_ca)
+    assert issue(folder_cluster, options, now).certificate.leaf.serial != issuance.certificate.leaf.serial
+    assert not list(Store.beside(folder_cluster).root.glob("pending/*"))
 
 
 def test_used_application_certificate_is_not_reused_after_a_killed_run(
-    folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, command_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """The run was killed after it registered the certificate, and before it removed the request. The next one asks again."""
-    wanted = IssueOptions("app")
+    options = IssueOptions("app")
     now = datetime.now(UTC)
-    deploy(commanded)
+    deploy(command_cluster)
     with pytest.raises(Refused):
-        issue(folder, wanted, now)
-    sign_requests(folder, ca, peer_ca)
-    pending = Store.beside(folder).root / "pending"
+        issue(folder_cluster, options, now)
+    sign_requests(folder_cluster, ca, peer_ca)
+    pending = Store.beside(folder_cluster).root / "pending"
     before = contents(pending)
-    issue(folder, wanted, now)
+    issue(folder_cluster, options, now)
     for name, content in before.items():
         (pending / name).write_bytes(content)
     with pytest.raises(Refused) as caught:
-        issue(folder, wanted, now)
+        issue(folder_cluster, options, now)
     assert "not signed yet" in caught.value.hosts["app-application.csr"]

@@ -26,7 +26,8 @@ def pkcs7(pem: bytes, *words: str) -> bytes:
 def der(pem: bytes) -> bytes:
     """Convert certificates to DER, and concatenate them."""
     return b"".join(
-        openssl.openssl("x509", "-outform", "DER", stdin=chain.pem([one])) for one in chain.load(pem)
+        openssl.openssl("x509", "-outform", "DER", stdin=chain.pem([certificate]))
+        for certificate in chain.load(pem)
     )
 
 
@@ -47,11 +48,11 @@ FORMS: dict[str, Callable[[bytes, bytes, bytes], bytes]] = {
 
 
 @pytest.fixture
-def asked() -> KeyedCsr:
+def keyed_csr() -> KeyedCsr:
     return KeyedCsr.make(PROFILE)
 
 
-def trusting(*roots: openssl.Made) -> Request:
+def request_trusting(*roots: openssl.Made) -> Request:
     """A request of a cluster that trusts these roots."""
     trusted = Authority(b"".join(root.certificate.read_bytes() for root in roots), None, outside=True)
     return Request("app", "application", PROFILE, trusted)
@@ -60,47 +61,53 @@ def trusting(*roots: openssl.Made) -> Request:
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
 @pytest.mark.parametrize("form", FORMS)
 def test_every_certificate_format_gives_the_same_pem_chain(
-    form: str, asked: KeyedCsr, tmp_path: Path
+    form: str, keyed_csr: KeyedCsr, tmp_path: Path
 ) -> None:
     root = openssl.root(tmp_path, "root")
     signer = openssl.below(root, tmp_path, "signer")
-    leaf = openssl.sign(signer, asked.csr, tmp_path)
+    leaf = openssl.sign(signer, keyed_csr.csr, tmp_path)
     sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
     certificates = formats.parse_certificates(sent)
-    made = accept_answer(asked, trusting(root), certificates, datetime.now(UTC))
-    assert made.certificate_pem == leaf + signer.certificate.read_bytes()
+    credential = accept_answer(keyed_csr, request_trusting(root), certificates, datetime.now(UTC))
+    assert credential.certificate_pem == leaf + signer.certificate.read_bytes()
 
 
-def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> None:
+def test_a_missing_intermediate_is_named(keyed_csr: KeyedCsr, tmp_path: Path) -> None:
     root = openssl.root(tmp_path, "root")
     middle = openssl.below(root, tmp_path, "middle")
     signer = openssl.below(middle, tmp_path, "signer")
-    leaf = chain.load(openssl.sign(signer, asked.csr, tmp_path))
-    above = {made: chain.load(made.certificate.read_bytes()) for made in (signer, middle)}
+    leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))
+    above = {credential: chain.load(credential.certificate.read_bytes()) for credential in (signer, middle)}
     now = datetime.now(UTC)
-    request = trusting(root)
-    for sent, lacks in ((leaf, "signer"), (leaf + above[signer], "middle"), (leaf + above[middle], "signer")):
+    request = request_trusting(root)
+    for sent, missing in (
+        (leaf, "signer"),
+        (leaf + above[signer], "middle"),
+        (leaf + above[middle], "signer"),
+    ):
         with pytest.raises(
-            ValueError, match=f"if 'root' signed that CA, append the certificate of '{lacks}'"
+            ValueError, match=f"if 'root' signed that CA, append the certificate of '{missing}'"
         ):
-            accept_answer(asked, request, sent, now)
-    made = accept_answer(asked, request, leaf + above[middle] + above[signer], now)
-    assert made.carried == above[signer] + above[middle]
+            accept_answer(keyed_csr, request, sent, now)
+    credential = accept_answer(keyed_csr, request, leaf + above[middle] + above[signer], now)
+    assert credential.carried == above[signer] + above[middle]
 
 
-def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -> None:
+def test_chain_follows_the_first_of_two_cross_signed_intermediates(
+    keyed_csr: KeyedCsr, tmp_path: Path
+) -> None:
     """If two roots have signed one intermediate, the certificate from the trusted root must come first."""
     old = openssl.root(tmp_path, "old")
     new = openssl.root(tmp_path, "new")
     signer = openssl.below(old, tmp_path, "signer")
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/O=Example/CN=signer")
     other = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
-    leaf = chain.load(openssl.sign(signer, asked.csr, tmp_path))
+    leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))
     first = chain.load(signer.chain.read_bytes())
     with pytest.raises(ValueError, match="does not chain to 'new': it was signed by 'old'"):
-        accept_answer(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
-    made = accept_answer(asked, trusting(new), (*leaf, *other, *first), datetime.now(UTC))
-    assert made.carried == other
+        accept_answer(keyed_csr, request_trusting(new), (*leaf, *first, *other), datetime.now(UTC))
+    credential = accept_answer(keyed_csr, request_trusting(new), (*leaf, *other, *first), datetime.now(UTC))
+    assert credential.carried == other
 
 
 def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path) -> None:
@@ -115,5 +122,5 @@ def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path
         ) as caught:
             formats.parse_certificates(content)
     line = str(caught.value).split("`")[1].replace("FILE", str(packed)).split()[1:]
-    printed = openssl.openssl(*line, "-passin", "pass:x")
-    assert formats.parse_certificates(printed) == chain.load(ca.certificate.read_bytes())
+    output = openssl.openssl(*line, "-passin", "pass:x")
+    assert formats.parse_certificates(output) == chain.load(ca.certificate.read_bytes())

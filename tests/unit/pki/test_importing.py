@@ -27,36 +27,36 @@ Init = Callable[..., InitResult]
 
 @pytest.fixture
 def shared(cluster: ClusterSpec) -> ClusterSpec:
-    """One CA for all."""
+    """A cluster with one CA for clients and peers."""
     return replace(cluster, pki=PkiSpec(peer_ca="same"))
 
 
 def init(
-    cluster: ClusterSpec, given: str, peer: str = "", passphrase: str = "", *, dry_run: bool = False
+    cluster: ClusterSpec, ca_files: str, peer: str = "", passphrase: str = "", *, dry_run: bool = False
 ) -> InitResult:
     source = Passphrase("ask", (lambda what: Secret(passphrase.encode())) if passphrase else None)
-    return certs_init(cluster, Store.beside(cluster), Imports(given, peer, source), dry_run=dry_run)
+    return certs_init(cluster, Store.beside(cluster), Imports(ca_files, peer, source), dry_run=dry_run)
 
 
-def deployed(cluster: ClusterSpec) -> Generation:
+def next_generation(cluster: ClusterSpec) -> Generation:
     """Return the certificates that the next deploy would use."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
-    found = store.load()
-    assert found
-    return found
+    generation = store.load()
+    assert generation
+    return generation
 
 
-def refused(cluster: ClusterSpec, given: str, peer: str = "", passphrase: str = "") -> str:
+def import_error(cluster: ClusterSpec, ca_files: str, peer: str = "", passphrase: str = "") -> str:
     """Assert that an import is refused and changes nothing, and return the message."""
     with pytest.raises(UsageError) as caught:
-        init(cluster, given, peer, passphrase)
+        init(cluster, ca_files, peer, passphrase)
     assert not Store.beside(cluster).root.exists()
     return str(caught.value)
 
 
-def meet(generation: Generation, folder: Path) -> tuple[str, str]:
-    """n2's etcdctl dials n1's client port, both as strict as OpenSSL can be."""
+def client_handshake(generation: Generation, folder: Path) -> tuple[str, str]:
+    """Do a strict handshake between n2's etcdctl and n1's client port, and return both common names."""
     server = generation.credential("n1", Kind.SERVER)
     client = generation.client("n2")
     return handshakes.handshake(
@@ -67,10 +67,10 @@ def meet(generation: Generation, folder: Path) -> tuple[str, str]:
 # -- what is accepted ----------------------------------------------------------------------------
 
 
-def encrypted(path: Path, *words: str) -> Path:
-    made = path.with_name(f"{path.stem}-encrypted.key")
-    openssl.openssl(*words, "-in", path, "-out", made)
-    return made
+def convert_key(path: Path, *words: str) -> Path:
+    converted = path.with_name(f"{path.stem}-encrypted.key")
+    openssl.openssl(*words, "-in", path, "-out", converted)
+    return converted
 
 
 AES = ("-aes256", "-passout", "pass:secret")
@@ -79,29 +79,29 @@ FORMS: dict[str, tuple[str, Callable[[Path], Path]]] = {
     "SEC1 behind EC PARAMETERS, as ecparam and cfssl write it": ("ec", AS_IS),
     "SEC1 of P-384": ("ec384", AS_IS),
     "PKCS#1, as kubeadm writes it": ("rsa", AS_IS),
-    "PKCS#8": ("ec", lambda path: encrypted(path, "pkcs8", "-topk8", "-nocrypt")),
+    "PKCS#8": ("ec", lambda path: convert_key(path, "pkcs8", "-topk8", "-nocrypt")),
     "PKCS#8 as DER, encrypted": (
-        "ec", lambda path: encrypted(path, "pkcs8", "-topk8", "-outform", "DER", "-passout", "pass:secret")
+        "ec", lambda path: convert_key(path, "pkcs8", "-topk8", "-outform", "DER", "-passout", "pass:secret")
     ),
-    "SEC1 as DER": ("ec", lambda path: encrypted(path, "ec", "-outform", "DER")),
-    "PKCS#8, encrypted": ("rsa", lambda path: encrypted(path, "pkcs8", "-topk8", "-passout", "pass:secret")),
-    "PKCS#1, encrypted as of old": ("rsa", lambda path: encrypted(path, "rsa", "-traditional", *AES)),
-    "SEC1, encrypted as of old": ("ec384", lambda path: encrypted(path, "ec", *AES)),
+    "SEC1 as DER": ("ec", lambda path: convert_key(path, "ec", "-outform", "DER")),
+    "PKCS#8, encrypted": ("rsa", lambda path: convert_key(path, "pkcs8", "-topk8", "-passout", "pass:secret")),
+    "PKCS#1, encrypted as of old": ("rsa", lambda path: convert_key(path, "rsa", "-traditional", *AES)),
+    "SEC1, encrypted as of old": ("ec384", lambda path: convert_key(path, "ec", *AES)),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("form", FORMS)
 def test_ca_keys_in_every_format_are_imported(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
     """The certificate file begins with openssl's text, as easy-rsa leaves it. The imported CA signs from then on."""
-    kind, written = FORMS[form]
+    kind, convert = FORMS[form]
     ca = openssl.root(tmp_path, "theirs", kind=kind)
     assert b"Certificate:" in ca.certificate.read_bytes()[:40]
-    result = init(shared, f"{ca.certificate},{written(ca.key)}", passphrase="secret")
+    result = init(shared, f"{ca.certificate},{convert(ca.key)}", passphrase="secret")
     assert "CA 'theirs' for clients, servers and peers (imported" in result.changes[0]
-    found = deployed(shared)
+    generation = next_generation(shared)
     assert b"BEGIN PRIVATE KEY" in (Store.beside(shared).root / "ca/0001/ca.key").read_bytes()
-    assert found.leaf("n1", Kind.SERVER).issuer == "theirs"
-    assert meet(found, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
+    assert generation.leaf("n1", Kind.SERVER).issuer == "theirs"
+    assert client_handshake(generation, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
 
 
 def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp_path: Path) -> None:
@@ -116,26 +116,31 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
     )
     result = init(cluster, f"{mixed},{signer.key}")
     assert [line.split("(")[1].split(",")[0] for line in result.changes] == ["imported", "created"]
-    found = deployed(cluster)
-    assert found.ca_bundle.count(b"BEGIN CERTIFICATE") == 1
-    assert found.credential("n1", Kind.SERVER).certificate_pem.count(b"BEGIN CERTIFICATE") == 3
-    assert found.credential("n1", Kind.PEER).certificate_pem.count(b"BEGIN CERTIFICATE") == 1
-    assert found.authorities.client.not_after < root_end(found)
-    assert meet(found, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
+    generation = next_generation(cluster)
+    assert generation.ca_bundle.count(b"BEGIN CERTIFICATE") == 1
+    assert generation.credential("n1", Kind.SERVER).certificate_pem.count(b"BEGIN CERTIFICATE") == 3
+    assert generation.credential("n1", Kind.PEER).certificate_pem.count(b"BEGIN CERTIFICATE") == 1
+    assert generation.authorities.client.not_after < root_expiry(generation)
+    assert client_handshake(generation, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
     assert Store.beside(cluster).prepare(cluster, datetime.now(UTC)).issued == ()
     check = openssl.openssl(
-        "verify", "-CAfile", root.certificate, "-untrusted", signer.chain, _file(found, tmp_path)
+        "verify",
+        "-CAfile",
+        root.certificate,
+        "-untrusted",
+        signer.chain,
+        write_server_leaf(generation, tmp_path),
     )
     assert b": OK" in check
 
 
-def root_end(found: Generation) -> datetime:
-    return found.authorities.client.chain[-1].not_valid_after_utc
+def root_expiry(generation: Generation) -> datetime:
+    return generation.authorities.client.chain[-1].not_valid_after_utc
 
 
-def _file(found: Generation, folder: Path) -> Path:
+def write_server_leaf(generation: Generation, folder: Path) -> Path:
     path = folder / "leaf.pem"
-    path.write_bytes(found.credential("n1", Kind.SERVER).certificate_pem)
+    path.write_bytes(generation.credential("n1", Kind.SERVER).certificate_pem)
     return path
 
 
@@ -144,13 +149,13 @@ def test_kubeadm_and_cfssl_cas_are_imported(cluster: ClusterSpec, tmp_path: Path
     usage = "keyUsage=critical,digitalSignature,keyEncipherment,keyCertSign\nsubjectKeyIdentifier=hash\n"
     kubeadm = f"basicConstraints=critical,CA:TRUE\n{usage}subjectAltName=DNS:etcd-ca\n"
     cfssl = openssl.CA.replace("TRUE", "TRUE,pathlen:1")
-    one = openssl.root(tmp_path, "etcd-ca", kind="rsa", extensions=kubeadm)
-    two = openssl.root(tmp_path, "cfssl-peer", extensions=cfssl)
-    init(cluster, f"{one.certificate},{one.key}", f"{two.certificate},{two.key}")
-    found = deployed(cluster)
-    assert found.leaf("n1", Kind.SERVER).issuer == "etcd-ca"
-    assert found.leaf("n1", Kind.PEER).issuer == "cfssl-peer"
-    assert meet(found, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
+    kubeadm_ca = openssl.root(tmp_path, "etcd-ca", kind="rsa", extensions=kubeadm)
+    cfssl_ca = openssl.root(tmp_path, "cfssl-peer", extensions=cfssl)
+    init(cluster, f"{kubeadm_ca.certificate},{kubeadm_ca.key}", f"{cfssl_ca.certificate},{cfssl_ca.key}")
+    generation = next_generation(cluster)
+    assert generation.leaf("n1", Kind.SERVER).issuer == "etcd-ca"
+    assert generation.leaf("n1", Kind.PEER).issuer == "cfssl-peer"
+    assert client_handshake(generation, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
 
 
 def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
@@ -162,8 +167,8 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
     assert not Store.beside(shared).root.exists()
     init(shared, f"{one.certificate},{one.key}")
     before = contents(Store.beside(shared).root)
-    for given in (f"{one.certificate},{one.key}", ""):
-        assert init(shared, given).changes == ()
+    for ca_files in (f"{one.certificate},{one.key}", ""):
+        assert init(shared, ca_files).changes == ()
     with pytest.raises(Refused, match="already has the CA 'one'") as caught:
         init(shared, f"{two.certificate},{two.key}")
     assert "rotate-certs --ca" in caught.value.hint
@@ -173,15 +178,18 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
 def test_deploy_uses_the_cas_created_by_init(cluster: ClusterSpec) -> None:
     result = init(cluster, "")
     assert [line.rpartition("created")[1] for line in result.changes] == ["created"] * 2
-    assert deployed(cluster).authorities.client.common_name == result.authorities.client.common_name
+    assert next_generation(cluster).authorities.client.common_name == result.authorities.client.common_name
 
 
-def test_a_ca_that_ends_soon_is_taken_with_a_warning(shared: ClusterSpec, tmp_path: Path) -> None:
+def test_a_ca_that_expires_soon_is_imported_with_a_warning(shared: ClusterSpec, tmp_path: Path) -> None:
     root = openssl.root(tmp_path, "root")
     signer = openssl.below(root, tmp_path, "signer", days=30)
     result = init(shared, f"{signer.chain},{signer.key}")
     assert "valid only until then, not for 365 days" in result.warnings[0]
-    assert deployed(shared).leaf("n1", Kind.SERVER).not_after == deployed(shared).authorities.client.not_after
+    assert (
+        next_generation(shared).leaf("n1", Kind.SERVER).not_after
+        == next_generation(shared).authorities.client.not_after
+    )
 
 
 # -- what is refused -----------------------------------------------------------------------------
@@ -196,28 +204,28 @@ UNFIT = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("said", UNFIT)
-def test_an_unfit_ca_is_refused(said: str, shared: ClusterSpec, tmp_path: Path) -> None:
-    ca = openssl.root(tmp_path, "unfit", extensions=UNFIT[said])
-    assert said in refused(shared, f"{ca.certificate},{ca.key}")
+@pytest.mark.parametrize("reason", UNFIT)
+def test_an_unfit_ca_is_refused(reason: str, shared: ClusterSpec, tmp_path: Path) -> None:
+    ca = openssl.root(tmp_path, "unfit", extensions=UNFIT[reason])
+    assert reason in import_error(shared, f"{ca.certificate},{ca.key}")
 
 
 @pytest.mark.parametrize(
-    ("kind", "said"), [("rsa1024", "rsa-1024"), ("ec521", "secp521r1"), ("ed25519", "ed25519")]
+    ("kind", "reason"), [("rsa1024", "rsa-1024"), ("ec521", "secp521r1"), ("ed25519", "ed25519")]
 )
 def test_unsupported_key_type_is_refused_with_the_supported_types(
-    kind: str, said: str, shared: ClusterSpec, tmp_path: Path
+    kind: str, reason: str, shared: ClusterSpec, tmp_path: Path
 ) -> None:
     ca = openssl.root(tmp_path, "odd", kind=kind)
-    message = refused(shared, f"{ca.certificate},{ca.key}")
-    assert said in message
+    message = import_error(shared, f"{ca.certificate},{ca.key}")
+    assert reason in message
     assert "use RSA with at least 2048 bits, ECDSA P-256 or P-384" in message
 
 
 def test_all_problems_of_both_cas_are_reported_together(cluster: ClusterSpec, tmp_path: Path) -> None:
     one = openssl.root(tmp_path, "one", extensions="basicConstraints=CA:FALSE\nkeyUsage=cRLSign\n")
     other = openssl.key(tmp_path / "other.key")
-    message = refused(cluster, f"{one.certificate},{other}", f"{tmp_path}/none.crt,{one.certificate}")
+    message = import_error(cluster, f"{one.certificate},{other}", f"{tmp_path}/none.crt,{one.certificate}")
     assert f"{other} is not the key of {one.certificate}, which contains 'one'" in message
     assert "'one' is not a CA" in message
     assert "'one' may not sign" in message
@@ -229,13 +237,13 @@ def test_chains_are_checked(shared: ClusterSpec, tmp_path: Path) -> None:
     root = openssl.root(tmp_path, "root", extensions=openssl.CA.replace("TRUE", "TRUE,pathlen:0"))
     signer = openssl.below(root, tmp_path, "signer")
     stranger = openssl.root(tmp_path, "stranger")
-    assert "chain ends at 'signer'" in refused(shared, f"{signer.certificate},{signer.key}")
-    assert "'root' allows 0 CAs below it, but the chain has 1" in refused(
+    assert "chain ends at 'signer'" in import_error(shared, f"{signer.certificate},{signer.key}")
+    assert "'root' allows 0 CAs below it, but the chain has 1" in import_error(
         shared, f"{signer.chain},{signer.key}"
     )
     both = tmp_path / "both.crt"
     both.write_bytes(stranger.certificate.read_bytes() + root.certificate.read_bytes())
-    assert "'stranger' is not part of this chain" in refused(shared, f"{both},{root.key}")
+    assert "'stranger' is not part of this chain" in import_error(shared, f"{both},{root.key}")
 
 
 def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_path: Path) -> None:
@@ -246,7 +254,7 @@ def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_pat
     weak = tmp_path / "weak.crt"
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/CN=weak")
     (tmp_path / "ext").write_text(openssl.CA)
-    made = openssl.openssl(
+    pem = openssl.openssl(
         "x509",
         "-req",
         "-sha1",
@@ -258,41 +266,41 @@ def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_pat
         tmp_path / "ext",
         stdin=csr,
     )
-    weak.write_bytes(made + root.certificate.read_bytes())
-    assert "'weak' is signed with sha1, which is too weak to be accepted" in refused(
+    weak.write_bytes(pem + root.certificate.read_bytes())
+    assert "'weak' is signed with sha1, which is too weak to be accepted" in import_error(
         shared, f"{weak},{signer.key}"
     )
 
 
 def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:
     signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=-1)
-    said = refused(shared, f"{signer.chain},{signer.key}")
-    assert "'signer' expired on" in said
-    assert "'root'" not in said
+    message = import_error(shared, f"{signer.chain},{signer.key}")
+    assert "'signer' expired on" in message
+    assert "'root'" not in message
     early = Use((), datetime.now(UTC) - timedelta(days=400), Passphrase().get)
-    found = read_candidate(signer.chain, signer.key, early)
-    assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in found.wrong] == [
+    candidate = read_candidate(signer.chain, signer.key, early)
+    assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in candidate.wrong] == [
         "'signer' is not valid before",
         "'root' is not valid before",
     ]
-    assert found.authority is None
+    assert candidate.authority is None
 
 
 @pytest.mark.parametrize("form", ["PKCS#8, encrypted", "PKCS#1, encrypted as of old"])
 def test_wrong_or_unavailable_passphrase_is_reported(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
-    kind, written = FORMS[form]
+    kind, convert = FORMS[form]
     ca = openssl.root(tmp_path, "theirs", kind=kind)
-    key = written(ca.key)
-    assert "cannot be decrypted: the passphrase is wrong" in refused(
+    key = convert(ca.key)
+    assert "cannot be decrypted: the passphrase is wrong" in import_error(
         shared, f"{ca.certificate},{key}", passphrase="wrong"
     )
-    assert "there is no terminal to ask for it" in refused(shared, f"{ca.certificate},{key}")
+    assert "there is no terminal to ask for it" in import_error(shared, f"{ca.certificate},{key}")
 
 
 def test_flags_that_contradict_the_inventory_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:
     ca = openssl.root(tmp_path, "ca")
     pair = f"{ca.certificate},{ca.key}"
-    assert "clients and peers share one CA" in refused(shared, pair, pair)
-    assert "expected two files, CERT,KEY" in refused(shared, str(ca.certificate))
+    assert "clients and peers share one CA" in import_error(shared, pair, pair)
+    assert "expected two files, CERT,KEY" in import_error(shared, str(ca.certificate))
     separate = replace(shared, pki=PkiSpec())
-    assert "both CAs have the same key" in refused(separate, pair, pair)
+    assert "both CAs have the same key" in import_error(separate, pair, pair)

@@ -25,8 +25,8 @@ def _leaf(profile: Profile = PROFILE, ca: Authority = CA) -> Leaf:
     return read_leaf(credential.certificate_pem, credential.key_pem)
 
 
-def _reasons(*asked) -> list[str]:
-    return [reason.text for reason in why_renew(*asked)]
+def _reasons(*args) -> list[str]:
+    return [reason.text for reason in why_renew(*args)]
 
 
 def test_leaf_is_read_back_with_the_values_of_its_profile() -> None:
@@ -42,7 +42,7 @@ def test_leaf_is_read_back_with_the_values_of_its_profile() -> None:
     assert int(leaf.serial, 16) == leaf.certificate.serial_number
 
 
-def test_days_left_turn_negative_after_the_end() -> None:
+def test_days_left_turn_negative_after_expiry() -> None:
     leaf = _leaf()
     assert leaf.days_left(leaf.not_after - timedelta(hours=1)) == 0
     assert leaf.days_left(leaf.not_after + timedelta(seconds=1)) == -1
@@ -92,8 +92,8 @@ def test_mismatched_key_is_a_reason_to_renew() -> None:
 
 def test_all_reasons_to_renew_are_returned_together() -> None:
     new = Authority.create("other", "ecdsa-p256", 3650, NOW)
-    wish = replace(PROFILE, dns=(), key="ecdsa-p384")
-    assert len(why_renew(_leaf(), wish, new, NOW + timedelta(days=91))) == 4
+    profile = replace(PROFILE, dns=(), key="ecdsa-p384")
+    assert len(why_renew(_leaf(), profile, new, NOW + timedelta(days=91))) == 4
 
 
 @pytest.mark.parametrize("garbage", [b"", b"-----BEGIN CERTIFICATE-----\n", b"\0" * 100])
@@ -111,7 +111,7 @@ def test_a_leaf_is_no_ca() -> None:
 
 
 def test_expiring_and_expired_are_distinct_causes() -> None:
-    wish = replace(PROFILE, key="ecdsa-p384")
-    soon, late = (why_renew(_leaf(), wish, CA, NOW + timedelta(days=days), None) for days in (80, 90))
+    profile = replace(PROFILE, key="ecdsa-p384")
+    soon, late = (why_renew(_leaf(), profile, CA, NOW + timedelta(days=days), None) for days in (80, 90))
     assert [reason.cause for reason in soon] == [Trigger.EXPIRING, Trigger.KEY_TYPE]
     assert [reason.cause for reason in late] == [Trigger.EXPIRED, Trigger.KEY_TYPE]

@@ -118,8 +118,8 @@ def test_names_are_split_into_dns_and_ip_without_duplicates(
     addresses: list[ipaddress.IPv4Address | ipaddress.IPv6Address], words: list[str]
 ) -> None:
     texts = [*map(str, addresses), *words]
-    dns, found = split_names(texts + texts)
+    dns, ips = split_names(texts + texts)
     assert list(dns) == list(dict.fromkeys(words))
-    dialled = [a for a in addresses if not a.is_unspecified]
-    assert {str(a) for a in found} == {str(a).partition("%")[0] for a in dialled}
-    assert len(found) == len(set(found))
+    specific = [a for a in addresses if not a.is_unspecified]
+    assert {str(a) for a in ips} == {str(a).partition("%")[0] for a in specific}
+    assert len(ips) == len(set(ips))

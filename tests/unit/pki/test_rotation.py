@@ -26,29 +26,29 @@ from .stores import NODES, NOW, killed_at
 SAME = PkiSpec(peer_ca="same")
 
 
-def held(store: Store) -> Generation:
-    found = store.load()
-    assert found is not None
-    return found
+def load_generation(store: Store) -> Generation:
+    generation = store.load()
+    assert generation is not None
+    return generation
 
 
-def trusted(generation: Generation, of: Generation) -> bool:
-    """Whether members with the bundles of `generation` accept every leaf of `of`."""
-    bundles = {
-        kind: generation.peer_ca_bundle if kind is Kind.PEER else generation.ca_bundle for kind in Kind
-    }
-    return all(leaf.trusted_by(bundles[slot[1]]) for slot, leaf in of.leaves.items())
+def trusts(members: Generation, issued: Generation) -> bool:
+    """Return whether the CA bundles of `members` accept every leaf of `issued`."""
+    bundles = {kind: members.peer_ca_bundle if kind is Kind.PEER else members.ca_bundle for kind in Kind}
+    return all(leaf.trusted_by(bundles[slot[1]]) for slot, leaf in issued.leaves.items())
 
 
-def states(store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotation.BOTH) -> list[Generation]:
+def run_rotation(
+    store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotation.BOTH
+) -> list[Generation]:
     """Save each phase, and return the generations: the old one, trust in both, new leaves, trust in the new CA only."""
-    found = [held(store)]
-    store.save(renew_leaves(rotation.trust_both(found[0], cluster, NOW, which), cluster, NOW))
-    found.append(held(store))
-    while found[-1].rotation:
-        store.save(renew_leaves(rotation.next_ca_state(found[-1]), cluster, NOW))
-        found.append(held(store))
-    return found
+    generations = [load_generation(store)]
+    store.save(renew_leaves(rotation.trust_both(generations[0], cluster, NOW, which), cluster, NOW))
+    generations.append(load_generation(store))
+    while generations[-1].rotation:
+        store.save(renew_leaves(rotation.next_ca_state(generations[-1]), cluster, NOW))
+        generations.append(load_generation(store))
+    return generations
 
 
 @pytest.mark.parametrize("pki", [PkiSpec(), SAME])
@@ -59,18 +59,18 @@ def test_only_adjacent_rotation_states_trust_each_other(
     if pki == SAME:
         store = Store(store.root.parent / "same")
         store.save(store.prepare(cluster, NOW))
-    before, both, new, last, after = every = states(store, cluster)
-    for one, other in itertools.pairwise(every):
-        assert trusted(one, other)
-        assert trusted(other, one)
-    assert not trusted(before, new)
-    assert not trusted(after, both)
+    before, both, new, last, after = generations = run_rotation(store, cluster)
+    for one, other in itertools.pairwise(generations):
+        assert trusts(one, other)
+        assert trusts(other, one)
+    assert not trusts(before, new)
+    assert not trusts(after, both)
     assert both.leaves == before.leaves
     assert not set(new.leaves.values()) & set(both.leaves.values())
     assert after.leaves == last.leaves == new.leaves
     assert (after.ca_bundle, after.peer_ca_bundle) == (last.ca_bundle, last.peer_ca_bundle)
     assert before.token == new.token == after.token
-    assert [g.rotation.state if g.rotation else None for g in every] == [
+    assert [g.rotation.state if g.rotation else None for g in generations] == [
         None,
         State.TRUST_BOTH,
         State.NEW_LEAVES,
@@ -80,7 +80,7 @@ def test_only_adjacent_rotation_states_trust_each_other(
 
 
 def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec, store: Store) -> None:
-    before, both, new, last, after = states(store, cluster)
+    before, both, new, last, after = run_rotation(store, cluster)
     for state in (both, new, last):
         assert rotation.old_and_new(state) == (before.authorities, after.authorities)
         assert rotation.ports_being_replaced(state) == rotation.BOTH
@@ -98,18 +98,20 @@ def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec,
 def test_rotating_one_ca_leaves_the_other_ca_unchanged(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
-    every = states(store, cluster, frozenset((which,)))
+    generations = run_rotation(store, cluster, frozenset((which,)))
     peers = which == "client"
-    assert len({g.peer_ca_bundle if peers else g.ca_bundle for g in every}) == 1
-    assert len({g.ca_bundle if peers else g.peer_ca_bundle for g in every}) == 3
-    for slot in every[0].leaves:
-        assert len({g.leaves[slot].serial for g in every}) == (1 if (slot[1] is Kind.PEER) is peers else 2)
-    assert rotation.ports_being_replaced(every[1]) == {which}
-    assert rotation.ports_being_replaced(every[2]) == {which}
+    assert len({g.peer_ca_bundle if peers else g.ca_bundle for g in generations}) == 1
+    assert len({g.ca_bundle if peers else g.peer_ca_bundle for g in generations}) == 3
+    for slot in generations[0].leaves:
+        assert len({g.leaves[slot].serial for g in generations}) == (
+            1 if (slot[1] is Kind.PEER) is peers else 2
+        )
+    assert rotation.ports_being_replaced(generations[1]) == {which}
+    assert rotation.ports_being_replaced(generations[2]) == {which}
 
 
 def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Store) -> None:
-    both = rotation.trust_both(held(store), cluster, NOW)
+    both = rotation.trust_both(load_generation(store), cluster, NOW)
     assert (
         sum("(new, trusted in addition to the old one)" in line for line in both.news) == len(both.news) == 2
     )
@@ -124,7 +126,7 @@ def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Stor
 
 def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
     with pytest.raises(ValueError, match="no CA is being replaced"):
-        rotation.next_ca_state(held(store))
+        rotation.next_ca_state(load_generation(store))
 
 
 @pytest.mark.parametrize(
@@ -134,14 +136,14 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
     cluster = replace(cluster, pki=pki)
     store = Store(store.root.parent / "short")
     store.save(store.prepare(cluster, NOW))
-    before = held(store)
+    before = load_generation(store)
     late = NOW + timedelta(days=101)
     assert rotation.expired(before.authorities, late - timedelta(days=2)) == frozenset()
     assert rotation.expired(before.authorities, late) == rotation.BOTH
     store.save(renew_leaves(rotation.replace_at_once(before, cluster, late), cluster, late))
-    after = held(store)
-    assert not trusted(after, before)
-    assert trusted(after, after)
+    after = load_generation(store)
+    assert not trusts(after, before)
+    assert trusts(after, after)
     assert after.rotation is not None
     assert after.rotation.state is State.TRUST_NEW
     assert rotation.next_ca_state(after).rotation is None
@@ -150,13 +152,15 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
     assert rotation.expired(after.authorities, late) == frozenset()
 
 
-def aging(cluster: ClusterSpec, store: Store, which: Which) -> tuple[ClusterSpec, Store, datetime]:
+def expiring_rotation(
+    cluster: ClusterSpec, store: Store, which: Which
+) -> tuple[ClusterSpec, Store, datetime]:
     """Return a store whose first CAs expire during the replacement of one of them, which began on day 50."""
     cluster = replace(cluster, pki=PkiSpec(ca_days=100, leaf_days=90))
     store = Store(store.root.parent / "aging")
     store.save(store.prepare(cluster, NOW))
     begun = NOW + timedelta(days=50)
-    both = rotation.trust_both(held(store), cluster, begun, frozenset((which,)))
+    both = rotation.trust_both(load_generation(store), cluster, begun, frozenset((which,)))
     store.save(renew_leaves(both, cluster, begun))
     return cluster, store, NOW + timedelta(days=101)
 
@@ -165,26 +169,28 @@ def aging(cluster: ClusterSpec, store: Store, which: Which) -> tuple[ClusterSpec
 def test_replacing_expired_cas_reuses_the_ca_of_a_started_rotation(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
-    cluster, store, late = aging(cluster, store, which)
-    before = held(store)
+    cluster, store, late = expiring_rotation(cluster, store, which)
+    before = load_generation(store)
     assert before.rotation is not None
     store.save(renew_leaves(rotation.replace_at_once(before, cluster, late), cluster, late))
-    after = held(store)
-    made = {"client": before.rotation.other.client, "peer": before.rotation.other.peer}[which]
-    assert made in (after.authorities.client, after.authorities.peer)
+    after = load_generation(store)
+    new_ca = {"client": before.rotation.other.client, "peer": before.rotation.other.peer}[which]
+    assert new_ca in (after.authorities.client, after.authorities.peer)
     assert rotation.expired(after.authorities, late) == frozenset()
-    assert trusted(after, after)
-    assert not trusted(after, before)
+    assert trusts(after, after)
+    assert not trusts(after, before)
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
 def test_valid_ca_is_kept_when_the_other_ca_has_expired(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
-    cluster, store, late = aging(cluster, store, which)
+    cluster, store, late = expiring_rotation(cluster, store, which)
     for _ in range(3):
-        store.save(renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW + timedelta(days=51)))
-    before = held(store)
+        store.save(
+            renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW + timedelta(days=51))
+        )
+    before = load_generation(store)
     other: Which = "peer" if which == "client" else "client"
     assert rotation.expired(before.authorities, late) == {other}
     after = rotation.replace_at_once(before, cluster, late)
@@ -194,9 +200,9 @@ def test_valid_ca_is_kept_when_the_other_ca_has_expired(
 
 
 def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, store: Store) -> None:
-    both = rotation.trust_both(held(store), cluster, NOW)
+    both = rotation.trust_both(load_generation(store), cluster, NOW)
     store.save(both)
-    again = held(store)
+    again = load_generation(store)
     assert again.rotation == both.rotation
     assert again.rotation is not None
     assert again.rotation.other.place == "0002"
@@ -209,7 +215,7 @@ def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, stor
     assert not store.prepare(cluster, NOW).news
 
 
-def rewrite(store: Store, change: Callable[[dict[str, object]], None]) -> None:
+def edit_rotation_record(store: Store, change: Callable[[dict[str, object]], None]) -> None:
     path = store.root / "current" / "generation.json"
     meta = json.loads(path.read_text())
     change(meta["rotation"])
@@ -219,23 +225,23 @@ def rewrite(store: Store, change: Callable[[dict[str, object]], None]) -> None:
 @pytest.mark.parametrize(
     "change",
     [
-        lambda found: found.update(state="trust-nobody"),
-        lambda found: found.pop("other"),
-        lambda found: found.pop("state"),
+        lambda record: record.update(state="trust-nobody"),
+        lambda record: record.pop("other"),
+        lambda record: record.pop("state"),
     ],
 )
-def test_a_damaged_state_is_named(
+def test_a_damaged_rotation_state_is_reported(
     cluster: ClusterSpec, store: Store, change: Callable[[dict[str, object]], None]
 ) -> None:
-    store.save(rotation.trust_both(held(store), cluster, NOW))
-    rewrite(store, change)
+    store.save(rotation.trust_both(load_generation(store), cluster, NOW))
+    edit_rotation_record(store, change)
     with pytest.raises(UsageError, match=r"generation\.json is damaged"):
         store.load()
 
 
-def test_cas_of_a_rotation_that_are_gone_are_named(cluster: ClusterSpec, store: Store) -> None:
-    store.save(rotation.trust_both(held(store), cluster, NOW))
-    rewrite(store, lambda found: found.update(other="0009"))
+def test_missing_cas_of_a_rotation_are_reported(cluster: ClusterSpec, store: Store) -> None:
+    store.save(rotation.trust_both(load_generation(store), cluster, NOW))
+    edit_rotation_record(store, lambda record: record.update(other="0009"))
     with pytest.raises(UsageError, match=r"ca/0009/ca\.crt is missing"):
         store.load()
 
@@ -243,19 +249,19 @@ def test_cas_of_a_rotation_that_are_gone_are_named(cluster: ClusterSpec, store: 
 def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSpec, store: Store) -> None:
     with pytest.raises(Refused, match="has no earlier certificates"):
         store.require_former()
-    first, both, new, *_ = states(store, cluster)
+    first, both, new, *_ = run_rotation(store, cluster)
     back = store.require_former()
     assert back.news == ("all certificates (back to generation 0003)",)
     assert (back.rotation, dict(back.leaves)) == (new.rotation, dict(new.leaves))
     store.save(back)
     assert (store.root / "current").readlink() == Path("generations/0006")
-    assert held(store).rotation == new.rotation
+    assert load_generation(store).rotation == new.rotation
     assert store.require_former().rotation is None
     assert dict(first.leaves) == dict(both.leaves)
 
 
 def test_former_does_not_go_back_past_a_destroy(cluster: ClusterSpec, store: Store) -> None:
-    store.save(held(store).with_new_token())
+    store.save(load_generation(store).with_new_token())
     with pytest.raises(Refused, match="generation 0001 belongs to a cluster that has been destroyed"):
         store.require_former()
     with pytest.raises(Refused, match="has no earlier certificates"):
@@ -263,14 +269,14 @@ def test_former_does_not_go_back_past_a_destroy(cluster: ClusterSpec, store: Sto
 
 
 def test_rollback_is_refused_after_another_run_changed_the_store(cluster: ClusterSpec, store: Store) -> None:
-    store.save(renew_leaves(rotation.trust_both(held(store), cluster, NOW), cluster, NOW))
+    store.save(renew_leaves(rotation.trust_both(load_generation(store), cluster, NOW), cluster, NOW))
     back = store.require_former()
-    store.save(renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW))
+    store.save(renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW))
     with pytest.raises(Refused, match="was changed by another run"):
         store.save(back)
 
 
-def _save_dying(store: Store, generation: Generation, change: int) -> int:
+def _kill_save(store: Store, generation: Generation, change: int) -> int:
     """Save in a child that kills itself before disk change number `change`, and return its wait status."""
     return killed_at(change, lambda: store.save(generation))
 
@@ -285,20 +291,20 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
     for change in itertools.count():
         store = Store(store.root.parent / f"killed-{begun}-{change}")
         store.save(store.prepare(cluster, NOW))
-        before = rotation.trust_both(held(store), cluster, NOW)
+        to_save = rotation.trust_both(load_generation(store), cluster, NOW)
         for _ in range(begun):
-            store.save(before)
-            before = renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW)
-        status = _save_dying(store, before, change)
-        found = held(store)
-        assert trusted(found, found)
+            store.save(to_save)
+            to_save = renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW)
+        status = _kill_save(store, to_save, change)
+        loaded = load_generation(store)
+        assert trusts(loaded, loaded)
         assert not store.prepare(cluster, NOW).news
-        outcomes.add(found.rotation.state if found.rotation else None)
-        if found.rotation is None and begun < 2:
-            found = rotation.trust_both(found, cluster, NOW)
-            store.save(found)
-        while held(store).rotation:
-            store.save(renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW))
+        outcomes.add(loaded.rotation.state if loaded.rotation else None)
+        if loaded.rotation is None and begun < 2:
+            loaded = rotation.trust_both(loaded, cluster, NOW)
+            store.save(loaded)
+        while load_generation(store).rotation:
+            store.save(renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW))
         assert not list(store.root.rglob(".partial-*"))
         if not os.WIFSIGNALED(status):
             break

@@ -28,12 +28,12 @@ from . import age as age_file
 from .stores import NOW, contents, killed_at
 
 
-def kept(cluster: ClusterSpec, spec: CaKeySpec, **pki: str) -> ClusterSpec:
+def with_ca_key(cluster: ClusterSpec, spec: CaKeySpec, **pki: str) -> ClusterSpec:
     """Return the cluster with this protection for its CA keys."""
     return replace(cluster, pki=replace(PkiSpec(), ca_key=spec, **pki))  # type: ignore[arg-type]
 
 
-def opened(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) -> Store:
+def open_store(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) -> Store:
     """Open the store with a new keyring, as each run does."""
     return Store.beside(cluster, Keyring(cluster.pki.ca_key, person))
 
@@ -50,8 +50,8 @@ ALL = Due(timedelta(days=10000), force=True)
 def identity(tmp_path: Path) -> Path:
     """A file as age-keygen writes it."""
     path = tmp_path / "identity.txt"
-    made = pyrage.x25519.Identity.generate()
-    path.write_text(f"# created: 2030-05-17\n# public key: {made.to_public()}\n{made}\n")
+    age_key = pyrage.x25519.Identity.generate()
+    path.write_text(f"# created: 2030-05-17\n# public key: {age_key.to_public()}\n{age_key}\n")
     return path
 
 
@@ -65,9 +65,9 @@ def age(identity: Path) -> CaKeySpec:
 
 
 def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> None:
-    sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
+    sealed = with_ca_key(cluster, CaKeySpec("passphrase"), peer_ca="same")
     person = PassphraseTypist()
-    save(opened(sealed, person), sealed)
+    save(open_store(sealed, person), sealed)
     assert person.asked == [
         "New passphrase for the CA keys of demo",
         "Repeat the new passphrase for the CA keys of demo",
@@ -76,23 +76,23 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     assert {path.name for path in root.glob("ca/*/*")} == {"ca.crt", "ca.key.age"}
     assert (root / "ca/0001/ca.key.age").stat().st_mode & 0o777 == 0o600
 
-    nobody = opened(sealed)
-    assert nobody.prepare(sealed, NOW).issued == ()
-    planned = nobody.prepare(sealed, NOW, ALL)
+    unattended = open_store(sealed)
+    assert unattended.prepare(sealed, NOW).issued == ()
+    planned = unattended.prepare(sealed, NOW, ALL)
     assert len(planned.issued) == 9
     with pytest.raises(UsageError, match="there is no terminal to ask for it"):
-        nobody.sign_pending(planned, sealed, NOW)
+        unattended.sign_pending(planned, sealed, NOW)
 
     written = contents(root)
     with pytest.raises(
         UsageError, match=r"cannot decrypt \S+/ca\.key\.age: the passphrase is wrong"
     ) as caught:
-        save(opened(sealed, PassphraseTypist("wrong")), sealed, ALL)
+        save(open_store(sealed, PassphraseTypist("wrong")), sealed, ALL)
     assert "nothing was changed" in caught.value.message
     assert contents(root) == written
 
     person = PassphraseTypist()
-    store = opened(sealed, person)
+    store = open_store(sealed, person)
     before = store.load()
     save(store, sealed, ALL)
     after = store.load()
@@ -108,9 +108,9 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
 
 
 def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    sealed = kept(cluster, age)
-    save(opened(sealed), sealed)
-    store = opened(sealed)
+    sealed = with_ca_key(cluster, age)
+    save(open_store(sealed), sealed)
+    store = open_store(sealed)
     before = contents(store.root)
     planned = store.prepare(sealed, NOW, ALL)
     assert planned.pending
@@ -120,12 +120,12 @@ def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaK
 
 
 def test_a_new_passphrase_is_typed_twice_and_not_empty(cluster: ClusterSpec) -> None:
-    sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
+    sealed = with_ca_key(cluster, CaKeySpec("passphrase"), peer_ca="same")
     answers = itertools.cycle(["one", "two"])
     with pytest.raises(UsageError, match="the two passphrases differ"):
-        save(opened(sealed, lambda _: Secret(next(answers).encode())), sealed)
+        save(open_store(sealed, lambda _: Secret(next(answers).encode())), sealed)
     with pytest.raises(UsageError, match="is empty"):
-        save(opened(sealed, PassphraseTypist("")), sealed)
+        save(open_store(sealed, PassphraseTypist("")), sealed)
     assert not list(Store.beside(sealed).root.glob("ca/*"))
 
 
@@ -138,8 +138,8 @@ def test_passphrase_is_read_from_environment_or_file_descriptor(monkeypatch: pyt
     reader, writer = os.pipe()
     os.write(writer, b"from afar\n")
     os.close(writer)
-    given = Passphrase(f"fd:{reader}")
-    assert given.get("of x") == given.get("of y") == given.of_each("of z") == Secret(b"from afar")
+    source = Passphrase(f"fd:{reader}")
+    assert source.get("of x") == source.get("of y") == source.of_each("of z") == Secret(b"from afar")
     os.close(reader)
     with pytest.raises(UsageError, match=f"file descriptor {reader}: Bad file descriptor"):
         Passphrase(f"fd:{reader}").get("of x")
@@ -174,12 +174,12 @@ def test_write_only_or_empty_file_descriptor_is_a_usage_error() -> None:
 
 def test_missing_passphrase_names_the_setting_or_flag(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("NOPE", raising=False)
-    for given in (Passphrase(), Passphrase("env:NOPE")):
+    for source in (Passphrase(), Passphrase("env:NOPE")):
         with pytest.raises(UsageError) as caught:
-            given.get("of x")
+            source.get("of x")
         assert "with `pki.ca_key.passphrase`" in caught.value.hint
         with pytest.raises(UsageError) as flagged:
-            replace(given, by="--passphrase").of_each("of x")
+            replace(source, by="--passphrase").of_each("of x")
         assert "with --passphrase" in flagged.value.hint
 
 
@@ -197,7 +197,7 @@ def test_file_path_as_recipient_is_refused_with_a_hint(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pyrage.passphrase, "encrypt", age_file.REAL)
+    monkeypatch.setattr(pyrage.passphrase, "encrypt", age_file.REAL_ENCRYPT)
     monkeypatch.setattr(keyring, "SEALINGS", 1)
     sealed = encrypt(Secret(b"a key"), Secret(b"correct horse"))
     assert by_passphrase(sealed)
@@ -206,15 +206,15 @@ def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.Mo
 
 
 @pytest.mark.parametrize(
-    ("found", "kept", "left"), [((18, 9), 18, 1), ((11, 15, 9), 15, 1), ((11, 13, 12, 20), 13, 1)]
+    ("factors", "best", "unused"), [((18, 9), 18, 1), ((11, 15, 9), 15, 1), ((11, 13, 12, 20), 13, 1)]
 )
 def test_encryption_is_retried_for_a_higher_work_factor(
-    monkeypatch: pytest.MonkeyPatch, found: tuple[int, ...], kept: int, left: int
+    monkeypatch: pytest.MonkeyPatch, factors: tuple[int, ...], best: int, unused: int
 ) -> None:
-    files = [b"age-encryption.org/v1\n-> scrypt salt %d\nkey\n" % work for work in found]
+    files = [b"age-encryption.org/v1\n-> scrypt salt %d\nkey\n" % work for work in factors]
     monkeypatch.setattr(pyrage.passphrase, "encrypt", lambda content, passphrase: files.pop(0))
-    assert keyring.work_factor(encrypt(Secret(b"a key"), Secret(b"horse"))) == kept
-    assert len(files) == left
+    assert keyring.work_factor(encrypt(Secret(b"a key"), Secret(b"horse"))) == best
+    assert len(files) == unused
 
 
 @pytest.mark.parametrize("busy", [2, 9])
@@ -241,55 +241,55 @@ def test_excessive_work_error_is_retried_then_reported_as_busy(
 def test_only_the_matching_age_identity_decrypts_the_ca_key(
     cluster: ClusterSpec, age: CaKeySpec, tmp_path: Path
 ) -> None:
-    sealed = kept(cluster, age)
-    save(opened(sealed), sealed)
-    save(opened(sealed), sealed, ALL)
+    sealed = with_ca_key(cluster, age)
+    save(open_store(sealed), sealed)
+    save(open_store(sealed), sealed, ALL)
     other = tmp_path / "other.txt"
     other.write_text(str(pyrage.x25519.Identity.generate()))
-    strange = kept(cluster, replace(age, identity=other))
+    strange = with_ca_key(cluster, replace(age, identity=other))
     with pytest.raises(UsageError, match=r"the identity .*other\.txt is wrong"):
-        save(opened(strange), strange, ALL)
+        save(open_store(strange), strange, ALL)
     fresh = replace(strange, name="fresh")
     with pytest.raises(UsageError, match=r"the identity .*other\.txt is wrong"):
-        save(opened(fresh), fresh)
+        save(open_store(fresh), fresh)
     assert not list(Store.beside(fresh).root.glob("ca/*"))
     (tmp_path / "junk").write_text("no identity")
-    junk = kept(cluster, replace(age, identity=tmp_path / "junk"))
+    junk = with_ca_key(cluster, replace(age, identity=tmp_path / "junk"))
     with pytest.raises(UsageError, match="does not contain a usable identity"):
-        save(opened(junk), junk, ALL)
+        save(open_store(junk), junk, ALL)
 
 
 def test_encrypted_key_of_another_ca_is_refused(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    sealed = kept(cluster, age)
-    save(opened(sealed), sealed)
+    sealed = with_ca_key(cluster, age)
+    save(open_store(sealed), sealed)
     folder = Store.beside(sealed).root / "ca/0001"
     (folder / "ca.key.age").write_bytes((folder / "peer-ca.key.age").read_bytes())
     with pytest.raises(UsageError, match=r"ca\.key\.age is not the key of the CA 'demo etcd CA"):
-        save(opened(sealed), sealed, ALL)
+        save(open_store(sealed), sealed, ALL)
 
 
 def reinit(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) -> list[str]:
     """Run certs.init on a store that exists."""
-    store = opened(cluster, person)
+    store = open_store(cluster, person)
     return list(certs_init(cluster, store, Imports(), dry_run=False).changes)
 
 
 def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    cluster = kept(cluster, CaKeySpec(), peer_ca="same")
-    save(opened(cluster), cluster)
-    before = opened(cluster).load()
+    cluster = with_ca_key(cluster, CaKeySpec(), peer_ca="same")
+    save(open_store(cluster), cluster)
+    before = open_store(cluster).load()
     assert reinit(cluster) == []
     passphrase = CaKeySpec("passphrase", identity=age.identity)
     for spec in (age, passphrase, CaKeySpec()):
-        wanted = kept(cluster, spec, peer_ca="same")
-        done = reinit(wanted, PassphraseTypist())
-        assert len(done) == 1
+        desired = with_ca_key(cluster, spec, peer_ca="same")
+        changes = reinit(desired, PassphraseTypist())
+        assert len(changes) == 1
         suffix = "key" if spec.protect == "none" else "key.age"
-        assert {path.name for path in Store.beside(wanted).root.glob("ca/0001/*key*")} == {f"ca.{suffix}"}
-        assert reinit(wanted) == []
+        assert {path.name for path in Store.beside(desired).root.glob("ca/0001/*key*")} == {f"ca.{suffix}"}
+        assert reinit(desired) == []
         if spec is not passphrase:
-            save(opened(wanted), wanted, ALL)
-    after = opened(cluster).load()
+            save(open_store(desired), desired, ALL)
+    after = open_store(cluster).load()
     assert before is not None
     assert after is not None
     assert (before.token, before.ca_bundle, before.authorities) == (
@@ -301,18 +301,18 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
 
 @pytest.mark.long
 def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    sealed = kept(cluster, age)
+    sealed = with_ca_key(cluster, age)
     for change in itertools.count():
         cluster = replace(cluster, name=f"killed-{change}")
         sealed = replace(sealed, name=cluster.name)
-        save(opened(cluster), cluster)
+        save(open_store(cluster), cluster)
         status = killed_at(change, partial(reinit, sealed, None))
-        save(opened(sealed), sealed, ALL)
+        save(open_store(sealed), sealed, ALL)
         reinit(sealed)
         root = Store.beside(sealed).root
         assert {path.name for path in root.glob("ca/0001/*key*")} == {"ca.key.age", "peer-ca.key.age"}, change
         assert not list(root.rglob(".partial-*")), change
-        save(opened(sealed), sealed, ALL)
+        save(open_store(sealed), sealed, ALL)
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
@@ -320,26 +320,26 @@ def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySp
 
 
 def test_key_protection_that_differs_from_the_inventory_gives_a_warning(cluster: ClusterSpec) -> None:
-    plain = kept(cluster, CaKeySpec(), peer_ca="same")
-    sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
+    plain = with_ca_key(cluster, CaKeySpec(), peer_ca="same")
+    sealed = with_ca_key(cluster, CaKeySpec("passphrase"), peer_ca="same")
     assert protection_warnings(Store.beside(sealed)) == ()
-    save(opened(plain, PassphraseTypist()), plain)
+    save(open_store(plain, PassphraseTypist()), plain)
     assert protection_warnings(Store.beside(plain)) == ()
     assert protection_warnings(Store.beside(sealed)) == (
         "the key of ca/0001/ca.crt is stored unencrypted, "
         "but the inventory says `pki.ca_key.protect: passphrase`; "
         "run `certs.init` to encrypt it that way",
     )
-    certs_init(sealed, opened(sealed, PassphraseTypist()), Imports(), dry_run=False)
+    certs_init(sealed, open_store(sealed, PassphraseTypist()), Imports(), dry_run=False)
     assert protection_warnings(Store.beside(sealed)) == ()
-    (found,) = protection_warnings(Store.beside(plain))
-    assert "is stored encrypted with a passphrase" in found
-    assert "`pki.ca_key.protect: none`; run `certs.init` to decrypt it permanently" in found
+    (warning,) = protection_warnings(Store.beside(plain))
+    assert "is stored encrypted with a passphrase" in warning
+    assert "`pki.ca_key.protect: none`; run `certs.init` to decrypt it permanently" in warning
 
 
 def test_unreadable_encrypted_key_gives_a_warning(cluster: ClusterSpec) -> None:
-    sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
-    save(opened(sealed, PassphraseTypist()), sealed)
+    sealed = with_ca_key(cluster, CaKeySpec("passphrase"), peer_ca="same")
+    save(open_store(sealed, PassphraseTypist()), sealed)
     path = Store.beside(sealed).root / "ca/0001/ca.key.age"
     path.unlink()
     path.mkdir()

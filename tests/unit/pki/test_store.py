@@ -40,17 +40,17 @@ def test_first_prepare_issues_and_lists_all_certificates(cluster: ClusterSpec) -
 
 def test_saved_generation_loads_unchanged(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
-    made = store.prepare(cluster, NOW)
-    store.save(made)
-    found = store.load()
-    assert found is not None
-    assert (found.token, found.ca_bundle, found.peer_ca_bundle) == (
-        made.token,
-        made.ca_bundle,
-        made.peer_ca_bundle,
+    prepared = store.prepare(cluster, NOW)
+    store.save(prepared)
+    loaded = store.load()
+    assert loaded is not None
+    assert (loaded.token, loaded.ca_bundle, loaded.peer_ca_bundle) == (
+        prepared.token,
+        prepared.ca_bundle,
+        prepared.peer_ca_bundle,
     )
     for node in NODES:
-        assert found.node_files(node.name) == made.node_files(node.name)
+        assert loaded.node_files(node.name) == prepared.node_files(node.name)
 
 
 def test_second_prepare_issues_and_writes_nothing(store: Store, cluster: ClusterSpec) -> None:
@@ -114,7 +114,7 @@ def test_changed_names_renew_exactly_the_leaves_concerned(store: Store, cluster:
     assert store.prepare(later, NOW).issued == ()
 
 
-def test_a_new_node_is_signed_by_the_ca_that_is_there(store: Store, cluster: ClusterSpec) -> None:
+def test_a_new_node_is_signed_by_the_existing_ca(store: Store, cluster: ClusterSpec) -> None:
     before = store.load()
     bigger = replace(cluster, nodes=(*NODES, NodeSpec("n4", "n4", address="10.0.0.4")))
     after = store.prepare(bigger, NOW)
@@ -146,7 +146,7 @@ def test_a_leaf_never_issued_is_refused_by_name(cluster: ClusterSpec) -> None:
         generation.node_files("n2")
 
 
-def test_expired_leaves_are_replaced_and_ending_ones_on_demand(store: Store, cluster: ClusterSpec) -> None:
+def test_expired_leaves_are_replaced_and_expiring_ones_on_demand(store: Store, cluster: ClusterSpec) -> None:
     late = NOW + timedelta(days=360)
     assert store.prepare(cluster, late).issued == ()
     assert len(store.prepare(cluster, late, Due(within=timedelta(days=30))).news) == 9
@@ -178,11 +178,11 @@ def test_the_peer_ca_of_a_cluster_cannot_be_switched(cluster: ClusterSpec, first
 def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: ClusterSpec) -> None:
     before = store.prepare(cluster, NOW)
     store.save(before.with_new_token())
-    held = store.load()
+    loaded = store.load()
     after = store.prepare(cluster, NOW)
-    assert held is not None
-    assert (held.credentials, held.leaves) == ({}, {})
-    assert held.token == after.token != before.token
+    assert loaded is not None
+    assert (loaded.credentials, loaded.leaves) == ({}, {})
+    assert loaded.token == after.token != before.token
     assert after.node_files("n1")["peer-ca.crt"] == before.node_files("n1")["peer-ca.crt"]
     assert len(after.news) == 9
 
@@ -197,13 +197,13 @@ def test_only_the_last_four_generations_are_kept(store: Store, cluster: ClusterS
 
 
 def test_a_state_that_another_run_changed_is_refused(store: Store, cluster: ClusterSpec) -> None:
-    wish = replace(cluster, pki=PkiSpec(names=("x.example",)))
-    one = store.prepare(wish, NOW)
-    two = store.prepare(wish, NOW)
+    desired = replace(cluster, pki=PkiSpec(names=("x.example",)))
+    one = store.prepare(desired, NOW)
+    two = store.prepare(desired, NOW)
     store.save(one)
     with pytest.raises(Refused, match="changed by another run"):
         store.save(two)
-    assert store.prepare(wish, NOW).node_files("n1") == one.node_files("n1")
+    assert store.prepare(desired, NOW).node_files("n1") == one.node_files("n1")
 
 
 @pytest.mark.parametrize("umask", [0o000, 0o022, 0o077, 0o277])
@@ -219,26 +219,26 @@ def test_files_are_private_whatever_the_umask(cluster: ClusterSpec, umask: int) 
             assert path.stat().st_mode & 0o777 == (0o700 if path.is_dir() else 0o600), path
 
 
-def test_no_key_is_ever_open_even_for_an_instant(cluster: ClusterSpec) -> None:
-    seen: list[Path] = []
+def test_no_file_is_accessible_to_others_during_a_save(cluster: ClusterSpec) -> None:
+    exposed: list[Path] = []
 
-    def look(_: str) -> None:
+    def find_exposed_files(_: str) -> None:
         for path in cluster.source.parent.rglob("*"):
             try:
                 mode = path.lstat().st_mode
             except FileNotFoundError:
                 continue
             if path.is_file() and mode & 0o077:
-                seen.append(path)
+                exposed.append(path)
 
     store = Store.beside(cluster)
     before = os.umask(0)
     try:
-        with before_each_change(look):
+        with before_each_change(find_exposed_files):
             store.save(store.prepare(cluster, NOW))
     finally:
         os.umask(before)
-    assert seen == []
+    assert exposed == []
 
 
 def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSpec) -> None:
@@ -252,9 +252,9 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
         number for number, line in enumerate(log) if line == f"rename {root}/.partial-current {root}/current"
     )
     synced = {line.removeprefix("fsync ") for line in log[:last] if line.startswith("fsync ")}
-    made = {line.removeprefix("mkdir ") for line in log if line.startswith("mkdir ")}
+    folders = {line.removeprefix("mkdir ") for line in log if line.startswith("mkdir ")}
     assert len(written) == 1 + 4 + 3 + 27
-    assert written | {path for path in made if ".partial-" in path} <= synced
+    assert written | {path for path in folders if ".partial-" in path} <= synced
     assert {f"{root}/ca", f"{root}/generations", str(root)} <= synced
     assert log[last + 1] == f"fsync {root}"
 
@@ -268,7 +268,7 @@ def test_node_name_that_is_unsafe_as_a_path_is_refused(cluster: ClusterSpec, nam
     assert not store.root.exists()
 
 
-def calls(act: Callable[[], object]) -> int:
+def count_calls(act: Callable[[], object]) -> int:
     """Count the function calls of an action, as a measure of its cost that does not depend on the machine."""
     kinds = Counter[str]()
     act()  # warm up whatever is done only once in a process
@@ -284,11 +284,11 @@ def test_preparing_three_nodes_stays_within_the_call_budget(
     store: Store, cluster: ClusterSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two CAs and nine leaves take 7400 calls and one key each (8 ms). An unchanged store takes 3600 and no key (4 ms)."""
-    made = list[str]()
+    new_keys = list[str]()
     for module in (authority, csr):
-        monkeypatch.setattr(module, "new_key", lambda kind: (made.append(kind), new_key(kind))[1])
+        monkeypatch.setattr(module, "new_key", lambda kind: (new_keys.append(kind), new_key(kind))[1])
     fresh = Store(store.root.with_name("fresh"))
-    assert calls(lambda: fresh.prepare(cluster, NOW)) < 15_000
-    assert made == ["ecdsa-p256"] * 11 * 2
-    assert calls(lambda: store.prepare(cluster, NOW)) < 7_500
-    assert len(made) == 11 * 2
+    assert count_calls(lambda: fresh.prepare(cluster, NOW)) < 15_000
+    assert new_keys == ["ecdsa-p256"] * 11 * 2
+    assert count_calls(lambda: store.prepare(cluster, NOW)) < 7_500
+    assert len(new_keys) == 11 * 2

@@ -29,7 +29,7 @@ def cluster(tmp_path: Path) -> ClusterSpec:
     return ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
 
 
-def _save_dying(store: Store, cluster: ClusterSpec, change: int) -> int:
+def _kill_save(store: Store, cluster: ClusterSpec, change: int) -> int:
     """Save in a child that kills itself before disk change number `change`, and return its wait status."""
     generation = store.prepare(cluster, NOW)
     return killed_at(change, lambda: store.save(generation))
@@ -61,11 +61,11 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
     store.save(store.prepare(cluster, NOW))
     outcomes = set()
     for change in itertools.count():
-        wish = replace(cluster, pki=PkiSpec(names=(f"x{change}.example",)))
+        desired = replace(cluster, pki=PkiSpec(names=(f"x{change}.example",)))
         before = store.load()
-        status = _save_dying(store, wish, change)
+        status = _kill_save(store, desired, change)
         after = store.load()
-        again = store.prepare(wish, NOW)
+        again = store.prepare(desired, NOW)
         assert before is not None
         assert after is not None
         assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
@@ -74,7 +74,7 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
         assert bool(again.issued) is same[0], change
         outcomes.add(same[0])
         store.save(again)
-        assert store.prepare(wish, NOW).issued == ()
+        assert store.prepare(desired, NOW).issued == ()
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
@@ -113,36 +113,36 @@ def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
         assert racer.stdin is not None
         racer.stdin.write("go\n")
         racer.stdin.flush()
-    said = [racer.communicate(timeout=PATIENCE)[0].split(maxsplit=1) for racer in racers]
-    winners = [rest.strip() for word, rest in said if word == "saved"]
-    assert len(winners) == 1, said
-    assert [word for word, _ in said].count("refused") == 3
-    found = store.load()
-    assert found is not None
-    assert found.token == winners[0]
+    outputs = [racer.communicate(timeout=PATIENCE)[0].split(maxsplit=1) for racer in racers]
+    winners = [rest.strip() for word, rest in outputs if word == "saved"]
+    assert len(winners) == 1, outputs
+    assert [word for word, _ in outputs].count("refused") == 3
+    generation = store.load()
+    assert generation is not None
+    assert generation.token == winners[0]
     assert len(list((store.root / "ca").iterdir())) == 1
 
 
 def test_second_writer_is_refused_during_a_save(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
-    wish = replace(cluster, pki=PkiSpec(names=("x.example",)))
-    seen: list[str] = []
+    desired = replace(cluster, pki=PkiSpec(names=("x.example",)))
+    refusals: list[str] = []
 
     def intrude(_: str) -> None:
         assert store.load() is not None
         with pytest.raises(Refused) as caught:
             store.save(other)
-        seen.append(caught.value.message)
+        refusals.append(caught.value.message)
 
-    other = store.prepare(wish, NOW)
+    other = store.prepare(desired, NOW)
     with before_each_change(intrude):
-        store.save(store.prepare(wish, NOW))
-    assert len(seen) > 20
-    assert all("another process is changing these certificates" in message for message in seen)
+        store.save(store.prepare(desired, NOW))
+    assert len(refusals) > 20
+    assert all("another process is changing these certificates" in message for message in refusals)
 
 
-def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
+def _kill_register(store: Store, files: Mapping[str, bytes], change: int) -> int:
     """Register a certificate in a child that kills itself before that disk change, and return its wait status."""
     return killed_at(change, lambda: store.append(files))
 
@@ -150,15 +150,15 @@ def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
 def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
-    held = store.load()
-    made = issue(cluster, IssueOptions("app"), NOW).certificate
+    generation = store.load()
+    issued = issue(cluster, IssueOptions("app"), NOW).certificate
     for change in itertools.count():
         before = len(read_register(store.root))
-        status = _enrol_dying(store, entry_files(made), change)
+        status = _kill_register(store, entry_files(issued), change)
         after = read_register(store.root)
         assert len(after) - before in (0, 1), change
-        assert {one.leaf.serial for one in after} == {made.leaf.serial}
-        assert store.load() == held
+        assert {entry.leaf.serial for entry in after} == {issued.leaf.serial}
+        assert store.load() == generation
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0

@@ -20,7 +20,7 @@ from etcdctl_remote.pki.store import Store
 from .stores import NOW, before_each_change, contents
 
 
-def _at(name: str) -> Callable[[Path], None]:
+def _delete(name: str) -> Callable[[Path], None]:
     return lambda root: (root / name).unlink()
 
 
@@ -35,45 +35,45 @@ def _swap_ca_keys(root: Path) -> None:
     shutil.copy(root / "ca/0001/peer-ca.key", root / "ca/0001/ca.key")
 
 
-def _leaf_for_ca(root: Path) -> None:
+def _replace_ca_with_leaf(root: Path) -> None:
     for suffix in ("crt", "key"):
         shutil.copy(root / f"current/n1/server.{suffix}", root / f"ca/0001/ca.{suffix}")
 
 
-def _newer_format(root: Path) -> None:
+def _set_newer_format(root: Path) -> None:
     meta = root / "current/generation.json"
     meta.write_text(json.dumps({**json.loads(meta.read_text()), "format": 99}))
 
 
-def _dangling(root: Path) -> None:
+def _delete_current_generation(root: Path) -> None:
     shutil.rmtree(root / "generations/0001")
 
 
-def _no_link_of_two(root: Path) -> None:
+def _unlink_with_two_generations(root: Path) -> None:
     shutil.copytree(root / "generations/0001", root / "generations/0002")
     (root / "current").unlink()
 
 
 DAMAGE = {
-    "leaf without key": (_at("current/n1/peer.key"), "n1/peer.key is missing"),
-    "key without leaf": (_at("current/n1/peer.crt"), "n1/peer.crt is missing"),
+    "leaf without key": (_delete("current/n1/peer.key"), "n1/peer.key is missing"),
+    "key without leaf": (_delete("current/n1/peer.crt"), "n1/peer.crt is missing"),
     "garbled leaf": (_write("current/n2/server.crt", b"zzz"), "n2/server.crt or its key cannot be read"),
     "garbled key": (_write("current/n2/server.key", b"zzz"), "n2/server.crt or its key cannot be read"),
     "empty CA": (_write("ca/0001/ca.crt", b""), "ca/0001/ca.crt or its key cannot be read"),
     "garbled CA key": (_write("ca/0001/peer-ca.key", b"zzz"), "peer-ca.crt or its key cannot be read"),
-    "CA without certificate": (_at("ca/0001/ca.crt"), "ca/0001/ca.crt is missing"),
-    "peer CA without certificate": (_at("ca/0001/peer-ca.crt"), "ca/0001/peer-ca.crt is missing"),
+    "CA without certificate": (_delete("ca/0001/ca.crt"), "ca/0001/ca.crt is missing"),
+    "peer CA without certificate": (_delete("ca/0001/peer-ca.crt"), "ca/0001/peer-ca.crt is missing"),
     "foreign CA key": (_swap_ca_keys, "ca.key is not the key of ca.crt"),
-    "leaf as CA": (_leaf_for_ca, "ca.crt is not a CA certificate"),
-    "no bundle": (_at("current/peer-ca.crt"), "peer-ca.crt is missing"),
+    "leaf as CA": (_replace_ca_with_leaf, "ca.crt is not a CA certificate"),
+    "no bundle": (_delete("current/peer-ca.crt"), "peer-ca.crt is missing"),
     "foreign bundle": (_write("current/ca.crt", b"zzz"), "ca.crt lacks the signing CA"),
-    "no meta": (_at("current/generation.json"), "generation.json is missing"),
+    "no meta": (_delete("current/generation.json"), "generation.json is missing"),
     "garbled meta": (_write("current/generation.json", b"{"), "generation.json is damaged"),
     "binary meta": (_write("current/generation.json", b"\xff\xfe"), "generation.json is damaged"),
     "meta of another shape": (_write("current/generation.json", b"[]"), "generation.json is damaged"),
-    "newer format": (_newer_format, "has format 99"),
-    "dangling link": (_dangling, "points to generations/0001, which does not exist"),
-    "no link, two states": (_no_link_of_two, "the link `current` is missing"),
+    "newer format": (_set_newer_format, "has format 99"),
+    "dangling link": (_delete_current_generation, "points to generations/0001, which does not exist"),
+    "no link, two states": (_unlink_with_two_generations, "the link `current` is missing"),
 }
 
 
@@ -81,12 +81,12 @@ DAMAGE = {
 def test_damage_is_named_with_file_and_fix_and_nothing_is_repaired(
     store: Store, cluster: ClusterSpec, damage: str
 ) -> None:
-    act, said = DAMAGE[damage]
+    act, message = DAMAGE[damage]
     act(store.root)
     before = contents(store.root)
     with pytest.raises(UsageError) as caught:
         store.prepare(cluster, NOW)
-    assert said in caught.value.message
+    assert message in caught.value.message
     assert str(store.root) in caught.value.message
     assert caught.value.hint
     assert contents(store.root) == before
@@ -164,20 +164,20 @@ def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, clust
         os._exit(0)
     os.close(write)
     os.waitpid(child, 0)
-    said = os.read(read, 4096).decode()
+    message = os.read(read, 4096).decode()
     os.close(read)
-    assert "cannot be read: Permission denied" in said
-    assert "chown" in said
+    assert "cannot be read: Permission denied" in message
+    assert "chown" in message
 
 
 def test_a_full_disk_leaves_the_old_state(store: Store, cluster: ClusterSpec) -> None:
-    def full(change: str) -> None:
+    def fill_disk(change: str) -> None:
         if change.startswith("write") and "n2" in change:
             raise OSError(28, "No space left on device", change)
 
-    wish = replace(cluster, pki=PkiSpec(names=("x.example",)))
-    with pytest.raises(Failed, match="No space left on device"), before_each_change(full):
-        store.save(store.prepare(wish, NOW))
+    desired = replace(cluster, pki=PkiSpec(names=("x.example",)))
+    with pytest.raises(Failed, match="No space left on device"), before_each_change(fill_disk):
+        store.save(store.prepare(desired, NOW))
     assert store.prepare(cluster, NOW).issued == ()
-    store.save(store.prepare(wish, NOW))
+    store.save(store.prepare(desired, NOW))
     assert not list(store.root.rglob(".partial-*"))

@@ -22,7 +22,7 @@ from tests.unit.pki.stores import NOW
 WEAK = 1024
 
 
-def request(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
+def make_csr(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
     """A request that asks for far more than a client needs."""
     subject = x509.Name(
         [
@@ -42,9 +42,9 @@ def request(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
 @pytest.mark.parametrize("encoding", [Encoding.PEM, Encoding.DER])
 def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
-    taken = requested_key(request(key, encoding), "f", ("client",))
+    public_key = requested_key(make_csr(key, encoding), "f", ("client",))
     profile = parse_application(cluster_spec(), IssueOptions("app", names="app.example")).profile
-    leaf = read_leaf(Authority.create("ca", "ecdsa-p256", 10, NOW).certify(profile, taken, NOW))
+    leaf = read_leaf(Authority.create("ca", "ecdsa-p256", 10, NOW).certify(profile, public_key, NOW))
     assert leaf.certificate.public_key() == key.public_key()
     assert leaf.certificate.subject.rfc4514_string() == "CN=app"
     assert leaf.names == {"app.example"}
@@ -56,13 +56,13 @@ def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
 def test_utf_16_request_is_accepted() -> None:
     """`openssl req … > app.csr` in Windows PowerShell is UTF-16."""
     key = ec.generate_private_key(ec.SECP256R1())
-    saved = request(key).decode().replace("\n", "\r\n").encode("utf-16")
-    assert requested_key(saved, "f", ("client",)) == key.public_key()
+    utf_16 = make_csr(key).decode().replace("\n", "\r\n").encode("utf-16")
+    assert requested_key(utf_16, "f", ("client",)) == key.public_key()
 
 
 def test_a_request_whose_signature_is_wrong_is_refused() -> None:
     """Its sender has not proved that they have the private key."""
-    der = bytearray(request(ec.generate_private_key(ec.SECP256R1()), Encoding.DER))
+    der = bytearray(make_csr(ec.generate_private_key(ec.SECP256R1()), Encoding.DER))
     place = der.index(b"evil.example")
     der[place] ^= 1
     with pytest.raises(UsageError, match="its signature does not match its key"):
@@ -89,21 +89,21 @@ def test_garbage_is_refused(content: bytes) -> None:
 
 
 @pytest.mark.parametrize(
-    ("key", "said"),
+    ("key", "message"),
     [
         (rsa.generate_private_key(65537, WEAK), "rsa-1024"),
         (ec.generate_private_key(ec.SECP521R1()), "ecdsa-secp521r1"),
         (ec.generate_private_key(ec.SECP256K1()), "ecdsa-secp256k1"),
     ],
 )
-def test_weak_or_unsupported_keys_are_refused(key: Any, said: str) -> None:
-    with pytest.raises(UsageError, match=said):
-        requested_key(request(key), "f", ("client",))
+def test_weak_or_unsupported_keys_are_refused(key: Any, message: str) -> None:
+    with pytest.raises(UsageError, match=message):
+        requested_key(make_csr(key), "f", ("client",))
 
 
 def test_ed25519_is_for_clients_only() -> None:
     """Go accepts an Ed25519 client, but many clients refuse an Ed25519 server."""
-    content = request(ed25519.Ed25519PrivateKey.generate())
+    content = make_csr(ed25519.Ed25519PrivateKey.generate())
     assert isinstance(requested_key(content, "f", ("client",)), ed25519.Ed25519PublicKey)
     with pytest.raises(UsageError, match="its key is ed25519"):
         requested_key(content, "f", ("server", "client"))
