@@ -5,17 +5,16 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdctl_remote.pki import chain
+from etcdctl_remote.pki.profiles import Kind
 from tests.simulation.deployment import Deployment
 
 
 def mutual_trust(deployment: Deployment, folder: Path, name: str) -> tuple[bool, bool]:
     """Return whether an application trusts the members' certificate, and whether they trust the application's."""
-    leaf = deployment.held.leaf(
-        "n1", next(kind for _, kind in deployment.held.leaves if kind.value == "server")
-    )
-    trusts = chain.load((folder / "ca.crt").read_bytes())
-    own = chain.load((folder / f"{name}.crt").read_bytes())
-    accepted = chain.load(deployment.held.ca_bundle)
-    return chain.upwards(leaf.certificate, trusts)[-1] in trusts, chain.upwards(own[0], accepted)[
-        -1
-    ] in accepted
+    server = deployment.held.leaf("n1", Kind.SERVER).certificate
+    client = chain.load((folder / f"{name}.crt").read_bytes())[0]
+    application_cas = chain.load((folder / "ca.crt").read_bytes())
+    member_cas = chain.load(deployment.held.ca_bundle)
+    trusts_members = chain.upwards(server, application_cas)[-1] in application_cas
+    is_trusted = chain.upwards(client, member_cas)[-1] in member_cas
+    return trusts_members, is_trusted

@@ -42,26 +42,26 @@ def desired_with_store(tmp_path: Path, version: str = "3.6.14", extra: str = "")
     )
 
 
-def stored_generation(want: DesiredState) -> Generation:
-    kept = Store.beside(want.cluster).load()
-    assert kept is not None
-    return kept
+def stored_generation(desired: DesiredState) -> Generation:
+    generation = Store.beside(desired.cluster).load()
+    assert generation is not None
+    return generation
 
 
-def issue_client(want: DesiredState, name: str = "app") -> Issued:
-    return issue(want.cluster, IssueOptions(name), NOW).certificate
+def issue_client(desired: DesiredState, name: str = "app") -> Issued:
+    return issue(desired.cluster, IssueOptions(name), NOW).certificate
 
 
-def revocation_targets(want: DesiredState, wanted: RevokeOptions, now: datetime = NOW) -> Any:
-    return find_targets(Store.beside(want.cluster).root, stored_generation(want), wanted, now)
+def revocation_targets(desired: DesiredState, options: RevokeOptions, now: datetime = NOW) -> Any:
+    return find_targets(Store.beside(desired.cluster).root, stored_generation(desired), options, now)
 
 
-def without_ca_key(want: DesiredState) -> tuple[DesiredState, Authority]:
+def without_ca_key(desired: DesiredState) -> tuple[DesiredState, Authority]:
     """Return the desired state without the client CA's key, and that CA with its key."""
-    kept = stored_generation(want)
-    ca = kept.authorities.client
-    bare = replace(kept.authorities, client=Authority(ca.certificate, None, ca.key_file))
-    return replace(want, generation=replace(kept, authorities=bare)), ca
+    generation = stored_generation(desired)
+    ca = generation.authorities.client
+    keyless = replace(generation.authorities, client=Authority(ca.certificate, None, ca.key_file))
+    return replace(desired, generation=replace(generation, authorities=keyless)), ca
 
 
 def skip_host_checks(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -72,14 +72,14 @@ def skip_host_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def refuse_clients(monkeypatch: pytest.MonkeyPatch, deployment: Deployment) -> set[int]:
     """Have every port refuse all but the nodes' own certificates. The returned set collects the ports that refused one."""
-    good = [one.certificate_pem for one in deployment.held.credentials.values()]
-    dialled_with: set[int] = set()
+    good = [credential.certificate_pem for credential in deployment.held.credentials.values()]
+    refusing_ports: set[int] = set()
 
-    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Acceptance:
-        if own.certificate_pem in good:
+    def probe(host: Any, address: str, port: int, credential: Credential, protocol: str) -> Acceptance:
+        if credential.certificate_pem in good:
             return Acceptance(True, "answered")
-        dialled_with.add(port)
+        refusing_ports.add(port)
         return Acceptance(False, "closed")
 
-    monkeypatch.setattr(revocation_check, "probe", taken)
-    return dialled_with
+    monkeypatch.setattr(revocation_check, "probe", probe)
+    return refusing_ports

@@ -1,4 +1,4 @@
-"""Certificate files in a folder from which an application reads, under any user."""
+"""Write certificate files into an application's folder, which may belong to another user."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ def spec(tmp_path: Path) -> ClusterSpec:
     return spec
 
 
-def whose(folder: Path) -> dict[str, tuple[int, int, str]]:
-    about = {path.name: path.stat() for path in folder.iterdir()}
-    return {name: (one.st_uid, one.st_gid, f"{one.st_mode & 0o7777:o}") for name, one in about.items()}
+def owners_and_modes(folder: Path) -> dict[str, tuple[int, int, str]]:
+    stats = {path.name: path.stat() for path in folder.iterdir()}
+    return {name: (stat.st_uid, stat.st_gid, f"{stat.st_mode & 0o7777:o}") for name, stat in stats.items()}
 
 
-def given_to(folder: Path, owner: int, group: int, mode: int) -> None:
+def give_folder_to(folder: Path, owner: int, group: int, mode: int) -> None:
     for path in (folder, *folder.iterdir()):
         os.chown(path, owner, group)
     (folder / "patroni.key").chmod(mode)
@@ -52,33 +52,33 @@ def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
 ) -> None:
     out = tmp_path / "out"
     issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
-    given_to(out, owner, POSTGRES, mode)
-    before = whose(out)
+    give_folder_to(out, owner, POSTGRES, mode)
+    before = owners_and_modes(out)
     first = (out / "patroni.key").read_bytes()
-    seen = []
+    listings = []
     sync = os.fsync
 
-    def synced(number: int) -> None:
-        seen.append(whose(out))
+    def record_and_sync(number: int) -> None:
+        listings.append(owners_and_modes(out))
         sync(number)
 
-    monkeypatch.setattr(os, "fsync", synced)
+    monkeypatch.setattr(os, "fsync", record_and_sync)
     assert issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW).notes == ()
     assert export(spec, IssueOptions(out=str(out), name="patroni"), NOW).notes == ()
-    assert whose(out) == before
+    assert owners_and_modes(out) == before
     assert (out / "patroni.key").read_bytes() != first
-    keys = [has for names in seen for name, has in names.items() if "patroni.key" in name]
+    keys = [access for listing in listings for name, access in listing.items() if "patroni.key" in name]
     assert len(keys) > 4
     assert set(keys) == {before["patroni.key"]}
 
 
 def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterSpec, tmp_path: Path) -> None:
-    for asked, user in (
+    for options, user in (
         (IssueOptions(kind="patroni"), "the user postgres"),
         (IssueOptions("billing"), "the application's user"),
     ):
-        out = tmp_path / (asked.name or asked.kind)
-        (note,) = issue(spec, replace(asked, out=str(out)), NOW).notes
+        out = tmp_path / (options.name or options.kind)
+        (note,) = issue(spec, replace(options, out=str(out)), NOW).notes
         assert note.startswith(f"only you can read {out / out.name}.key")
         assert f"runs, into a folder that belongs to {user}" in note
     assert export(spec, IssueOptions(out=str(tmp_path / "own")), NOW).notes == ()
@@ -88,11 +88,11 @@ def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterS
 @as_root
 def test_inaccessible_output_folder_is_refused(spec: ClusterSpec, tmp_path: Path) -> None:
     (tmp_path / "theirs").mkdir(0o700)
-    found = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
+    bundle = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
     os.setresuid(POSTGRES, POSTGRES, 0)
     try:
         with pytest.raises(UsageError, match="is not writable"):
-            found.refuse_others()
+            bundle.refuse_others()
     finally:
         os.setresuid(0, 0, 0)
 

@@ -27,18 +27,18 @@ from tests.unit.operations.certificates.application_trust import mutual_trust
 from tests.unit.pki import openssl
 
 
-def issuing(deployment: Deployment, out: Path | str = "", **asked: Any) -> None:
-    issue(deployment.cluster, IssueOptions(**asked, out=str(out)), datetime.now(UTC))
+def issue_certificate(deployment: Deployment, out: Path | str = "", **options: Any) -> None:
+    issue(deployment.cluster, IssueOptions(**options, out=str(out)), datetime.now(UTC))
 
 
-def waits(deployment: Deployment, **task: Any) -> list[str]:
+def advised_commands(deployment: Deployment, **options: Any) -> list[str]:
     """Run a CA replacement that must stop for applications, and return the commands that it names."""
     with pytest.raises(Refused) as caught:
-        deployment.replace_ca(**task)
+        deployment.replace_ca(**options)
     return re.findall(r"`(certs\.[^`]+)`", caught.value.hint)
 
 
-def obey(deployment: Deployment, *commands: str) -> None:
+def run_commands(deployment: Deployment, *commands: str) -> None:
     """Run commands as they were printed."""
     for command in commands:
         task, *words = shlex.split(command)
@@ -57,17 +57,17 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
 ) -> None:
     deployment = make_deployment()
     out = tmp_path / "sql"
-    issuing(deployment, out, kind="patroni", days=30)
+    issue_certificate(deployment, out, kind="patroni", days=30)
     before = deployment.held.credentials
     for reached, command in (
         (State.TRUST_BOTH, f"certs.export --name patroni --out {out}"),
         (State.NEW_LEAVES, f"certs.issue --name patroni --kind patroni --days 30 --out {out}"),
     ):
         for _ in range(3):
-            assert waits(deployment) == [command]
+            assert advised_commands(deployment) == [command]
             assert ca_state(deployment) is reached
             assert mutual_trust(deployment, out, "patroni") == (True, True)
-        obey(deployment, command)
+        run_commands(deployment, command)
         assert mutual_trust(deployment, out, "patroni") == (True, True)
     assert deployment.held.credentials != before
     deployment.replace_ca()
@@ -82,10 +82,10 @@ def test_pause_message_names_the_next_command_for_applications(
 ) -> None:
     deployment = make_deployment()
     out = tmp_path / "sql"
-    issuing(deployment, out, kind="patroni", days=30)
+    issue_certificate(deployment, out, kind="patroni", days=30)
     deployment.replace_ca(pause="before-leaves")
     assert f"`certs.export --name patroni --out {out}`" in deployment.messages[-1]
-    obey(deployment, f"certs.export --name patroni --out {out}")
+    run_commands(deployment, f"certs.export --name patroni --out {out}")
     deployment.replace_ca(pause="before-drop")
     assert f"`certs.issue --name patroni --kind patroni --days 30 --out {out}`" in deployment.messages[-1]
 
@@ -94,14 +94,14 @@ def test_plan_ends_at_the_state_that_waits_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "sql", kind="patroni")
-    todo = deployment.replace_ca(dry_run=True)
-    assert todo.title.endswith("up to state 1 of 3, trust both CAs")
-    assert {stage.title.partition(":")[0] for stage in todo.stages} == {"State 1 of 3, trust both CAs"}
-    assert "this run stops with exit code 4 after state 1 of 3" in todo.notes[-1]
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni")
+    plan = deployment.replace_ca(dry_run=True)
+    assert plan.title.endswith("up to state 1 of 3, trust both CAs")
+    assert {stage.title.partition(":")[0] for stage in plan.stages} == {"State 1 of 3, trust both CAs"}
+    assert "this run stops with exit code 4 after state 1 of 3" in plan.notes[-1]
     assert any(
         "after state 2 and before the last state, issue new certificates for: patroni (serial" in note
-        for note in todo.notes
+        for note in plan.notes
     )
 
 
@@ -109,7 +109,7 @@ def test_without_a_terminal_a_lockout_keeps_its_exit_code_and_json_code(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "sql", kind="patroni")
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for dry_run in (False, False, True):
         with pytest.raises(Refused, match="The next state would lock out patroni") as caught:
             deployment.replace_ca(dry_run=dry_run)
@@ -122,7 +122,7 @@ def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "sql", kind="patroni")
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for reached, why in ((State.TRUST_BOTH, "does not trust"), (State.NEW_LEAVES, "has a certificate from")):
         with pytest.raises(Refused, match="The next state would lock out") as stopped:
             deployment.replace_ca(asker=Person())
@@ -139,21 +139,23 @@ def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
     assert ca_state(deployment) is None
 
 
-def test_the_name_at_the_question_accepts_no_application_that_came_later(
+def test_confirmed_lockout_does_not_cover_an_application_that_appears_later(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     class Overtaken(Person):
+        """An operator during whose answer another application's folder appears."""
+
         def typed(self, cluster: str, cost: str) -> bool:
             late.rename(tmp_path / "billing")
             return True
 
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "sql", kind="patroni")
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for folder in ("billing", "updated"):
-        issuing(deployment, tmp_path / folder, name="billing")
+        issue_certificate(deployment, tmp_path / folder, name="billing")
     late = (tmp_path / "billing").rename(tmp_path / "away")
-    waits(deployment)
-    obey(deployment, f"certs.export --name billing --out {tmp_path / 'updated'}")
+    advised_commands(deployment)
+    run_commands(deployment, f"certs.export --name billing --out {tmp_path / 'updated'}")
     with pytest.raises(Refused, match=r"would lock out .*billing"):
         deployment.replace_ca(asker=Overtaken())
     assert ca_state(deployment) is State.TRUST_BOTH
@@ -164,14 +166,14 @@ def test_confirm_continues_without_waiting_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path, begun: bool
 ) -> None:
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "sql", kind="patroni")
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     if begun:
-        waits(deployment)
+        advised_commands(deployment)
     with pytest.raises(UsageError, match="--confirm prod is not the cluster's name"):
         deployment.replace_ca(confirm="prod")
-    todo = deployment.replace_ca(confirm="demo")
-    assert len([note for note in todo.notes if note.startswith("will be locked out: patroni (")]) == 2
-    assert not any("this run stops" in note for note in todo.notes)
+    plan = deployment.replace_ca(confirm="demo")
+    assert len([note for note in plan.notes if note.startswith("will be locked out: patroni (")]) == 2
+    assert not any("this run stops" in note for note in plan.notes)
     assert ca_state(deployment) is None
 
 
@@ -180,13 +182,13 @@ def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
 ) -> None:
     deployment = make_deployment()
     now = datetime.now(UTC)
-    issuing(deployment, tmp_path / "sql", kind="patroni", days=1)
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni", days=1)
     deployment.replace_ca(which=frozenset(("peer",)))
     assert ca_state(deployment) is None
-    (held,) = holders(deployment.store.root, deployment.held, now)
+    (holder,) = holders(deployment.store.root, deployment.held, now)
     assert holders(deployment.store.root, deployment.held, now + timedelta(days=2)) == ()
-    gone = Revoked(held.entry.leaf.serial, "patroni", now, None, ("client",))
-    lists = revoke(deployment.held.revocations, [gone], {"client": deployment.held.authorities.client}, now)
+    entry = Revoked(holder.entry.leaf.serial, "patroni", now, None, ("client",))
+    lists = revoke(deployment.held.revocations, [entry], {"client": deployment.held.authorities.client}, now)
     assert holders(deployment.store.root, replace(deployment.held, revocations=lists), now) == ()
 
 
@@ -196,14 +198,14 @@ def test_each_output_folder_counts_as_a_separate_application(
     deployment = make_deployment()
     folders = [tmp_path / name for name in ("one", "two", "gone")]
     for folder in (folders[2], *folders[:2]):
-        issuing(deployment, folder, kind="patroni")
+        issue_certificate(deployment, folder, kind="patroni")
     for path in folders[2].iterdir():
         path.unlink()
     folders[2].rmdir()
-    commands = waits(deployment)
+    commands = advised_commands(deployment)
     assert commands == [f"certs.export --name patroni --out {folder}" for folder in folders[:2]]
-    obey(deployment, commands[0])
-    assert waits(deployment) == commands[1:]
+    run_commands(deployment, commands[0])
+    assert advised_commands(deployment) == commands[1:]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to others")
@@ -213,15 +215,15 @@ def test_new_output_folder_replaces_a_folder_owned_by_another_user(
     deployment = make_deployment()
     out = tmp_path / "new"
     monkeypatch.setattr(
-        ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid())
+        ExistingFile, "can_be_kept", property(lambda file: file.owner == os.geteuid())
     )  # as for a user other than root
-    issuing(deployment, tmp_path / "sql", kind="patroni")
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for path in (tmp_path / "sql", tmp_path / "sql" / "patroni.key"):
         os.chown(path, 54321, 54321)
-    assert waits(deployment) == ["certs.export --name patroni --out FOLDER"]
-    obey(deployment, f"certs.export --name patroni --out {out}")
-    assert waits(deployment) == [f"certs.issue --name patroni --kind patroni --out {out}"]
-    obey(deployment, *waits(deployment))
+    assert advised_commands(deployment) == ["certs.export --name patroni --out FOLDER"]
+    run_commands(deployment, f"certs.export --name patroni --out {out}")
+    assert advised_commands(deployment) == [f"certs.issue --name patroni --kind patroni --out {out}"]
+    run_commands(deployment, *advised_commands(deployment))
     deployment.replace_ca()
     assert ca_state(deployment) is None
 
@@ -233,9 +235,9 @@ def test_refusal_lists_every_output_folder_owned_by_another_user(
     """Two applications under one name: the later folder does not hide the earlier one."""
     deployment = make_deployment()
     folders = (tmp_path / "first", tmp_path / "second")
-    monkeypatch.setattr(ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid()))
+    monkeypatch.setattr(ExistingFile, "can_be_kept", property(lambda file: file.owner == os.geteuid()))
     for folder in folders:
-        issuing(deployment, folder, kind="patroni")
+        issue_certificate(deployment, folder, kind="patroni")
         for path in (folder, folder / "patroni.key"):
             os.chown(path, 54321, 54321)
     with pytest.raises(Refused) as caught:
@@ -248,10 +250,10 @@ def test_old_register_without_folders_learns_them_from_an_export(
 ) -> None:
     deployment = make_deployment()
     out = tmp_path / "billing"
-    issuing(deployment, name="billing")
-    assert waits(deployment) == ["certs.export --name billing --out FOLDER"]
-    obey(deployment, f"certs.export --name billing --out {out}")
-    assert waits(deployment) == [f"certs.issue --name billing --out {out}"]
+    issue_certificate(deployment, name="billing")
+    assert advised_commands(deployment) == ["certs.export --name billing --out FOLDER"]
+    run_commands(deployment, f"certs.export --name billing --out {out}")
+    assert advised_commands(deployment) == [f"certs.issue --name billing --out {out}"]
 
 
 def test_server_only_certificate_gets_the_new_cas_through_issue(
@@ -259,11 +261,11 @@ def test_server_only_certificate_gets_the_new_cas_through_issue(
 ) -> None:
     """`certs.export` gives out certificates of clients only."""
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "proxy", name="proxy", usage="server", names="proxy.example.org")
+    issue_certificate(deployment, tmp_path / "proxy", name="proxy", usage="server", names="proxy.example.org")
     command = f"certs.issue --name proxy --usage server --names proxy.example.org --out {tmp_path / 'proxy'}"
-    assert waits(deployment) == [command]
-    obey(deployment, command)
-    assert waits(deployment) == [command]
+    assert advised_commands(deployment) == [command]
+    run_commands(deployment, command)
+    assert advised_commands(deployment) == [command]
     assert ca_state(deployment) is State.NEW_LEAVES
 
 
@@ -284,8 +286,8 @@ def test_certificate_issued_from_a_csr_needs_a_csr_again(
     )
     openssl.openssl("req", "-new", *words, "-subj", "/CN=app", "-out", request)
     issue(deployment.cluster, IssueOptions("app", csr=str(request), out=str(out)), datetime.now(UTC))
-    obey(deployment, *waits(deployment))
-    assert waits(deployment) == [f"certs.issue --name app --out {out} --csr FILE"]
+    run_commands(deployment, *advised_commands(deployment))
+    assert advised_commands(deployment) == [f"certs.issue --name app --out {out} --csr FILE"]
 
 
 def test_confirming_a_single_members_restart_does_not_skip_applications(
@@ -293,14 +295,14 @@ def test_confirming_a_single_members_restart_does_not_skip_applications(
 ) -> None:
     deployment = make_deployment(1)
     out = tmp_path / "sql"
-    issuing(deployment, out, kind="patroni")
+    issue_certificate(deployment, out, kind="patroni")
     with pytest.raises(UsageError, match="nobody to ask") as caught:
         deployment.replace_ca()
     assert "to confirm, give --confirm demo --pause-before-leaves " in caught.value.hint
     deployment.replace_ca(pause="before-leaves", confirm="demo")
     assert ca_state(deployment) is State.TRUST_BOTH
-    obey(deployment, *waits(deployment))
-    obey(deployment, *waits(deployment))
+    run_commands(deployment, *advised_commands(deployment))
+    run_commands(deployment, *advised_commands(deployment))
     with pytest.raises(UsageError, match="nobody to ask"):
         deployment.replace_ca()
     deployment.replace_ca(confirm="demo")
@@ -313,9 +315,9 @@ def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
 ) -> None:
     """A timer that exports every day must not fill the store."""
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "sql", kind="patroni")
+    issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for _ in range(3):
-        obey(deployment, f"certs.export --name patroni --out {tmp_path / 'sql'}")
+        run_commands(deployment, f"certs.export --name patroni --out {tmp_path / 'sql'}")
     assert len(deliveries(deployment.store.root)) == 1
     note = deployment.store.root / "given" / "0001" / "given.json"
     note.write_text("[]")
@@ -326,8 +328,8 @@ def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
 
 def test_locking_a_colleague_out_advises_a_revocation_before_any_new_files(make_deployment, tmp_path) -> None:
     deployment = make_deployment()
-    issuing(deployment, tmp_path / "bob", name="bob")
-    assert waits(deployment, fresh=True) == [
+    issue_certificate(deployment, tmp_path / "bob", name="bob")
+    assert advised_commands(deployment, fresh=True) == [
         "certs.revoke --name NAME",
         f"certs.export --name bob --out {tmp_path / 'bob'}",
     ]

@@ -56,9 +56,9 @@ def store(cluster: ClusterSpec) -> Store:
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     store.save(store.prepare(cluster, NOW, Due(force=True)))
-    held = store.load()
-    assert held
-    store.record_formed(held.token, Formed(0xABC, NOW))
+    generation = store.load()
+    assert generation
+    store.record_formed(generation.token, Formed(0xABC, NOW))
     return store
 
 
@@ -66,11 +66,11 @@ def recipients(identity: Path) -> list[str]:
     return [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())]
 
 
-def keys(identity: Path) -> Keyring:
+def keyring_of(identity: Path) -> Keyring:
     return Keyring(CaKeySpec(identity=identity))
 
 
-def saved(cluster: ClusterSpec, store: Store, identity: Path, name: str = "backup.age") -> Path:
+def save_backup(cluster: ClusterSpec, store: Store, identity: Path, name: str = "backup.age") -> Path:
     out = cluster.source.parent / name
     backup(cluster, store, out, recipients(identity), Passphrase())
     return out
@@ -79,32 +79,32 @@ def saved(cluster: ClusterSpec, store: Store, identity: Path, name: str = "backu
 def test_backup_and_restore_reproduce_the_store_byte_for_byte(
     cluster: ClusterSpec, store: Store, identity: Path
 ) -> None:
-    out = saved(cluster, store, identity)
+    out = save_backup(cluster, store, identity)
     assert out.stat().st_mode & 0o777 == 0o600
     before = tree(store.root)
     assert b"PRIVATE" not in out.read_bytes()
-    assert restore(cluster, store, out, keys(identity), NOW) == ""
+    assert restore(cluster, store, out, keyring_of(identity), NOW) == ""
     store.save(store.prepare(cluster, NOW, Due(force=True)))
     changed = tree(store.root)
-    done = restore(cluster, store, out, keys(identity), NOW)
-    assert "the previous folder was moved to demo.moved-aside.20300517T120000" in done
+    message = restore(cluster, store, out, keyring_of(identity), NOW)
+    assert "the previous folder was moved to demo.moved-aside.20300517T120000" in message
     assert tree(store.root) == before
     assert tree(store.root.with_name("demo.moved-aside.20300517T120000")) == changed
     store.root.rename(store.root.with_name("gone"))
-    assert restore(cluster, store, out, keys(identity), NOW) == f"{store.root} restored"
+    assert restore(cluster, store, out, keyring_of(identity), NOW) == f"{store.root} restored"
     assert tree(store.root) == before
     modes = {path.stat().st_mode & 0o777 for path in store.root.rglob("*") if not path.is_symlink()}
     assert modes == {0o600, 0o700}
     assert store.prepare(cluster, NOW).issued == ()
     with pytest.raises(UsageError, match="already exists"):
-        saved(cluster, store, identity)
+        save_backup(cluster, store, identity)
 
 
 def test_backup_can_be_opened_with_plain_age_and_tar(
     cluster: ClusterSpec, store: Store, identity: Path
 ) -> None:
-    """An operator without this program gets everything back."""
-    out = saved(cluster, store, identity)
+    """An operator can recover the store without this program."""
+    out = save_backup(cluster, store, identity)
     plain = pyrage.decrypt(out.read_bytes(), [pyrage.x25519.Identity.from_str(identity.read_text())])
     with tarfile.open(fileobj=io.BytesIO(plain)) as tar:
         names = tar.getnames()
@@ -125,7 +125,7 @@ def test_backup_can_be_encrypted_with_a_passphrase(cluster: ClusterSpec, store: 
     assert tree(store.root) == before
 
 
-def crafted(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path:
+def write_archive(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path:
     """Write an encrypted backup with arbitrary entries."""
     path.write_bytes(encrypt(pack(StoreArchive("demo", entries)), recipients(identity)))
     return path
@@ -134,8 +134,8 @@ def crafted(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path
 def test_restore_of_an_invalid_file_changes_nothing(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    out = saved(cluster, store, identity)
-    held = tree(store.root)
+    out = save_backup(cluster, store, identity)
+    before = tree(store.root)
     other = tmp_path / "other.txt"
     other.write_text(str(pyrage.x25519.Identity.generate()))
     content = out.read_bytes()
@@ -143,13 +143,13 @@ def test_restore_of_an_invalid_file_changes_nothing(
     (tmp_path / "changed.age").write_bytes(content[:-100] + bytes([content[-100] ^ 1]) + content[-99:])
     (tmp_path / "plain.age").write_text("no backup")
     (tmp_path / "text.age").write_bytes(encrypt(Secret(b"no tar"), recipients(identity)))
-    outside = crafted(tmp_path / "outside.age", identity, {"../../evil": b"x"})
-    linked = crafted(tmp_path / "linked.age", identity, {"ca/0001": "/etc"})
-    damaged = crafted(
-        tmp_path / "damaged.age", identity, {k: v for k, v in held.items() if k != "ca/0001/ca.crt"}
+    outside = write_archive(tmp_path / "outside.age", identity, {"../../evil": b"x"})
+    linked = write_archive(tmp_path / "linked.age", identity, {"ca/0001": "/etc"})
+    damaged = write_archive(
+        tmp_path / "damaged.age", identity, {k: v for k, v in before.items() if k != "ca/0001/ca.crt"}
     )
-    empty = crafted(tmp_path / "empty.age", identity, {"readme": b"x"})
-    for path, by, said in (
+    empty = write_archive(tmp_path / "empty.age", identity, {"readme": b"x"})
+    for path, identity_file, message in (
         (tmp_path / "cut.age", identity, "is wrong, or the file is damaged"),
         (tmp_path / "changed.age", identity, "is wrong, or the file is damaged"),
         (tmp_path / "plain.age", identity, "is not an age-encrypted file"),
@@ -162,40 +162,40 @@ def test_restore_of_an_invalid_file_changes_nothing(
         (empty, identity, "contains no certificates"),
     ):
         for place in (store, replace(store, root=tmp_path / "certs" / "nothing-yet")):
-            with pytest.raises(UsageError, match=said):
-                restore(cluster, place, path, keys(by), NOW)
-        assert tree(store.root) == held
+            with pytest.raises(UsageError, match=message):
+                restore(cluster, place, path, keyring_of(identity_file), NOW)
+        assert tree(store.root) == before
     assert not (tmp_path / "evil").exists()
     assert sorted(path.name for path in (tmp_path / "certs").iterdir()) == ["demo"]
 
 
 def test_another_clusters_backup_is_refused(cluster: ClusterSpec, store: Store, identity: Path) -> None:
-    out = saved(cluster, store, identity)
+    out = save_backup(cluster, store, identity)
     renamed = replace(cluster, name="other")
     with pytest.raises(UsageError, match="is a backup of 'demo', but the inventory is for 'other'"):
-        restore(renamed, Store.beside(renamed), out, keys(identity), NOW)
+        restore(renamed, Store.beside(renamed), out, keyring_of(identity), NOW)
     store.root.rename(store.root.with_name("gone"))
     moved = replace(cluster, nodes=(NodeSpec("n1", "n1", address="10.9.0.1"),))
     with pytest.raises(Refused, match="belongs to a cluster on n1"):
-        restore(moved, store, out, keys(identity), NOW)
+        restore(moved, store, out, keyring_of(identity), NOW)
     assert not store.root.exists()
 
 
 def test_a_restore_killed_anywhere_is_finished_by_the_next(
     cluster: ClusterSpec, store: Store, identity: Path
 ) -> None:
-    out = saved(cluster, store, identity)
-    wanted = tree(store.root)
+    out = save_backup(cluster, store, identity)
+    backed_up = tree(store.root)
     for change in itertools.count():
         store.save(store.prepare(cluster, NOW, Due(force=True)))
         present = tree(store.root)
 
-        def dying() -> None:
-            restore(cluster, store, out, keys(identity), NOW)
+        def run_restore() -> None:
+            restore(cluster, store, out, keyring_of(identity), NOW)
 
-        status = killed_at(change, dying, "rename")
-        restore(cluster, store, out, keys(identity), NOW)
-        assert tree(store.root) == wanted
+        status = killed_at(change, run_restore, "rename")
+        restore(cluster, store, out, keyring_of(identity), NOW)
+        assert tree(store.root) == backed_up
         aside = store.root.with_name("demo.moved-aside.20300517T120000")
         assert tree(aside) == present
         assert sorted(path.name for path in store.root.parent.iterdir()) == ["demo", aside.name]
@@ -217,39 +217,39 @@ def test_non_age_file_is_refused_before_asking_for_a_passphrase(
 def test_a_backup_that_cannot_be_written_leaves_nothing(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    to = [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())]
+    public_keys = [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())]
     phrase = Passphrase("ask")
     with pytest.raises(UsageError, match="none is not a folder; nothing was written"):
-        backup(cluster, store, tmp_path / "none" / "x.age", to, phrase)
+        backup(cluster, store, tmp_path / "none" / "x.age", public_keys, phrase)
 
-    def full(change: str) -> None:
+    def fill_disk(change: str) -> None:
         if change.startswith("fsync"):
             raise OSError(28, "No space left on device")
 
     (out := tmp_path / "out").mkdir()
-    with pytest.raises(Failed, match="No space left"), before_each_change(full):
-        backup(cluster, store, out / "x.age", to, phrase)
+    with pytest.raises(Failed, match="No space left"), before_each_change(fill_disk):
+        backup(cluster, store, out / "x.age", public_keys, phrase)
     assert list(out.iterdir()) == []
 
 
 def test_restoring_an_old_copy_keeps_the_backup_signing_key(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    old = saved(cluster, store, identity)
+    old = save_backup(cluster, store, identity)
     signer = store.ensure_backup_signer()
-    new = saved(cluster, store, identity, "new.age")
+    new = save_backup(cluster, store, identity, "new.age")
     for change in (0, 1, 2):
         store.save(store.prepare(cluster, NOW, Due(force=True)))
 
-        def dying(at: datetime = NOW + timedelta(seconds=2 * change)) -> None:
-            restore(cluster, store, old, keys(identity), at)
+        def run_restore(at: datetime = NOW + timedelta(seconds=2 * change)) -> None:
+            restore(cluster, store, old, keyring_of(identity), at)
 
-        assert os.WIFSIGNALED(killed_at(change, dying, "rename")) is (change < 2)
-        restore(cluster, store, old, keys(identity), NOW + timedelta(seconds=2 * change + 1))
+        assert os.WIFSIGNALED(killed_at(change, run_restore, "rename")) is (change < 2)
+        restore(cluster, store, old, keyring_of(identity), NOW + timedelta(seconds=2 * change + 1))
         assert store.ensure_backup_signer().signed(b"x", signer.sign(b"x"))
-    assert restore(cluster, store, old, keys(identity), NOW) == ""
+    assert restore(cluster, store, old, keyring_of(identity), NOW) == ""
     (store.root / FILE).write_bytes(backup_key.new())
-    restore(cluster, store, new, keys(identity), NOW + timedelta(seconds=9))
+    restore(cluster, store, new, keyring_of(identity), NOW + timedelta(seconds=9))
     assert store.ensure_backup_signer().signed(b"x", signer.sign(b"x"))
 
 
@@ -259,4 +259,4 @@ def test_restore_refuses_a_file_over_the_size_limit(
     with (tmp_path / "endless.age").open("wb") as file:
         file.truncate(1 << 40)
     with pytest.raises(UsageError, match=r"the limit is 256 MiB.*nothing was changed"):
-        restore(cluster, store, tmp_path / "endless.age", keys(identity), NOW)
+        restore(cluster, store, tmp_path / "endless.age", keyring_of(identity), NOW)

@@ -13,15 +13,15 @@ from tests.simulation.deployment import Deployment, DeploymentFactory, days_ago,
 SHORT = "leaf_days: 90, ca_days: 100"
 
 
-def expired(make_deployment: DeploymentFactory, pki: str = "") -> Deployment:
+def expired_deployment(make_deployment: DeploymentFactory, pki: str = "") -> Deployment:
     """Return a cluster whose CAs expired 20 days ago. Its members still run, on their old connections."""
     deployment = make_deployment(born=days_ago(120), pki=", ".join(filter(None, (SHORT, pki))))
     assert not deployment.world.observe().has_quorum
     return deployment
 
 
-def kinds(todo: object) -> list[str]:
-    return [type(step).__name__ for stage in todo.stages for step in stage.steps]  # type: ignore[attr-defined]
+def step_types(plan: object) -> list[str]:
+    return [type(step).__name__ for stage in plan.stages for step in stage.steps]  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
@@ -29,16 +29,16 @@ def kinds(todo: object) -> list[str]:
 def test_expired_ca_is_replaced_and_all_members_restart_together(
     make_deployment: DeploymentFactory, task: str, pki: str
 ) -> None:
-    deployment = expired(make_deployment, pki)
+    deployment = expired_deployment(make_deployment, pki)
     before = deployment.starts()
     old = deployment.held
-    todo = getattr(deployment, task)(confirm="demo")
-    assert kinds(todo)[-3:] == [RestartEtcd.__name__] * 3
-    assert todo.stages[-1].hosts == ("n1", "n2", "n3")
-    assert any("(new, used immediately because the old CA has expired)" in note for note in todo.notes)
+    plan = getattr(deployment, task)(confirm="demo")
+    assert step_types(plan)[-3:] == [RestartEtcd.__name__] * 3
+    assert plan.stages[-1].hosts == ("n1", "n2", "n3")
+    assert any("(new, used immediately because the old CA has expired)" in note for note in plan.notes)
     assert (
         "all members restart together: clients that are still connected lose service for some seconds"
-        in todo.notes
+        in plan.notes
     )
     assert deployment.starts() == {name: count + 1 for name, count in before.items()}
     assert deployment.held.authorities != old.authorities
@@ -48,7 +48,7 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
 
 
 def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
-    deployment = expired(make_deployment)
+    deployment = expired_deployment(make_deployment)
     before = deployment.held.state_when_read
     for confirm in ("", "prod"):
         with pytest.raises(UsageError):
@@ -57,7 +57,7 @@ def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: Depl
 
 
 def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFactory) -> None:
-    deployment = expired(make_deployment)
+    deployment = expired_deployment(make_deployment)
     before = deployment.held.state_when_read
     assert deployment.rotate(dry_run=True)
     assert deployment.replace_ca(dry_run=True)
@@ -65,22 +65,22 @@ def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFac
 
 
 def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -> None:
-    deployment = expired(make_deployment)
+    deployment = expired_deployment(make_deployment)
     deployment.world.stop_all()
-    todo = deployment.rotate(confirm="demo")
-    assert kinds(todo)[-3:] == [StartEtcd.__name__] * 3
+    plan = deployment.rotate(confirm="demo")
+    assert step_types(plan)[-3:] == [StartEtcd.__name__] * 3
     deployment.assert_converged()
 
 
 @pytest.mark.long
 def test_replacement_killed_at_any_step_can_be_finished(make_deployment: DeploymentFactory) -> None:
-    total = expired(make_deployment).rotate(dry_run=True).changes
+    total = expired_deployment(make_deployment).rotate(dry_run=True).changes
     for cut in range(total):
-        deployment = expired(make_deployment)
+        deployment = expired_deployment(make_deployment)
         deployment.world.budget = cut
         with pytest.raises(Crash):
             deployment.rotate(confirm="demo")
-        made = deployment.held.authorities
+        new_cas = deployment.held.authorities
         deployment.world.budget = None
         if cut < total - 1:
             assert deployment.rotate(confirm="demo")
@@ -89,17 +89,17 @@ def test_replacement_killed_at_any_step_can_be_finished(make_deployment: Deploym
                 deployment.rotate(confirm="demo")
             assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
             assert deployment.replace_ca()
-        assert deployment.held.authorities == made, cut
+        assert deployment.held.authorities == new_cas, cut
         deployment.assert_converged()
 
 
 def test_unreachable_host_is_skipped_and_updated_by_a_later_run(make_deployment: DeploymentFactory) -> None:
-    deployment = expired(make_deployment)
+    deployment = expired_deployment(make_deployment)
     deployment.lose("n3")
-    todo = deployment.rotate(confirm="demo")
-    assert (todo.left_out, todo.incomplete) == (("n3",), True)
-    assert "n3 is left out: no route to host; run the task again when it is back" in todo.notes
-    assert set(step_hosts(todo)) == {"n1", "n2"}
+    plan = deployment.rotate(confirm="demo")
+    assert (plan.left_out, plan.incomplete) == (("n3",), True)
+    assert "n3 is left out: no route to host; run the task again when it is back" in plan.notes
+    assert set(step_hosts(plan)) == {"n1", "n2"}
     deployment.lost.clear()
     deployment.replace_ca()
     deployment.assert_converged()

@@ -29,13 +29,13 @@ from tests.simulation.deployment import FORCED, Deployment, DeploymentFactory, c
 from tests.unit.operations.certificates.application_trust import mutual_trust
 
 
-def lost(deployment: Deployment, *nodes: str) -> None:
+def lose_and_rebuild_store(deployment: Deployment, *nodes: str) -> None:
     """Delete the store, and rebuild it from the files of these nodes."""
-    held = deployment.held
-    all = holding(deployment)
-    files = {node: all[node] for node in nodes or all}
+    generation = deployment.held
+    all_files = files_on_nodes(deployment)
+    files = {node: all_files[node] for node in nodes or all_files}
     shutil.rmtree(deployment.store.root)
-    deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, held.token, files))
+    deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, generation.token, files))
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
@@ -44,7 +44,7 @@ def test_store_is_rebuilt_from_hosts_without_the_ca_keys(
 ) -> None:
     deployment = make_deployment(pki=pki)
     before = deployment.held
-    lost(deployment)
+    lose_and_rebuild_store(deployment)
     assert (deployment.held.token, deployment.held.credentials) == (before.token, before.credentials)
     assert not deployment.deploy()
     with pytest.raises(Refused, match=r"ca.key is missing") as caught:
@@ -58,7 +58,7 @@ def test_cas_with_lost_keys_are_replaced_without_an_outage(
     make_deployment: DeploymentFactory, pki: str
 ) -> None:
     deployment = make_deployment(pki=pki)
-    lost(deployment)
+    lose_and_rebuild_store(deployment)
     assert deployment.replace_ca(pause="before-drop", confirm="demo")
     assert deployment.replace_ca(confirm="demo")
     assert deployment.rotate(FORCED)
@@ -68,7 +68,7 @@ def test_cas_with_lost_keys_are_replaced_without_an_outage(
 
 def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    lost(deployment)
+    lose_and_rebuild_store(deployment)
     deployment.replace_ca(which=frozenset(("peer",)))
     assert ca_state(deployment) is None
     assert (deployment.held.authorities.client.key_lost, deployment.held.authorities.peer.key_lost) == (
@@ -85,7 +85,7 @@ def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
     """Members trust two CAs, and the leaves are from the second. Both stay trusted, and both are replaced."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    lost(deployment)
+    lose_and_rebuild_store(deployment)
     assert rotation.ports_being_replaced(deployment.held) == frozenset()
     assert not deployment.deploy()
     deployment.replace_ca(confirm="demo")
@@ -100,7 +100,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     out = tmp_path / "sql"
     now = datetime.now(UTC)
     issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
-    lost(deployment)
+    lose_and_rebuild_store(deployment)
     for reached, confirmed in (
         (State.TRUST_BOTH, "--confirm demo --pause-before-drop"),
         (State.NEW_LEAVES, "--confirm demo"),
@@ -118,10 +118,10 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
             bundle = deployment.store.root / "current" / "ca.crt"
             assert str(bundle) in caught.value.hint
             (out / "ca.crt").write_bytes(bundle.read_bytes())
-            todo = deployment.replace_ca(pause="before-drop", confirm="demo")
+            plan = deployment.replace_ca(pause="before-drop", confirm="demo")
             assert any(
                 note.startswith("will be locked out: every application that does not trust")
-                for note in todo.notes
+                for note in plan.notes
             )
         else:
             shutil.rmtree(out)
@@ -133,13 +133,13 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     deployment.assert_never_disrupted()
 
 
-def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
+def files_on_nodes(deployment: Deployment) -> dict[str, dict[str, bytes]]:
     """Return the files in each node's `pki/current`."""
-    held = deployment.held
+    generation = deployment.held
     return {
         node: {
             name: content.reveal if isinstance(content, Secret) else content
-            for name, content in held.node_files(node).items()
+            for name, content in generation.node_files(node).items()
             if name in NAMES
         }
         for node in deployment.world.machines
@@ -148,24 +148,24 @@ def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
 
 def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    files = holding(deployment)
-    held = deployment.held
-    strange = Authority.create("strange", "ecdsa-p256", 30, datetime.now(UTC))
+    files = files_on_nodes(deployment)
+    generation = deployment.held
+    foreign_ca = Authority.create("strange", "ecdsa-p256", 30, datetime.now(UTC))
     profile = node_profiles(deployment.cluster, deployment.cluster.node("n1"))[Kind.SERVER]
-    leaf = strange.issue(profile, datetime.now(UTC))
-    files["n1"]["ca.crt"] = strange.certificate + files["n1"]["ca.crt"]
+    leaf = foreign_ca.issue(profile, datetime.now(UTC))
+    files["n1"]["ca.crt"] = foreign_ca.certificate + files["n1"]["ca.crt"]
     files["n1"] |= {
-        "server.crt": leaf.certificate_pem + strange.certificate,
+        "server.crt": leaf.certificate_pem + foreign_ca.certificate,
         "server.key": leaf.key_pem.reveal,
     }
     shutil.rmtree(deployment.store.root)
-    deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, held.token, files))
-    assert deployment.held.ca_bundle == held.ca_bundle
-    assert deployment.held.authorities.client.certificate == held.authorities.client.certificate
-    assert from_nodes.minority_cas(files) == {strange.common_name: ("n1",)}
+    deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, generation.token, files))
+    assert deployment.held.ca_bundle == generation.ca_bundle
+    assert deployment.held.authorities.client.certificate == generation.authorities.client.certificate
+    assert from_nodes.minority_cas(files) == {foreign_ca.common_name: ("n1",)}
 
 
-class Telling:
+class HostWithFiles:
     """A host that reports these files. With None, it has no `pki/current`."""
 
     def __init__(self, name: str, files: Files | None) -> None:
@@ -186,7 +186,7 @@ def test_host_without_certificates_is_skipped_and_reported(
     make_deployment: DeploymentFactory, fault: str
 ) -> None:
     deployment = make_deployment()
-    files: dict[str, Files | None] = dict(holding(deployment))
+    files: dict[str, Files | None] = dict(files_on_nodes(deployment))
     if fault == "no folder":
         files["n2"] = None
     elif fault == "no bundle":
@@ -195,25 +195,27 @@ def test_host_without_certificates_is_skipped_and_reported(
         files["n2"]["server.crt"] = b"-----BEGIN"
     session = deployment.session()
     state = deployment.world.observe()
-    session.fleet.hosts = {name: Telling(name, has) for name, has in files.items()}
-    got, without = from_hosts._read(session, state.hosts)
-    assert (list(got), list(without)) == (["n1", "n3"], ["n2"])
-    lost(deployment, *got)
+    session.fleet.hosts = {name: HostWithFiles(name, node_files) for name, node_files in files.items()}
+    read_files, left_out = from_hosts._read(session, state.hosts)
+    assert (list(read_files), list(left_out)) == (["n1", "n3"], ["n2"])
+    lose_and_rebuild_store(deployment, *read_files)
     (note,) = [
-        each for each in from_hosts._notes(deployment.cluster, deployment.held, got, without) if "n2" in each
+        each
+        for each in from_hosts._notes(deployment.cluster, deployment.held, read_files, left_out)
+        if "n2" in each
     ]
     assert note.startswith("n2 was left out: ")
     with pytest.raises(Refused, match="certificates of n2 are not on this computer") as caught:
         deployment.replace_ca()
     assert "`remove-node --name n2`" in caught.value.hint
-    session.fleet.hosts = {"n2": Telling("n2", files["n2"])}
+    session.fleet.hosts = {"n2": HostWithFiles("n2", files["n2"])}
     with pytest.raises(Failed, match="n2"):
         from_hosts._read(session, {"n2": state.hosts["n2"]})
 
 
 def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    lost(deployment)
+    lose_and_rebuild_store(deployment)
     before = deployment.cluster
     deployment.cluster = replace(before, pki=replace(before.pki, names=("db.example.org",)))
     with pytest.raises(Refused, match=r"ca.key is missing") as caught:
@@ -231,14 +233,16 @@ def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFa
     leaf = deployment.held.leaves[next(iter(deployment.held.leaves))]
     store = Store.beside(deployment.cluster)
     now = datetime.now(UTC)
-    held = deployment.held
-    signers = {"client": held.authorities.client, "peer": held.authorities.peer}
+    generation = deployment.held
+    signers = {"client": generation.authorities.client, "peer": generation.authorities.peer}
     entry = Revoked(leaf.serial, "n1", now, now + timedelta(days=1), ("client", "peer"))
     store.save(
-        replace(held, revocations=revoke(held.revocations, [entry], signers, now), issued=("revoked",))
+        replace(
+            generation, revocations=revoke(generation.revocations, [entry], signers, now), issued=("revoked",)
+        )
     )
     files = deployment.held.revocations.files
-    lost(deployment)
+    lose_and_rebuild_store(deployment)
     assert deployment.held.revocations.files == files
     assert deployment.held.revocations.serials == {leaf.serial}
     assert deployment.held.revocations.entries[0].ports == ("client", "peer")
@@ -249,7 +253,7 @@ def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
 ) -> None:
     deployment = make_deployment()
     assert not was_deployed(deployment.cluster)
-    for task, exit, tells in (
+    for task, exit, is_deployed in (
         ("deploy", 0, True),
         ("destroy", 4, True),
         ("destroy", 0, False),
@@ -259,4 +263,4 @@ def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
         journal.start(task, "demo", {})
         journal._write("step", host="n1", step="install")
         journal.end(exit)
-        assert was_deployed(deployment.cluster) is tells, task
+        assert was_deployed(deployment.cluster) is is_deployed, task

@@ -40,18 +40,17 @@ def spec(tmp_path: Path) -> ClusterSpec:
     return spec
 
 
-def root(spec: ClusterSpec) -> Path:
+def store_root(spec: ClusterSpec) -> Path:
     return Store.beside(spec).root
 
 
-def csr(folder: Path) -> str:
-    """Write a certificate signing request to a file."""
+def write_csr(folder: Path) -> str:
     name = x509.Name([])
-    made = x509.CertificateSigningRequestBuilder(name).sign(
+    request = x509.CertificateSigningRequestBuilder(name).sign(
         ec.generate_private_key(ec.SECP256R1()), hashes.SHA256()
     )
     path = folder / "app.csr"
-    path.write_bytes(made.public_bytes(serialization.Encoding.PEM))
+    path.write_bytes(request.public_bytes(serialization.Encoding.PEM))
     return str(path)
 
 
@@ -60,23 +59,23 @@ def modes(folder: Path) -> dict[str, str]:
 
 
 def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSpec) -> None:
-    before = contents(root(spec))
-    handed = issue(spec, IssueOptions("app"), NOW)
-    held = Store.beside(spec).load()
-    assert held is not None
-    (one,) = read_register(root(spec))
-    assert one == handed.certificate
-    assert held.authorities.client.signed(one.leaf.certificate)
-    assert (one.name, one.leaf.subject, one.leaf.usages) == ("app", "app", ("client",))
-    assert one.authority == "0001"
-    assert one.leaf.not_after == NOW + timedelta(days=spec.pki.leaf_days)
-    assert one.credential is not None
-    assert modes(root(spec) / "issued" / "0001") == dict.fromkeys(
+    before = contents(store_root(spec))
+    issuance = issue(spec, IssueOptions("app"), NOW)
+    generation = Store.beside(spec).load()
+    assert generation is not None
+    (entry,) = read_register(store_root(spec))
+    assert entry == issuance.certificate
+    assert generation.authorities.client.signed(entry.leaf.certificate)
+    assert (entry.name, entry.leaf.subject, entry.leaf.usages) == ("app", "app", ("client",))
+    assert entry.authority == "0001"
+    assert entry.leaf.not_after == NOW + timedelta(days=spec.pki.leaf_days)
+    assert entry.credential is not None
+    assert modes(store_root(spec) / "issued" / "0001") == dict.fromkeys(
         ("app.crt", "app.key", "issued.json"), "600"
     )
-    assert {k: v for k, v in contents(root(spec)).items() if not k.startswith("issued/")} == before
-    assert not handed.bundle
-    assert not handed.notes
+    assert {k: v for k, v in contents(store_root(spec)).items() if not k.startswith("issued/")} == before
+    assert not issuance.bundle
+    assert not issuance.notes
 
 
 @pytest.mark.parametrize(
@@ -90,47 +89,47 @@ def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSp
 def test_each_kind_gets_its_files_and_a_configuration_snippet(
     spec: ClusterSpec, tmp_path: Path, kind: str, subject: str, stem: str
 ) -> None:
-    handed = issue(spec, IssueOptions(kind=kind, out=str(tmp_path / "out")), NOW)
-    assert handed.certificate.leaf.subject == subject
-    assert [name.split(":")[0] for name in handed.certificate.leaf.names] == ["urn"]
+    issuance = issue(spec, IssueOptions(kind=kind, out=str(tmp_path / "out")), NOW)
+    assert issuance.certificate.leaf.subject == subject
+    assert [name.split(":")[0] for name in issuance.certificate.leaf.names] == ["urn"]
     assert modes(tmp_path / "out") == {
         ".gitignore": "600",
         "ca.crt": "644",
         f"{stem}.crt": "644",
         f"{stem}.key": "600",
     }
-    document = applications.document(spec, handed)
+    document = applications.document(spec, issuance)
     snippet = str(document["kubeadm" if kind == "apiserver" else kind])
-    found = yaml.safe_load(snippet)
+    config = yaml.safe_load(snippet)
     folder = tmp_path / "out"
     if kind == "apiserver":
-        assert found["etcd"]["external"]["endpoints"][0] == "https://10.0.0.1:2379"
+        assert config["etcd"]["external"]["endpoints"][0] == "https://10.0.0.1:2379"
     elif kind == "prometheus":
-        (job,) = found["scrape_configs"]
+        (job,) = config["scrape_configs"]
         assert (job["job_name"], job["scheme"]) == ("etcd-demo", "https")
         assert job["tls_config"]["cert_file"] == str(folder / "prometheus.crt")
         assert job["static_configs"] == [{"targets": ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]}]
     else:
-        assert (found["etcd3"]["hosts"][0], found["etcd3"]["protocol"]) == ("10.0.0.1:2379", "https")
-        assert found["etcd3"]["key"] == str(folder / "patroni.key")
-    assert snippet in applications.issued_text(spec, handed)
+        assert (config["etcd3"]["hosts"][0], config["etcd3"]["protocol"]) == ("10.0.0.1:2379", "https")
+        assert config["etcd3"]["key"] == str(folder / "patroni.key")
+    assert snippet in applications.issued_text(spec, issuance)
     assert b"PRIVATE" not in repr(document).encode()
 
 
 @pytest.mark.parametrize("auth", [True, False, None])
 def test_patroni_gets_a_login_only_if_auth_is_known_to_be_on(spec: ClusterSpec, auth: bool | None) -> None:
     """With a login and auth off, Debian's Patroni never starts on etcd 3.6."""
-    handed = replace(issue(spec, IssueOptions(kind="patroni"), NOW), auth=auth)
-    section = yaml.safe_load(str(applications.document(spec, handed)["patroni"]))["etcd3"]
+    issuance = replace(issue(spec, IssueOptions(kind="patroni"), NOW), auth=auth)
+    section = yaml.safe_load(str(applications.document(spec, issuance)["patroni"]))["etcd3"]
     assert set(section) & {"username", "password"} == ({"username", "password"} if auth else set())
 
 
 def test_prometheus_snippet_uses_the_metrics_port(spec: ClusterSpec) -> None:
     one, two, three = spec.nodes
     nodes = (replace(one, advertise="fd00::1"), replace(two, address=None, interface="eth1"), three)
-    wanted = replace(spec, nodes=nodes, ports=replace(spec.ports, metrics=2381))
+    with_metrics = replace(spec, nodes=nodes, ports=replace(spec.ports, metrics=2381))
     documents = [
-        applications.document(wanted, issue(spec, IssueOptions(kind=kind), NOW))
+        applications.document(with_metrics, issue(spec, IssueOptions(kind=kind), NOW))
         for kind in ("prometheus", "patroni")
     ]
     (job,) = yaml.safe_load(str(documents[0]["prometheus"]))["scrape_configs"]
@@ -143,20 +142,20 @@ def test_prometheus_snippet_uses_the_metrics_port(spec: ClusterSpec) -> None:
 def test_json_gateway_clients_get_a_certificate_without_a_common_name(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
-    handed = issue(spec, IssueOptions("db", kind, out=str(tmp_path / "out")), NOW)
-    certificate = handed.certificate.leaf.certificate
+    issuance = issue(spec, IssueOptions("db", kind, out=str(tmp_path / "out")), NOW)
+    certificate = issuance.certificate.leaf.certificate
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
-    assert "db: no common name, serial" in applications.issued_text(spec, handed)
-    assert read_register(root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
+    assert "db: no common name, serial" in applications.issued_text(spec, issuance)
+    assert read_register(store_root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
     again = export(spec, IssueOptions(out=str(tmp_path / "again"), name="db"), NOW)
-    assert again.certificate.leaf == handed.certificate.leaf
+    assert again.certificate.leaf == issuance.certificate.leaf
 
 
 def test_export_advises_reissuing_an_old_patroni_certificate(spec: ClusterSpec, tmp_path: Path) -> None:
     """Earlier certificates for Patroni had a common name."""
     issue(spec, IssueOptions("patroni"), NOW)
-    meta = root(spec) / "issued" / "0001" / "issued.json"
+    meta = store_root(spec) / "issued" / "0001" / "issued.json"
     meta.write_text(meta.read_text().replace('"kind": ""', '"kind": "patroni"'))
 
     def warns() -> bool:
@@ -175,12 +174,12 @@ def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -
     def notes_now() -> list[str]:
         return [note.rpartition(", so ")[2] for note in issue(spec, IssueOptions("app"), NOW).notes]
 
-    held = store.prepare(spec, NOW)
-    store.save(rotation.trust_both(held, spec, NOW, {"peer"}))
+    generation = store.prepare(spec, NOW)
+    store.save(rotation.trust_both(generation, spec, NOW, {"peer"}))
     assert notes_now() == []
     store.save(
         rotation.trust_both(
-            replace(held, state_when_read=store.prepare(spec, NOW).state_when_read), spec, NOW
+            replace(generation, state_when_read=store.prepare(spec, NOW).state_when_read), spec, NOW
         )
     )
     assert notes_now() == ["issue it again after state 2"]
@@ -189,15 +188,15 @@ def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -
 
 
 def test_root_name_gets_a_warning_and_validity_is_capped_by_the_ca(spec: ClusterSpec) -> None:
-    handed = issue(spec, IssueOptions("root", days=99_999_999_999), NOW)
-    held = Store.beside(spec).load()
-    assert held is not None
-    assert handed.certificate.leaf.not_after == held.authorities.client.not_after
-    assert [note.split()[0] for note in handed.notes] == ["after", "valid"]
+    issuance = issue(spec, IssueOptions("root", days=99_999_999_999), NOW)
+    generation = Store.beside(spec).load()
+    assert generation is not None
+    assert issuance.certificate.leaf.not_after == generation.authorities.client.not_after
+    assert [note.split()[0] for note in issuance.notes] == ["after", "valid"]
 
 
 @pytest.mark.parametrize(
-    ("asked", "said"),
+    ("options", "message"),
     [
         (IssueOptions(), "--name is missing"),
         (IssueOptions("../x"), "--name ../x"),
@@ -217,11 +216,11 @@ def test_root_name_gets_a_warning_and_validity_is_capped_by_the_ca(spec: Cluster
         (IssueOptions("../x", usage="peer", names=","), r"--name .*--usage .*--names"),
     ],
 )
-def test_bad_input_changes_nothing(spec: ClusterSpec, asked: IssueOptions, said: str) -> None:
-    before = contents(root(spec))
-    with pytest.raises(UsageError, match=said):
-        issue(spec, asked, NOW)
-    assert contents(root(spec)) == before
+def test_bad_input_changes_nothing(spec: ClusterSpec, options: IssueOptions, message: str) -> None:
+    before = contents(store_root(spec))
+    with pytest.raises(UsageError, match=message):
+        issue(spec, options, NOW)
+    assert contents(store_root(spec)) == before
 
 
 def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Path) -> None:
@@ -237,12 +236,12 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
 
 
 def test_reissue_command_repeats_kind_usage_names_and_csr(spec: ClusterSpec, tmp_path: Path) -> None:
-    asked = IssueOptions("a", "patroni", "server,client", "b.example.net,10.0.0.9")
-    assert issue(spec, asked, NOW).certificate.reissue_command() == (
+    options = IssueOptions("a", "patroni", "server,client", "b.example.net,10.0.0.9")
+    assert issue(spec, options, NOW).certificate.reissue_command() == (
         "certs.issue --name a --kind patroni --usage server,client --names 10.0.0.9,b.example.net"
     )
-    made = issue(spec, IssueOptions("app", csr=csr(tmp_path)), NOW).certificate
-    assert made.reissue_command() == "certs.issue --name app --csr FILE"
+    issued = issue(spec, IssueOptions("app", csr=write_csr(tmp_path)), NOW).certificate
+    assert issued.reissue_command() == "certs.issue --name app --csr FILE"
 
 
 def test_issue_is_refused_without_a_ca(tmp_path: Path) -> None:
@@ -264,8 +263,8 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
     issue(spec, IssueOptions("app", out=str(out)), NOW)
     assert [path.name for path in sorted(out.iterdir())] == [".gitignore", "app.crt", "app.key", "ca.crt"]
     for name in ("app.key", "app.crt", "ca.crt"):
-        kept = (out / name).read_bytes()
-        before = len(read_register(root(spec)))
+        original = (out / name).read_bytes()
+        before = len(read_register(store_root(spec)))
         (out / name).write_bytes(b"mine")
         with pytest.raises(Refused, match=name):
             issue(spec, IssueOptions("app", out=str(out)), NOW)
@@ -274,14 +273,14 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
         with pytest.raises(Refused, match=name):
             issue(spec, IssueOptions("app", out=str(out)), NOW)
         (out / name).unlink()
-        (out / name).write_bytes(kept)
-        assert len(read_register(root(spec))) == before
+        (out / name).write_bytes(original)
+        assert len(read_register(store_root(spec))) == before
 
 
 def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_path: Path) -> None:
-    handed = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=csr(tmp_path)), NOW)
+    issuance = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=write_csr(tmp_path)), NOW)
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
-    assert read_register(root(spec))[0].credential is None
+    assert read_register(store_root(spec))[0].credential is None
     text, document = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), NOW)
     )
@@ -289,40 +288,40 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
     assert "app.key" not in text
     assert f"--key={application_config.OWN_KEY}" in str(document["etcdctl"])
     assert "kubeadm" not in document
-    issue(spec, IssueOptions(kind="apiserver", csr=csr(tmp_path)), NOW)
+    issue(spec, IssueOptions(kind="apiserver", csr=write_csr(tmp_path)), NOW)
     _, theirs = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "api"), name="apiserver"), NOW)
     )
     assert f"{application_config.OWN_KEY} → /etc/kubernetes" in str(theirs["kubeadm"])
-    assert handed.certificate.leaf.subject == "app"
+    assert issuance.certificate.leaf.subject == "app"
 
 
 def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
     issue(spec, IssueOptions("app"), NOW)
     issue(spec, IssueOptions("other"), NOW)
-    one = root(spec) / "issued" / "0001"
-    other = root(spec) / "issued" / "0002"
-    (one / "app.key").chmod(0o640)
+    app_entry = store_root(spec) / "issued" / "0001"
+    other_entry = store_root(spec) / "issued" / "0002"
+    (app_entry / "app.key").chmod(0o640)
     with pytest.raises(UsageError, match=r"app\.key is accessible to other users"):
-        read_register(root(spec))
-    (one / "app.key").write_bytes((other / "other.key").read_bytes())
-    (one / "app.key").chmod(0o600)
+        read_register(store_root(spec))
+    (app_entry / "app.key").write_bytes((other_entry / "other.key").read_bytes())
+    (app_entry / "app.key").chmod(0o600)
     with pytest.raises(UsageError, match="do not belong together"):
-        read_register(root(spec))
-    (one / "issued.json").write_text("{")
+        read_register(store_root(spec))
+    (app_entry / "issued.json").write_text("{")
     with pytest.raises(UsageError, match="is damaged"):
-        read_register(root(spec))
+        read_register(store_root(spec))
 
 
-def test_a_failure_of_the_disk_leaves_no_half_files(
+def test_a_full_disk_leaves_no_partial_files(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def full(name: str, place: str, **at: int) -> None:
+    def fail_with_full_disk(name: str, place: str, **at: int) -> None:
         raise OSError(28, "No space left on device", name)
 
     out = tmp_path / "out"
     out.mkdir()
-    monkeypatch.setattr(os, "replace", full)
+    monkeypatch.setattr(os, "replace", fail_with_full_disk)
     with pytest.raises(Failed, match="No space left"):
         export(spec, IssueOptions(out=str(out)), NOW)
     assert list(out.iterdir()) == [out / ".gitignore"]
@@ -344,21 +343,21 @@ def test_export_of_an_application_prints_no_kubeadm_section(
 def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
     issue(spec, IssueOptions("short", "patroni", days=7), NOW)
     issue(spec, IssueOptions("usual", usage="client,server", names="a.example"), NOW)
-    short, usual = read_register(root(spec))
+    short, usual = read_register(store_root(spec))
     assert short.reissue_command() == "certs.issue --name short --kind patroni --days 7"
     assert usual.reissue_command() == "certs.issue --name usual --usage server,client --names a.example"
-    meta = root(spec) / "issued" / short.number / "issued.json"
-    about = json.loads(meta.read_text())
-    del about["days"]
-    meta.write_text(json.dumps(about))
-    assert read_register(root(spec))[0].reissue_command() == "certs.issue --name short --kind patroni"
+    meta = store_root(spec) / "issued" / short.number / "issued.json"
+    metadata = json.loads(meta.read_text())
+    del metadata["days"]
+    meta.write_text(json.dumps(metadata))
+    assert read_register(store_root(spec))[0].reissue_command() == "certs.issue --name short --kind patroni"
 
 
-def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_export_issues_the_operators_certificate_only_once(spec: ClusterSpec, tmp_path: Path) -> None:
     out = tmp_path / "a b"
     text, document = applications.export_result(spec, export(spec, IssueOptions(out=str(out)), NOW))
     again = export(spec, IssueOptions(out=str(tmp_path / "c")), NOW)
-    assert len(read_register(root(spec))) == 1
+    assert len(read_register(store_root(spec))) == 1
     assert again.certificate.leaf.serial == document["serial"]
     words = subprocess.run(
         ["sh", "-c", f"set -- {document['etcdctl']}; for w do echo \"$w\"; done"],
@@ -374,13 +373,13 @@ def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> No
 
 def test_export_never_writes_a_revoked_or_expired_certificate(spec: ClusterSpec, tmp_path: Path) -> None:
     for name in ("app", "operator"):
-        one = issue(spec, IssueOptions(name), NOW).certificate
+        issued = issue(spec, IssueOptions(name), NOW).certificate
         store = Store.beside(spec)
-        held = store.load()
-        assert held is not None
-        entry = Revoked(one.leaf.serial, name, NOW, None, ("client",))
-        lists = crl.revoke(held.revocations, (entry,), {"client": held.authorities.client}, NOW)
-        store.save(replace(held, revocations=lists, issued=("revoked",)))
+        generation = store.load()
+        assert generation is not None
+        entry = Revoked(issued.leaf.serial, name, NOW, None, ("client",))
+        lists = crl.revoke(generation.revocations, (entry,), {"client": generation.authorities.client}, NOW)
+        store.save(replace(generation, revocations=lists, issued=("revoked",)))
     with pytest.raises(Refused, match="expired, revoked"):
         export(spec, IssueOptions(out=str(tmp_path / "out"), name="app"), NOW)
     assert export(spec, IssueOptions(out=str(tmp_path / "out")), NOW).certificate.number == "0003"
@@ -396,4 +395,4 @@ def test_csr_over_the_size_limit_is_refused(spec: ClusterSpec, tmp_path: Path) -
     (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
     with pytest.raises(UsageError, match="the limit is 64 KiB"):
         issue(spec, IssueOptions("app", csr=str(tmp_path / "big.csr")), NOW)
-    assert not read_register(root(spec))
+    assert not read_register(store_root(spec))

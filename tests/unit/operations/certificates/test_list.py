@@ -31,7 +31,7 @@ BLANK = command_result("\n@@facts\nMainPID=0\n@@end\n")
 
 
 @dataclass
-class Closed(CannedHost):
+class ClosedHost(CannedHost):
     """A host on which no port is open."""
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
@@ -40,19 +40,19 @@ class Closed(CannedHost):
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Iterator[Path]:
-    with in_memory(tmp_path) as made:
-        yield made
+    with in_memory(tmp_path) as path:
+        yield path
 
 
-def stored(folder: Path) -> None:
+def create_store(folder: Path) -> None:
     """Put certificates beside the inventory."""
     store = Store(folder / "certs" / "demo")
     store.save(store.prepare(CLUSTER, datetime.now(UTC)))
 
 
-def opened(folder: Path, answer: Answer = BLANK, unreachable: Problem | None = None) -> Session:
-    """Two hosts that answer alike, and perhaps a third one that does not."""
-    hosts = [Closed(name, {"read certificates": answer}) for name in ("n1", "n2")]
+def open_session(folder: Path, answer: Answer = BLANK, unreachable: Problem | None = None) -> Session:
+    """Return a session in which n1 and n2 give `answer`. With `unreachable`, n3 fails with that problem."""
+    hosts = [ClosedHost(name, {"read certificates": answer}) for name in ("n1", "n2")]
     spec = replace(CLUSTER, source=folder / "inventory.yaml")
     return fake_session(*hosts, unreachable={"n3": unreachable} if unreachable else {}, spec=spec)
 
@@ -62,7 +62,7 @@ def verdicts(report: CertReport, node: str) -> set[tuple[str, Validity]]:
 
 
 def test_list_before_the_first_deploy_shows_missing_certificates(folder: Path) -> None:
-    report = certs(opened(folder))
+    report = certs(open_session(folder))
     assert not report.deployed
     assert {row.verdict for row in report.rows} == {Validity.MISSING, Validity.NOT_SEEN}
     assert report.notes == (
@@ -71,9 +71,9 @@ def test_list_before_the_first_deploy_shows_missing_certificates(folder: Path) -
 
 
 def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
-    stored(folder)
+    create_store(folder)
     for answer in (LoginFailed("n1: sudo asks for a password"), TimedOut("n1: read certificates: 30 s")):
-        report = certs(opened(folder, answer, GONE))
+        report = certs(open_session(folder, answer, GONE))
         assert set(report.unreachable) == {"n1", "n2", "n3"}
         assert report.unreachable["n3"] == "no route to host"
         assert {fault.fix for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
@@ -83,9 +83,9 @@ def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
 
 
 def test_node_certificates_are_listed_even_if_the_store_is_damaged(folder: Path) -> None:
-    stored(folder)
+    create_store(folder)
     (folder / "certs/demo/generations/0001/generation.json").write_text("{")
-    report = certs(opened(folder))
+    report = certs(open_session(folder))
     assert "generation.json is damaged" in report.damaged
     assert "cannot be read, so the nodes are not compared" in report.notes[0]
     assert "laptop" not in {row.place for row in report.rows}
@@ -93,75 +93,77 @@ def test_node_certificates_are_listed_even_if_the_store_is_damaged(folder: Path)
 
 
 def test_unencrypted_ca_key_is_reported_if_the_inventory_wants_encryption(folder: Path) -> None:
-    stored(folder)
-    here = opened(folder)
-    wanted = replace(here.cluster.pki, ca_key=CaKeySpec("passphrase"))
-    (note,) = certs(replace(here, cluster=replace(here.cluster, pki=wanted))).notes
+    create_store(folder)
+    session = open_session(folder)
+    pki = replace(session.cluster.pki, ca_key=CaKeySpec("passphrase"))
+    (note,) = certs(replace(session, cluster=replace(session.cluster, pki=pki))).notes
     assert "is stored unencrypted" in note
     assert "run `certs.init` to encrypt it that way" in note
 
 
 def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> None:
-    stored(folder)
+    create_store(folder)
     store = Store(folder / "certs" / "demo")
     now = datetime.now(UTC)
     store.save(trust_both(store.prepare(CLUSTER, now), CLUSTER, now))
-    report = certs(opened(folder))
+    report = certs(open_session(folder))
     assert report.notes == (
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue",
     )
     assert [row.signs for row in report.rows if row.authority and row.place == "laptop"] == [True, False] * 2
-    held = store.load()
-    assert held
-    store.save(next_ca_state(held))
-    assert "(state 2 of 3, use new certificates)" in certs(opened(folder)).notes[0]
+    generation = store.load()
+    assert generation
+    store.save(next_ca_state(generation))
+    assert "(state 2 of 3, use new certificates)" in certs(open_session(folder)).notes[0]
 
 
 def test_internal_error_is_not_swallowed(folder: Path) -> None:
     with pytest.raises(Problem, match="ZeroDivisionError"):
-        certs(opened(folder, ZeroDivisionError("x")))
+        certs(open_session(folder, ZeroDivisionError("x")))
 
 
 def test_list_runs_only_read_only_commands(folder: Path) -> None:
-    stored(folder)
-    found = opened(folder)
-    issue(found.cluster, IssueOptions("billing"), datetime.now(UTC))
-    report = certs(found)
+    create_store(folder)
+    session = open_session(folder)
+    issue(session.cluster, IssueOptions("billing"), datetime.now(UTC))
+    report = certs(session)
     assert report.rows[-1].role == "application"
-    for host in found.fleet.hosts.values():
-        assert isinstance(host, Closed)
-        assert [asked.writes for asked in host.asked] == [False]
+    for host in session.fleet.hosts.values():
+        assert isinstance(host, ClosedHost)
+        assert [command.writes for command in host.asked] == [False]
 
 
 def test_application_certificates_are_listed(folder: Path) -> None:
-    stored(folder)
-    found = opened(folder)
-    store = Store.beside(found.cluster)
-    made = {
-        name: [issue(found.cluster, IssueOptions(name), datetime.now(UTC)).certificate.leaf for _ in range(2)]
+    create_store(folder)
+    session = open_session(folder)
+    store = Store.beside(session.cluster)
+    leaves = {
+        name: [
+            issue(session.cluster, IssueOptions(name), datetime.now(UTC)).certificate.leaf for _ in range(2)
+        ]
         for name in ("app", "gone")
     }
-    held = store.load()
-    assert held is not None
-    entries = [Revoked(leaf.serial, "gone", datetime.now(UTC), None, ("client",)) for leaf in made["gone"]]
+    generation = store.load()
+    assert generation is not None
+    entries = [Revoked(leaf.serial, "gone", datetime.now(UTC), None, ("client",)) for leaf in leaves["gone"]]
     lists = revoke(
-        held.revocations,
+        generation.revocations,
         entries,
-        {"client": held.authorities.client, "peer": held.authorities.peer},
+        {"client": generation.authorities.client, "peer": generation.authorities.peer},
         datetime.now(UTC),
     )
-    store.save(replace(held, revocations=lists, issued=("revoked",)))
-    report = certs(found)
+    store.save(replace(generation, revocations=lists, issued=("revoked",)))
+    report = certs(session)
     listed = [row for row in report.rows if row.role == "application"]
     assert [(row.node, row.leaf and row.leaf.serial, row.verdict) for row in listed] == [
-        ("app", made["app"][1].serial, Validity.OK),
-        *(("gone", leaf.serial, Validity.REVOKED) for leaf in made["gone"]),
+        ("app", leaves["app"][1].serial, Validity.OK),
+        *(("gone", leaf.serial, Validity.REVOKED) for leaf in leaves["gone"]),
     ]
     assert not report.damaged
-    ca = held.authorities.client.common_name
+    ca = generation.authorities.client.common_name
     text = CertificatesView(report).text(lambda text, style: text)
     app, *gone = [line for line in text.splitlines() if " application " in line]
-    assert app.split()[3:5] == [f"{made['app'][1].not_after:%Y-%m-%d}", str(listed[0].days)]
+    assert app.split()[3:5] == [f"{leaves['app'][1].not_after:%Y-%m-%d}", str(listed[0].days)]
     assert app.endswith(f"ok, issued by {ca}")
     assert all(line.endswith(f"revoked: issued by {ca}") for line in gone)
     assert not [row for row in listed[1:] if row.failing(timedelta(days=10000))]
@@ -170,7 +172,7 @@ def test_application_certificates_are_listed(folder: Path) -> None:
     assert 'node="gone"' not in exposition(report)
 
     (store.root / "issued" / "0001" / "issued.json").write_text("{")
-    damaged = certs(found)
+    damaged = certs(session)
     assert len(damaged.rows) == len(report.rows) - len(listed)
     assert "0001/issued.json is damaged" in damaged.damaged
     assert any("the register of applications cannot be read" in note for note in damaged.notes)

@@ -19,26 +19,26 @@ from tests.unit.observed.certificates.certificate_states import BORN, healthy_ce
 LINE = re.compile(r'([a-z_]+)\{((?:[a-z_]+="(?:[^"\\\n]|\\[\\"n])*",?)*)\} (-?\d+)')
 
 
-def report(sight: Survey | None = None) -> CertReport:
-    sight = sight or healthy_certificates()
-    return CertReport("demo", BORN, judge(sight), unreachable={"n9": "gone"})
+def make_report(survey: Survey | None = None) -> CertReport:
+    survey = survey or healthy_certificates()
+    return CertReport("demo", BORN, judge(survey), unreachable={"n9": "gone"})
 
 
-def samples(text: str) -> dict[tuple[str, str], int]:
+def parse_samples(text: str) -> dict[tuple[str, str], int]:
     """Parse the samples, and assert that each is well formed and unique."""
-    found: dict[tuple[str, str], int] = {}
+    values: dict[tuple[str, str], int] = {}
     for line in text.splitlines():
         if not line.startswith("#"):
             match = LINE.fullmatch(line)
             assert match, line
-            assert (match[1], match[2]) not in found, line
-            found[match[1], match[2]] = int(match[3])
-    return found
+            assert (match[1], match[2]) not in values, line
+            values[match[1], match[2]] = int(match[3])
+    return values
 
 
 def test_every_metric_has_help_and_type() -> None:
-    text = metrics.exposition(report())
-    names = {name for name, _ in samples(text)}
+    text = metrics.exposition(make_report())
+    names = {name for name, _ in parse_samples(text)}
     assert names == {f"etcdctl_remote_{name}" for name in metrics._HELP}
     for name in names:
         block = text[text.index(f"# HELP {name} ") :].splitlines()
@@ -49,51 +49,53 @@ def test_every_metric_has_help_and_type() -> None:
 
 
 def test_expiry_dates_are_exported_as_unix_timestamps() -> None:
-    found = samples(metrics.exposition(report()))
-    ends = {
+    values = parse_samples(metrics.exposition(make_report()))
+    expiry_dates = {
         labels: value
-        for (name, labels), value in found.items()
+        for (name, labels), value in values.items()
         if name.endswith("certificate_not_after_timestamp_seconds")
     }
-    assert len(ends) == 24
-    assert set(ends.values()) == {int((BORN + timedelta(days=365)).timestamp())}
-    assert sum('place="wire:2380"' in labels for labels in ends) == 3
-    assert all('subject="etcd' in labels and re.search(r'serial="[0-9a-f]+"', labels) for labels in ends)
-    run = found["etcdctl_remote_certs_last_run_timestamp_seconds", 'cluster="demo"']
+    assert len(expiry_dates) == 24
+    assert set(expiry_dates.values()) == {int((BORN + timedelta(days=365)).timestamp())}
+    assert sum('place="wire:2380"' in labels for labels in expiry_dates) == 3
+    assert all(
+        'subject="etcd' in labels and re.search(r'serial="[0-9a-f]+"', labels) for labels in expiry_dates
+    )
+    run = values["etcdctl_remote_certs_last_run_timestamp_seconds", 'cluster="demo"']
     assert run == int(BORN.timestamp())
-    assert found["etcdctl_remote_certs_unreachable_hosts", 'cluster="demo"'] == 1
+    assert values["etcdctl_remote_certs_unreachable_hosts", 'cluster="demo"'] == 1
 
 
 def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
     lost = with_files(healthy_certificates(), "n1", {"server.crt": None})
-    found = samples(metrics.exposition(report(replace(lost, now=BORN + timedelta(days=300)))))
+    values = parse_samples(metrics.exposition(make_report(replace(lost, now=BORN + timedelta(days=300)))))
     bad = [
-        labels for (name, labels), value in found.items() if name.endswith("certificate_ok") and value == 0
+        labels for (name, labels), value in values.items() if name.endswith("certificate_ok") and value == 0
     ]
     assert bad == ['cluster="demo",node="n1",role="server",place="disk"']
-    assert len([name for name, _ in found if name.endswith("certificate_not_after_timestamp_seconds")]) == 23
+    assert len([name for name, _ in values if name.endswith("certificate_not_after_timestamp_seconds")]) == 23
 
 
 def test_two_cas_with_the_same_labels_give_one_sample() -> None:
     """A duplicate label set invalidates the whole file, so only the worse result is written."""
     bad = Row("n1", "peer CA", "disk", None, None, (Flaw(Validity.MISSING, "x", "y"),))
     rows = (Row("n1", "peer CA", "disk"), bad, Row("n1", "peer CA", "disk"))
-    found = samples(metrics.exposition(CertReport("demo", BORN, rows)))
-    assert found["etcdctl_remote_ca_ok", 'cluster="demo",node="n1",role="peer CA",place="disk"'] == 0
+    values = parse_samples(metrics.exposition(CertReport("demo", BORN, rows)))
+    assert values["etcdctl_remote_ca_ok", 'cluster="demo",node="n1",role="peer CA",place="disk"'] == 0
 
 
 def test_labels_are_escaped() -> None:
     text = metrics.exposition(CertReport('a"b\\c\nd', BORN, ()))
     assert 'cluster="a\\"b\\\\c\\nd"' in text
-    assert samples(text)
+    assert parse_samples(text)
 
 
 def test_metrics_file_is_replaced_atomically(tmp_path: Path) -> None:
     file = tmp_path / "etcd.prom"
     file.write_text("old")
     prometheus.require_writable(file)
-    metrics.write(file, report())
-    assert file.read_text("utf-8") == metrics.exposition(report())
+    metrics.write(file, make_report())
+    assert file.read_text("utf-8") == metrics.exposition(make_report())
     assert file.stat().st_mode & 0o777 == 0o644
     assert [path.name for path in tmp_path.iterdir()] == ["etcd.prom"]
 
@@ -107,5 +109,5 @@ def test_unwritable_metrics_file_is_a_usage_error(tmp_path: Path) -> None:
         prometheus.require_writable(Path("/dev/null/x.prom"))
     (tmp_path / "x.prom").mkdir()
     with pytest.raises(UsageError, match=r"--metrics .*x\.prom: Is a directory"):
-        metrics.write(tmp_path / "x.prom", report())
+        metrics.write(tmp_path / "x.prom", make_report())
     assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]

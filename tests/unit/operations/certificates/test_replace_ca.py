@@ -25,10 +25,10 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.pki import openssl
 
 
-def steps_of(number: int, todo: object) -> list[str]:
+def steps_of(number: int, plan: object) -> list[str]:
     return [
         type(step).__name__
-        for stage in todo.stages  # type: ignore[attr-defined]
+        for stage in plan.stages  # type: ignore[attr-defined]
         if stage.title.startswith(f"State {number} of 3")
         for step in stage.steps
     ]
@@ -46,10 +46,10 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
         with pytest.raises(UsageError, match="nobody to ask"):
             deployment.replace_ca()
         deployment.shown.clear()
-    todo = deployment.replace_ca(confirm="demo" if size == 1 else "")
+    plan = deployment.replace_ca(confirm="demo" if size == 1 else "")
     assert len(deployment.shown) == 1, "asked once"
     for number, restarted in ((1, size), (2, 0), (3, size)):
-        assert steps_of(number, todo).count("RestartEtcd") == restarted
+        assert steps_of(number, plan).count("RestartEtcd") == restarted
     assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
     new = deployment.held
     assert new.rotation is None
@@ -65,17 +65,17 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     before = deployment.held.state_when_read
-    todo = deployment.replace_ca(dry_run=True)
+    plan = deployment.replace_ca(dry_run=True)
     assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
-    titles = {stage.title.partition(":")[0] for stage in todo.stages}
+    titles = {stage.title.partition(":")[0] for stage in plan.stages}
     assert titles == {
         "State 1 of 3, trust both CAs",
         "State 2 of 3, use new certificates",
         "State 3 of 3, trust only the new CA",
     }
-    done = deployment.replace_ca()
-    assert [stage.title for stage in done.stages] == [stage.title for stage in todo.stages]
-    assert len(deployment.world.done) == todo.changes
+    real_plan = deployment.replace_ca()
+    assert [stage.title for stage in real_plan.stages] == [stage.title for stage in plan.stages]
+    assert len(deployment.world.done) == plan.changes
 
 
 def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deployment):
@@ -86,8 +86,8 @@ def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deplo
 
 
 def test_the_plan_names_each_new_leaf(make_deployment: DeploymentFactory) -> None:
-    todo = make_deployment().replace_ca(dry_run=True)
-    leaves = [note.partition(" (")[0] for note in todo.notes if "issuer changed" in note]
+    plan = make_deployment().replace_ca(dry_run=True)
+    leaves = [note.partition(" (")[0] for note in plan.notes if "issuer changed" in note]
     assert leaves == [f"{kind.value} certificate for {node}" for node in ("n1", "n2", "n3") for kind in Kind]
 
 
@@ -140,17 +140,17 @@ def test_replacing_only_the_client_ca_is_refused_if_the_ca_is_shared(
 
 def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    todo = deployment.replace_ca(dry_run=True)
-    first = next(n for n, stage in enumerate(todo.stages) if stage.title.startswith("State 3 of 3"))
-    deployment.world.budget = sum(len(stage.steps) for stage in todo.stages[: first + 2])
+    plan = deployment.replace_ca(dry_run=True)
+    first = next(n for n, stage in enumerate(plan.stages) if stage.title.startswith("State 3 of 3"))
+    deployment.world.budget = sum(len(stage.steps) for stage in plan.stages[: first + 2])
     with pytest.raises(Crash):
         deployment.replace_ca()
     deployment.world.budget = None
-    held = deployment.held.state_when_read
+    before = deployment.held.state_when_read
     with pytest.raises(Refused, match=r"n[23]: not yet restarted with the current CAs") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
-    assert deployment.held.state_when_read == held
+    assert deployment.held.state_when_read == before
     deployment.replace_ca()
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -160,20 +160,20 @@ def test_status_reports_an_unfinished_ca_replacement(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     deployment = make_deployment()
-    monkeypatch.setattr(Session, "observe", lambda self, *asked: deployment.world.observe())
-    looking = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)
-    assert not [line for line in status(looking).advice if "CA" in line]
+    monkeypatch.setattr(Session, "observe", lambda self, *args: deployment.world.observe())
+    session = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)
+    assert not [line for line in status(session).advice if "CA" in line]
     deployment.world.budget = 5
     with pytest.raises(Crash):
         deployment.replace_ca()
     deployment.world.budget = None
     deployment.deploy()
     assert not deployment.deploy()
-    assert status(looking).advice[-1] == (
+    assert status(session).advice[-1] == (
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
     deployment.replace_ca(pause="before-drop")
-    assert not [line for line in status(looking).advice if "CA" in line]
+    assert not [line for line in status(session).advice if "CA" in line]
 
 
 def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: DeploymentFactory) -> None:
@@ -211,19 +211,19 @@ def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: D
     deployment.world.leader = "n1"
     apply = deployment.world.apply
 
-    def unruly(step: object) -> None:
+    def apply_and_move_leader(step: object) -> None:
         apply(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd):
             others = [name for name in deployment.world.machines if name != deployment.world.leader]
             deployment.world.leader = others[len(deployment.world.done) % 2]
 
-    deployment.world.apply = unruly  # type: ignore[method-assign]
+    deployment.world.apply = apply_and_move_leader  # type: ignore[method-assign]
     deployment.replace_ca()
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
 
-def test_a_member_that_is_down_is_started_on_the_way(make_deployment: DeploymentFactory) -> None:
+def test_replacement_starts_a_member_that_is_down(make_deployment: DeploymentFactory) -> None:
     """It must load the bundle with both CAs like the others, or it would be locked out."""
     deployment = make_deployment()
     deployment.world.stop("n3")
@@ -240,8 +240,8 @@ def test_second_run_after_a_finished_replacement_creates_another_ca(
     deployment = make_deployment()
     deployment.replace_ca()
     first = deployment.held.authorities
-    todo = deployment.replace_ca()
-    assert len(step_hosts(todo)) > 0
+    plan = deployment.replace_ca()
+    assert len(step_hosts(plan)) > 0
     assert deployment.held.authorities != first
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -274,16 +274,18 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
 ) -> None:
     deployment = make_deployment(pki="peer_ca: same")
     ca = openssl.root(tmp_path, "theirs")
-    away = ExternalSpec(ca.certificate, None, tmp_path / "requests", (), ())
-    deployment.cluster = replace(deployment.cluster, pki=replace(deployment.cluster.pki, external=away))
-    todo = deployment.replace_ca(dry_run=True)
-    remarks = [note for note in todo.notes if "to be signed externally, from requests" in note]
-    assert len(remarks) == 1
+    external = ExternalSpec(ca.certificate, None, tmp_path / "requests", (), ())
+    deployment.cluster = replace(deployment.cluster, pki=replace(deployment.cluster.pki, external=external))
+    plan = deployment.replace_ca(dry_run=True)
+    signing_notes = [note for note in plan.notes if "to be signed externally, from requests" in note]
+    assert len(signing_notes) == 1
     assert all(
-        f"{node}-{kind}" in remarks[0] for node in ("n1", "n2", "n3") for kind in ("server", "peer", "client")
+        f"{node}-{kind}" in signing_notes[0]
+        for node in ("n1", "n2", "n3")
+        for kind in ("server", "peer", "client")
     )
-    assert "the task then stops with exit code 4; when they are signed, run the task again" in todo.notes
-    assert not [note for note in todo.notes if "stand-in" in note]
+    assert "the task then stops with exit code 4; when they are signed, run the task again" in plan.notes
+    assert not [note for note in plan.notes if "stand-in" in note]
     with pytest.raises(
         Refused, match=r"9 of 9 certificates must be signed by the external CA before the task can continue"
     ):
@@ -291,9 +293,8 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
     assert ca_state(deployment) is State.TRUST_BOTH
     for csr in (tmp_path / "requests").glob("*.csr"):
         csr.with_suffix(".crt").write_bytes(openssl.sign(ca, csr.read_bytes(), tmp_path))
-    deployment.world.clock = datetime.now(UTC) + timedelta(
-        seconds=1
-    )  # openssl's certificates are valid only from now on
+    # openssl's certificates are valid only from now on.
+    deployment.world.clock = datetime.now(UTC) + timedelta(seconds=1)
     deployment.replace_ca()
     assert ca_state(deployment) is None
     assert deployment.held.ca_bundle == chain.pem(chain.load(ca.certificate.read_bytes()))

@@ -15,27 +15,27 @@ from tests.simulation.deployment import DeploymentFactory, ca_state, restarts_si
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("pki", "tasks", "every"),
+    ("pki", "ca_request", "stride"),
     [("", CaRequest(), 1), ("peer_ca: same", CaRequest(), 5), ("", CaRequest({"peer"}), 6)],
 )
 def test_killed_at_every_step_the_next_run_finishes(
-    make_deployment: DeploymentFactory, pki: str, tasks: CaRequest, every: int
+    make_deployment: DeploymentFactory, pki: str, ca_request: CaRequest, stride: int
 ) -> None:
-    total = make_deployment(pki=pki).replace_ca(dry_run=True, which=tasks.which).changes
-    for cut in range(0, total, every):
+    total = make_deployment(pki=pki).replace_ca(dry_run=True, which=ca_request.which).changes
+    for cut in range(0, total, stride):
         deployment = make_deployment(pki=pki)
         before = deployment.starts()
         old = deployment.held
         deployment.world.budget = cut
         with pytest.raises(Crash):
-            deployment.replace_ca(which=tasks.which)
+            deployment.replace_ca(which=ca_request.which)
         begun = deployment.held
         deployment.world.budget = None
         new = begun.authorities
         if begun.rotation and begun.rotation.state is State.TRUST_BOTH:
             new = begun.rotation.other
         deployment.world.write("between")
-        deployment.replace_ca(which=tasks.which)
+        deployment.replace_ca(which=ca_request.which)
         assert deployment.held.rotation is None, cut
         assert deployment.held.authorities == new, f"another replacement was begun after a kill at {cut}"
         assert new != old.authorities
@@ -71,11 +71,11 @@ def test_deploy_after_a_kill_completes_the_current_state_only(
         deployment.replace_ca()
     except Crash:
         stopped = ca_state(deployment)
-        held = deployment.held
+        generation = deployment.held
         deployment.world.budget = None
         deployment.deploy()
         assert ca_state(deployment) is stopped
-        assert deployment.held.ca_bundle == held.ca_bundle
+        assert deployment.held.ca_bundle == generation.ca_bundle
         deployment.assert_converged()
     else:
         pytest.fail("nothing was cut off")
@@ -96,15 +96,15 @@ def test_rollback_goes_back_one_state_from_each_state(
     deployment = make_deployment()
     deployment.replace_ca(pause=pause)
     before = deployment.starts()
-    todo = deployment.rotate(back=True)
+    plan = deployment.rotate(back=True)
     assert ca_state(deployment) is back
-    assert todo.title == "roll back to the previous certificates of demo"
-    assert any("will be trusted again" in note for note in todo.notes) is (pause == "")
-    assert any("will no longer be trusted" in note for note in todo.notes) is (pause == "before-leaves")
-    assert not any("drop-ins" in note for note in todo.notes)
+    assert plan.title == "roll back to the previous certificates of demo"
+    assert any("will be trusted again" in note for note in plan.notes) is (pause == "")
+    assert any("will no longer be trusted" in note for note in plan.notes) is (pause == "before-leaves")
+    assert not any("drop-ins" in note for note in plan.notes)
     leaves_only = pause == "before-drop"
     assert (
-        any(isinstance(step, RestartEtcd) for stage in todo.stages for step in stage.steps) is not leaves_only
+        any(isinstance(step, RestartEtcd) for stage in plan.stages for step in stage.steps) is not leaves_only
     )
     assert restarts_since(deployment, before) == dict.fromkeys(before, 0 if leaves_only else 1)
     deployment.assert_never_disrupted()
@@ -149,13 +149,13 @@ def test_interrupted_replacement_can_be_rolled_back(make_deployment: DeploymentF
     deployment.world.budget = None
     stopped = ca_state(deployment)
     deployment.rotate(back=True)
-    before = {
+    previous_state = {
         State.TRUST_BOTH: None,
         State.NEW_LEAVES: State.TRUST_BOTH,
         State.TRUST_NEW: State.NEW_LEAVES,
     }
     assert stopped is not None
-    assert ca_state(deployment) is before[stopped]
+    assert ca_state(deployment) is previous_state[stopped]
     deployment.assert_converged()
     deployment.replace_ca()
     assert ca_state(deployment) is None

@@ -42,12 +42,12 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    held = deployment.held.state_when_read
+    before = deployment.held.state_when_read
     with pytest.raises(
         UsageError, match="the replacement is already past that point, in state 2 of 3, use new certificates"
     ):
         deployment.replace_ca(pause="before-leaves")
-    assert deployment.held.state_when_read == held
+    assert deployment.held.state_when_read == before
 
 
 def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
@@ -100,7 +100,7 @@ def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -
     deployment.assert_converged()
 
 
-def test_leaves_that_a_running_member_would_not_take_are_not_installed(
+def test_leaves_that_a_running_member_would_reject_are_not_installed(
     make_deployment: DeploymentFactory,
 ) -> None:
     """n3's disk and digest say that it trusts both CAs, but its process does not. Only a real handshake shows that."""
@@ -109,13 +109,13 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(
     deployment.replace_ca(pause="before-leaves")
     deployment.world.machines["n3"].trusts = old
     before = deployment.held.state_when_read
-    done = len(deployment.world.done)
+    step_count = len(deployment.world.done)
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.replace_ca()
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n1"]
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n2"]
     assert "its own client port rejects the new client certificate" in caught.value.hosts["n3"]
-    assert (deployment.held.state_when_read, len(deployment.world.done)) == (before, done)
+    assert (deployment.held.state_when_read, len(deployment.world.done)) == (before, step_count)
     deployment.world.stop("n3")
     deployment.world.start("n3")
     deployment.replace_ca()

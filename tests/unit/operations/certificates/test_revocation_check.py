@@ -20,39 +20,39 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from .revocations import desired_with_store, issue_client, revocation_targets, without_ca_key
 
 
-def proving(
-    want: DesiredState,
+def fake_probes(
+    desired: DesiredState,
     monkeypatch: pytest.MonkeyPatch,
     answers: dict[tuple[str, bool, str], Sequence[Acceptance]],
 ) -> list[Credential]:
-    """Fake the probes: a revoked certificate is refused and any other accepted, unless a case is overridden.
+    """Fake the probes: a revoked certificate is refused and any other accepted, unless `answers` overrides that.
 
-    Cases are given by node, whether the certificate is revoked, and protocol.
+    The keys of `answers` are (node, is revoked, protocol). The returned list collects the revoked certificates presented.
     """
-    good = [c.certificate_pem for c in want.generation.credentials.values()]
-    shown: list[Credential] = []
+    good = [c.certificate_pem for c in desired.generation.credentials.values()]
+    presented: list[Credential] = []
 
-    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Acceptance:
-        revoked = own.certificate_pem not in good
+    def probe(host: Any, address: str, port: int, credential: Credential, protocol: str) -> Acceptance:
+        revoked = credential.certificate_pem not in good
         if revoked:
-            shown.append(own)
-        said = list(answers.get((host.name, revoked, protocol), ()))
-        if not said:
+            presented.append(credential)
+        queued = list(answers.get((host.name, revoked, protocol), ()))
+        if not queued:
             return Acceptance(not revoked, "as it should")
-        answers[host.name, revoked, protocol] = said[1:] or said
-        return said[0]
+        answers[host.name, revoked, protocol] = queued[1:] or queued
+        return queued[0]
 
-    monkeypatch.setattr(revocation_check, "probe", taken)
-    return shown
+    monkeypatch.setattr(revocation_check, "probe", probe)
+    return presented
 
 
-def prove(want: DesiredState, wanted: RevokeOptions) -> None:
-    opened = fake_session(*(CannedHost(node.name) for node in want.cluster.nodes), spec=want.cluster)
-    revocation_check.verify_revocation(opened, want.generation, revocation_targets(want, wanted))
+def verify(desired: DesiredState, options: RevokeOptions) -> None:
+    session = fake_session(*(CannedHost(node.name) for node in desired.cluster.nodes), spec=desired.cluster)
+    revocation_check.verify_revocation(session, desired.generation, revocation_targets(desired, options))
 
 
 @pytest.mark.parametrize(
-    ("key", "answer", "said"),
+    ("case", "answer", "message"),
     [
         (
             ("n2", True, "h2"),
@@ -73,13 +73,17 @@ def prove(want: DesiredState, wanted: RevokeOptions) -> None:
     ],
 )
 def test_check_fails_if_any_member_gives_the_wrong_answer(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: tuple[str, bool, str], answer: Acceptance, said: str
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    case: tuple[str, bool, str],
+    answer: Acceptance,
+    message: str,
 ) -> None:
-    want = desired_with_store(tmp_path)
-    issue_client(want)
-    proving(want, monkeypatch, {key: (answer,)})
-    with pytest.raises(Failed, match=said) as caught:
-        prove(want, RevokeOptions("app"))
+    desired = desired_with_store(tmp_path)
+    issue_client(desired)
+    fake_probes(desired, monkeypatch, {case: (answer,)})
+    with pytest.raises(Failed, match=message) as caught:
+        verify(desired, RevokeOptions("app"))
     assert list(caught.value.by_host) == ["n2"]
     assert caught.value.exit_code == 1
 
@@ -87,24 +91,24 @@ def test_check_fails_if_any_member_gives_the_wrong_answer(
 def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    want = desired_with_store(tmp_path)
-    one = issue_client(want)
+    desired = desired_with_store(tmp_path)
+    issued = issue_client(desired)
     busy = (Acceptance(None, "it did not respond in time"), Acceptance(False, "closed"))
-    shown = proving(want, monkeypatch, {("n1", True, "h2"): busy})
-    prove(want, RevokeOptions("app"))
-    assert shown == [one.credential] * 7
+    presented = fake_probes(desired, monkeypatch, {("n1", True, "h2"): busy})
+    verify(desired, RevokeOptions("app"))
+    assert presented == [issued.credential] * 7
 
 
 def test_check_presents_a_certificate_of_the_same_serial_without_the_key(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    want = desired_with_store(tmp_path)
-    shown = proving(want, monkeypatch, {})
+    desired = desired_with_store(tmp_path)
+    presented = fake_probes(desired, monkeypatch, {})
     before = set(tmp_path.rglob("*"))
-    prove(want, RevokeOptions(serial="abc"))
-    leaves = [read_leaf(own.certificate_pem, own.key_pem) for own in shown]
+    verify(desired, RevokeOptions(serial="abc"))
+    leaves = [read_leaf(credential.certificate_pem, credential.key_pem) for credential in presented]
     assert {(leaf.serial, leaf.key_matches) for leaf in leaves} == {("abc", True)}
-    authorities = want.generation.authorities
+    authorities = desired.generation.authorities
     assert {leaf.issuer for leaf in leaves} == {
         authorities.client.common_name,
         authorities.peer.common_name,
@@ -113,7 +117,7 @@ def test_check_presents_a_certificate_of_the_same_serial_without_the_key(
 
 
 def test_check_fails_as_unverified_without_any_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    want, _ = without_ca_key(desired_with_store(tmp_path))
-    proving(want, monkeypatch, {})
+    desired, _ = without_ca_key(desired_with_store(tmp_path))
+    fake_probes(desired, monkeypatch, {})
     with pytest.raises(Failed, match="is not verified that members refuse"):
-        prove(want, RevokeOptions(serial="abc"))
+        verify(desired, RevokeOptions(serial="abc"))

@@ -44,168 +44,173 @@ from tests.unit.operations.certificates.revocations import (
 )
 
 
-def deployed(want: DesiredState) -> ClusterWorld:
-    world = blank_world(want)
-    with_archive = replace(want, archives={"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+def deploy_world(desired: DesiredState) -> ClusterWorld:
+    world = blank_world(desired)
+    with_archive = replace(desired, archives={"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
     run(converge.plan(with_archive, world.observe()), world)
     world.write("first")
     return world
 
 
-def planner(before: Generation, chosen: Any) -> Any:
-    return partial(plan_revocation, before=before, targets=chosen)
+def revocation_planner(before: Generation, targets: Any) -> Any:
+    return partial(plan_revocation, before=before, targets=targets)
 
 
-def revoking(want: DesiredState, wanted: RevokeOptions) -> tuple[DesiredState, Any]:
-    """Revoke and save. Return the new desired state, and the revoked certificates."""
-    before = stored_generation(want)
-    chosen = revocation_targets(want, wanted)
-    later = replace(before, revocations=build_revocations(before, chosen, wanted, NOW), issued=("revoked",))
-    Store.beside(want.cluster).save(later)
-    return replace(want, generation=stored_generation(want)), planner(before, chosen)
+def revoke_and_save(desired: DesiredState, options: RevokeOptions) -> tuple[DesiredState, Any]:
+    """Return the desired state after the revocation, and a function that plans its rollout."""
+    before = stored_generation(desired)
+    targets = revocation_targets(desired, options)
+    later = replace(before, revocations=build_revocations(before, targets, options, NOW), issued=("revoked",))
+    Store.beside(desired.cluster).save(later)
+    return replace(desired, generation=stored_generation(desired)), revocation_planner(before, targets)
 
 
-def restarts(todo: Plan) -> list[str]:
-    return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)]
+def restarted_hosts(plan: Plan) -> list[str]:
+    return [step.host for stage in plan.stages for step in stage.steps if isinstance(step, RestartEtcd)]
 
 
 def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    world = deployed(want)
-    issue_client(want), issue_client(want, "other")
-    first, plan = revoking(want, RevokeOptions("app"))
-    todo = plan(first, world.observe())
-    assert sorted(restarts(todo)) == ["n1", "n2", "n3"]
-    assert todo.notes[-2:] == (RESTARTS, OPEN)
-    assert "app (serial" in todo.title
+    desired = desired_with_store(tmp_path)
+    world = deploy_world(desired)
+    issue_client(desired), issue_client(desired, "other")
+    first, make_plan = revoke_and_save(desired, RevokeOptions("app"))
+    plan = make_plan(first, world.observe())
+    assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
+    assert plan.notes[-2:] == (RESTARTS, OPEN)
+    assert "app (serial" in plan.title
     world.forget()
-    run(todo, world)
+    run(plan, world)
     assert world.lowest_alive == 2
-    assert not plan(first, world.observe())
+    assert not make_plan(first, world.observe())
     assert not converge.plan(first, world.observe())
 
-    second, plan = revoking(want, RevokeOptions("other"))
-    todo = plan(second, world.observe())
-    assert todo
-    assert restarts(todo) == []
-    assert todo.notes[-2:] == (RESTARTS, OPEN)
-    assert [stage.title for stage in todo.stages] == [
+    second, make_plan = revoke_and_save(desired, RevokeOptions("other"))
+    plan = make_plan(second, world.observe())
+    assert plan
+    assert restarted_hosts(plan) == []
+    assert plan.notes[-2:] == (RESTARTS, OPEN)
+    assert [stage.title for stage in plan.stages] == [
         f"Switch {name} to its new list of revoked certificates" for name in ("n1", "n2", "n3")
     ]
-    assert switch_certificates.switching(todo) == ("n1", "n2", "n3"), (
+    assert switch_certificates.switching(plan) == ("n1", "n2", "n3"), (
         "known again as what changes under a running member"
     )
-    assert all(len(stage.hosts) == 1 for stage in todo.stages)
-    assert all(stage.until for stage in todo.stages)
+    assert all(len(stage.hosts) == 1 for stage in plan.stages)
+    assert all(stage.until for stage in plan.stages)
 
 
-def test_killed_after_each_step_the_rest_is_planned(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    start = deployed(want)
-    issue_client(want)
-    later, plan = revoking(want, RevokeOptions("app"))
-    total = plan(later, start.observe()).changes
+def test_revocation_interrupted_after_any_stage_is_finished_by_the_next_run(tmp_path: Path) -> None:
+    desired = desired_with_store(tmp_path)
+    start = deploy_world(desired)
+    issue_client(desired)
+    later, make_plan = revoke_and_save(desired, RevokeOptions("app"))
+    total = make_plan(later, start.observe()).changes
     for cut in range(total):
-        world = deployed(want)
-        run(replace(todo := plan(later, world.observe()), stages=todo.stages[:cut]), world)
-        again = planner(later.generation, revocation_targets(want, RevokeOptions("app")))
+        world = deploy_world(desired)
+        run(replace(plan := make_plan(later, world.observe()), stages=plan.stages[:cut]), world)
+        again = revocation_planner(later.generation, revocation_targets(desired, RevokeOptions("app")))
         run(again(later, world.observe()), world)
         assert not again(later, world.observe())
         assert world.has_quorum()
 
 
 def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    world = deployed(want)
-    issue_client(want)
-    later, plan = revoking(want, RevokeOptions("app"))
-    run(plan(later, world.observe()), world)
-    later, plan = revoking(want, RevokeOptions(serial="abc"))
-    todo = plan(later, world.observe())
-    assert sorted(restarts(todo)) == ["n1", "n2", "n3"]
-    assert RESTARTS in todo.notes
+    desired = desired_with_store(tmp_path)
+    world = deploy_world(desired)
+    issue_client(desired)
+    later, make_plan = revoke_and_save(desired, RevokeOptions("app"))
+    run(make_plan(later, world.observe()), world)
+    later, make_plan = revoke_and_save(desired, RevokeOptions(serial="abc"))
+    plan = make_plan(later, world.observe())
+    assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
+    assert RESTARTS in plan.notes
 
 
 @pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])
 def test_revocation_is_planned_for_every_etcd_release(tmp_path: Path, release: str) -> None:
     """GHSA-3wh4-j44w-pg92 applies only with `listen-client-http-urls`, which we never set (see test_revoked.py)."""
-    want = desired_with_store(tmp_path, release)
-    now = deployed(want).observe()
+    desired = desired_with_store(tmp_path, release)
+    state = deploy_world(desired).observe()
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, version=release))
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if host.endpoint
     }
-    issue_client(want)
-    later, plan = revoking(want, RevokeOptions("app"))
-    assert sorted(restarts(plan(later, replace(now, hosts=hosts)))) == ["n1", "n2", "n3"]
+    issue_client(desired)
+    later, make_plan = revoke_and_save(desired, RevokeOptions("app"))
+    assert sorted(restarted_hosts(make_plan(later, replace(state, hosts=hosts)))) == ["n1", "n2", "n3"]
 
 
 def test_revoke_is_refused_without_a_quorum_or_a_running_cluster(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    world = deployed(want)
-    issue_client(want)
-    later, plan = revoking(want, RevokeOptions("app"))
+    desired = desired_with_store(tmp_path)
+    world = deploy_world(desired)
+    issue_client(desired)
+    later, make_plan = revoke_and_save(desired, RevokeOptions("app"))
     with pytest.raises(Refused, match="is not running yet"):
-        plan(later, blank_world(want).observe())
+        make_plan(later, blank_world(desired).observe())
     world.stop_all()
     with pytest.raises(Refused, match="lost its quorum"):
-        plan(later, world.observe())
+        make_plan(later, world.observe())
 
 
 def test_revoke_includes_pending_deploy_changes_and_says_so(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    world = deployed(want)
-    one = issue_client(want)
+    desired = desired_with_store(tmp_path)
+    world = deploy_world(desired)
+    issued = issue_client(desired)
     changed = replace(
-        want, cluster=desired_with_store(tmp_path, extra="settings: {heartbeat-interval: 150}").cluster
+        desired, cluster=desired_with_store(tmp_path, extra="settings: {heartbeat-interval: 150}").cluster
     )
-    later, plan = revoking(changed, RevokeOptions("app"))
-    assert any("also includes the changes of `deploy`" in note for note in plan(later, world.observe()).notes)
-    unknown = planner(stored_generation(want), revocation_targets(want, RevokeOptions(serial="abc")))
+    later, make_plan = revoke_and_save(changed, RevokeOptions("app"))
+    assert any(
+        "also includes the changes of `deploy`" in note for note in make_plan(later, world.observe()).notes
+    )
+    plan_unknown_serial = revocation_planner(
+        stored_generation(desired), revocation_targets(desired, RevokeOptions(serial="abc"))
+    )
     with pytest.raises(Refused, match="may still use the certificate"):
-        unknown(later, world.observe())
-    assert one.leaf.serial in stored_generation(want).revocations.serials
+        plan_unknown_serial(later, world.observe())
+    assert issued.leaf.serial in stored_generation(desired).revocations.serials
 
 
 def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    leaf = stored_generation(want).leaf("n2", Kind.PEER)
+    desired = desired_with_store(tmp_path)
+    leaf = stored_generation(desired).leaf("n2", Kind.PEER)
     with pytest.raises(Refused, match="the peer certificate that n2 uses") as caught:
-        revocation_targets(want, RevokeOptions(serial=leaf.serial))
+        revocation_targets(desired, RevokeOptions(serial=leaf.serial))
     assert "rotate-certs --node n2 --force" in caught.value.hint
     with pytest.raises(Refused, match="is a CA"):
         revocation_targets(
-            want, RevokeOptions(serial=f"{stored_generation(want).authorities.peer.parsed.serial_number:x}")
+            desired,
+            RevokeOptions(serial=f"{stored_generation(desired).authorities.peer.parsed.serial_number:x}"),
         )
-    store = Store.beside(want.cluster)
-    store.save(store.prepare(want.cluster, NOW, Due(force=True)))
-    (target,) = revocation_targets(want, RevokeOptions(serial=leaf.serial))
+    store = Store.beside(desired.cluster)
+    store.save(store.prepare(desired.cluster, NOW, Due(force=True)))
+    (target,) = revocation_targets(desired, RevokeOptions(serial=leaf.serial))
     assert (target.revoked.ports, target.in_register) == (("peer",), False)
     assert target.credential is not None
     assert "peer certificate of n2" in str(target)
 
 
 def test_a_former_leaf_that_is_damaged_is_an_unknown_serial(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    serial = stored_generation(want).leaf("n2", Kind.PEER).serial
-    store = Store.beside(want.cluster)
-    store.save(store.prepare(want.cluster, NOW, Due(force=True)))
+    desired = desired_with_store(tmp_path)
+    serial = stored_generation(desired).leaf("n2", Kind.PEER).serial
+    store = Store.beside(desired.cluster)
+    store.save(store.prepare(desired.cluster, NOW, Due(force=True)))
     (store.root / "generations" / "0001" / "n2" / "peer.key").write_text("damaged")
-    (target,) = revocation_targets(want, RevokeOptions(serial=serial))
+    (target,) = revocation_targets(desired, RevokeOptions(serial=serial))
     assert (target.known, target.revoked.ports) == (False, ("client", "peer"))
 
 
 def test_shared_ca_revokes_on_both_client_and_peer_port(tmp_path: Path) -> None:
     """An application's certificate would be accepted on the peer port, too."""
-    want = desired_with_store(tmp_path, extra="pki: {peer_ca: same}")
-    issue_client(want)
-    later, _ = revoking(want, RevokeOptions("app"))
+    desired = desired_with_store(tmp_path, extra="pki: {peer_ca: same}")
+    issue_client(desired)
+    later, _ = revoke_and_save(desired, RevokeOptions("app"))
     assert set(later.generation.revocations.files) == {"ca.crl", "peer-ca.crl"}
 
 
 @pytest.mark.parametrize(
-    ("wanted", "said"),
+    ("options", "message"),
     [
         (RevokeOptions(), "either --name or --serial"),
         (RevokeOptions("app", "77"), "either --name or --serial"),
@@ -216,17 +221,17 @@ def test_shared_ca_revokes_on_both_client_and_peer_port(tmp_path: Path) -> None:
         (RevokeOptions(serial="f" * 41), "is not a certificate serial number"),
     ],
 )
-def test_bad_input_is_a_usage_error(tmp_path: Path, wanted: RevokeOptions, said: str) -> None:
-    want = desired_with_store(tmp_path)
-    issue_client(want)
-    with pytest.raises(UsageError, match=said):
-        revocation_targets(want, wanted)
+def test_bad_input_is_a_usage_error(tmp_path: Path, options: RevokeOptions, message: str) -> None:
+    desired = desired_with_store(tmp_path)
+    issue_client(desired)
+    with pytest.raises(UsageError, match=message):
+        revocation_targets(desired, options)
 
 
 def test_serials_are_accepted_in_openssl_and_browser_formats(tmp_path: Path) -> None:
     """openssl prints capitals, and browsers print colons. The certificate's owner is looked up in the register."""
-    want = desired_with_store(tmp_path)
-    serial = issue_client(want).leaf.serial
+    desired = desired_with_store(tmp_path)
+    serial = issue_client(desired).leaf.serial
     padded = serial.upper().zfill(40)
     for text in (
         serial,
@@ -235,63 +240,63 @@ def test_serials_are_accepted_in_openssl_and_browser_formats(tmp_path: Path) -> 
         f"serial={padded}",
         ":".join(padded[i : i + 2] for i in range(0, 40, 2)),
     ):
-        (target,) = revocation_targets(want, RevokeOptions(serial=text))
+        (target,) = revocation_targets(desired, RevokeOptions(serial=text))
         assert (target.revoked.name, target.revoked.serial) == ("app", serial)
 
 
 def test_revoke_by_name_covers_all_unexpired_certificates(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    short = issue(want.cluster, IssueOptions("app", days=1), NOW).certificate.leaf.serial
+    desired = desired_with_store(tmp_path)
+    short_lived = issue(desired.cluster, IssueOptions("app", days=1), NOW).certificate.leaf.serial
     later = NOW + timedelta(days=2)
-    for wanted in (RevokeOptions("app"), RevokeOptions(serial=short)):
+    for options in (RevokeOptions("app"), RevokeOptions(serial=short_lived)):
         with pytest.raises(UsageError, match="every member already refuses it"):
-            revocation_targets(want, wanted, later)
-    serials = {issue_client(want).leaf.serial, issue_client(want).leaf.serial}
+            revocation_targets(desired, options, later)
+    serials = {issue_client(desired).leaf.serial, issue_client(desired).leaf.serial}
     assert {
-        target.revoked.serial for target in revocation_targets(want, RevokeOptions("app"), later)
+        target.revoked.serial for target in revocation_targets(desired, RevokeOptions("app"), later)
     } == serials
 
 
 # -- a CA whose key is elsewhere -------------------------------------------------------------------
 
 
-def owners(ca: Authority, *serials: str) -> bytes:
+def external_crl(ca: Authority, *serials: str) -> bytes:
     """Return a CRL as the owner of an external CA would sign it."""
     assert isinstance(ca.key, Secret)
     builder = x509.CertificateRevocationListBuilder().issuer_name(ca.parsed.subject).last_update(NOW)
     builder = builder.next_update(NOW + timedelta(days=1)).add_extension(x509.CRLNumber(1), critical=False)
     for serial in serials:
-        one = x509.RevokedCertificateBuilder().serial_number(int(serial, 16)).revocation_date(NOW)
-        builder = builder.add_revoked_certificate(one.build())
+        entry = x509.RevokedCertificateBuilder().serial_number(int(serial, 16)).revocation_date(NOW)
+        builder = builder.add_revoked_certificate(entry.build())
     return builder.sign(load_key(ca.key), hashes.SHA256()).public_bytes(Encoding.PEM)
 
 
 def test_without_the_ca_key_a_supplied_revocation_list_is_used(tmp_path: Path) -> None:
-    want = desired_with_store(tmp_path)
-    serial = issue_client(want).leaf.serial
-    want, ca = without_ca_key(want)
-    chosen = revocation_targets(want, RevokeOptions("app"))
+    desired = desired_with_store(tmp_path)
+    serial = issue_client(desired).leaf.serial
+    desired, ca = without_ca_key(desired)
+    targets = revocation_targets(desired, RevokeOptions("app"))
     with pytest.raises(Refused, match="no revocation list can be signed") as caught:
-        build_revocations(want.generation, chosen, RevokeOptions("app"), NOW)
+        build_revocations(desired.generation, targets, RevokeOptions("app"), NOW)
     assert "--crl FILE" in caught.value.hint
     path = tmp_path / "owner.crl"
-    path.write_bytes(owners(ca, serial, "77"))
-    lists = build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
+    path.write_bytes(external_crl(ca, serial, "77"))
+    lists = build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
     assert lists.serials == {serial, "77"}
     assert crl.parse_serials(lists.files["ca.crl"]) == {serial, "77"}
 
-    path.write_bytes(owners(ca, serial))
-    kept = replace(want.generation, revocations=lists)
+    path.write_bytes(external_crl(ca, serial))
+    with_lists = replace(desired.generation, revocations=lists)
     with pytest.raises(UsageError, match="77 was revoked earlier, but is not in the list"):
-        build_revocations(kept, chosen, RevokeOptions("app", crl=str(path)), NOW)
-    path.write_bytes(owners(ca, "77"))
+        build_revocations(with_lists, targets, RevokeOptions("app", crl=str(path)), NOW)
+    path.write_bytes(external_crl(ca, "77"))
     with pytest.raises(UsageError, match="is not in the list"):
-        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
-    path.write_bytes(owners(ca, serial, want.generation.leaf("n1", Kind.SERVER).serial))
+        build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
+    path.write_bytes(external_crl(ca, serial, desired.generation.leaf("n1", Kind.SERVER).serial))
     with pytest.raises(Refused, match="server of n1"):
-        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
-    path.write_bytes(owners(stored_generation(want).authorities.peer, serial))
+        build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
+    path.write_bytes(external_crl(stored_generation(desired).authorities.peer, serial))
     with pytest.raises(UsageError, match="would still be accepted on the client port"):
-        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
+        build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
     with pytest.raises(UsageError, match="--crl"):
-        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(tmp_path / "none")), NOW)
+        build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(tmp_path / "none")), NOW)

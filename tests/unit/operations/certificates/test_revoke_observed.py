@@ -25,206 +25,217 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, change_pki_file, new_deployment
 from tests.unit.operations.certificates.revocations import refuse_clients, skip_host_checks
 
-UNHEARD = "7F935E19AABBCCDDEEFF0011"
+UNKNOWN_SERIAL = "7F935E19AABBCCDDEEFF0011"
 
 
-def planned(deployment: Deployment, serial: str = UNHEARD) -> Plan:
+def plan_revocation(deployment: Deployment, serial: str = UNKNOWN_SERIAL) -> Plan:
     return revoke(
         deployment.session(), unattended_consent(deployment.shown, dry_run=True), RevokeOptions(serial=serial)
     )
 
 
 def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(tmp_path: Path) -> None:
-    found = new_deployment(tmp_path)
-    todo = planned(found)
-    assert set(todo.hosts) == {"n1", "n2", "n3"}
-    assert todo.notes[0] == UNKNOWN
-    assert todo.notes[-2:] == (RESTARTS, OPEN)
-    assert not [note for note in todo.notes if "also includes the changes of `deploy`" in note]
+    deployment = new_deployment(tmp_path)
+    plan = plan_revocation(deployment)
+    assert set(plan.hosts) == {"n1", "n2", "n3"}
+    assert plan.notes[0] == UNKNOWN
+    assert plan.notes[-2:] == (RESTARTS, OPEN)
+    assert not [note for note in plan.notes if "also includes the changes of `deploy`" in note]
 
 
 def test_unknown_serial_is_refused_while_nodes_differ_from_the_store(tmp_path: Path) -> None:
-    found = new_deployment(tmp_path)
-    change_pki_file(found.world, "n2", "ca.crt", sha256="0" * 64)
+    deployment = new_deployment(tmp_path)
+    change_pki_file(deployment.world, "n2", "ca.crt", sha256="0" * 64)
     with pytest.raises(Refused, match="may still use the certificate"):
-        planned(found)
+        plan_revocation(deployment)
 
 
-def ship(deployment: Deployment, *serials: str, port: crl.Port = "client") -> None:
+def install_revocations(deployment: Deployment, *serials: str, port: crl.Port = "client") -> None:
     """Revoke these bare serials for one port, and install the list on all nodes."""
-    held = deployment.held
+    generation = deployment.held
     now = datetime.now(UTC)
     new = [Revoked(serial, "", now, None, (port,)) for serial in serials]
-    signers: dict[crl.Port, Authority] = {"client": held.authorities.client, "peer": held.authorities.peer}
-    lists = crl.revoke(held.revocations, new, signers, now)
-    deployment.store.save(replace(held, revocations=lists, issued=("revoked",)))
+    signers: dict[crl.Port, Authority] = {
+        "client": generation.authorities.client,
+        "peer": generation.authorities.peer,
+    }
+    lists = crl.revoke(generation.revocations, new, signers, now)
+    deployment.store.save(replace(generation, revocations=lists, issued=("revoked",)))
     deployment.deploy()
 
 
-def behind(deployment: Deployment) -> Path:
+def make_store_outdated(deployment: Deployment) -> Path:
     """Revoke `abc` and `def` on the nodes, with a store that knows only the first. Return the newer list's path."""
-    ship(deployment, "abc")
+    install_revocations(deployment, "abc")
     root = deployment.store.root
-    kept = deployment.store.root.with_name("kept")
-    shutil.copytree(root, kept, symlinks=True)
-    ship(deployment, "def")
+    old_store = deployment.store.root.with_name("kept")
+    shutil.copytree(root, old_store, symlinks=True)
+    install_revocations(deployment, "def")
     newer = root.with_name("newer.crl")
     newer.write_bytes(deployment.held.revocations.files["ca.crl"])
     shutil.rmtree(root)
-    kept.rename(root)
+    old_store.rename(root)
     return newer
 
 
-def deployed(deployment: Deployment) -> Plan:
+def plan_deploy(deployment: Deployment) -> Plan:
     return deploy(deployment.session(), unattended_consent(deployment.shown, dry_run=True))
 
 
 @pytest.mark.parametrize(
     "task",
     [
-        deployed,
-        planned,
-        lambda found: found.rotate(dry_run=True),
-        lambda found: found.replace_ca(dry_run=True),
+        plan_deploy,
+        plan_revocation,
+        lambda deployment: deployment.rotate(dry_run=True),
+        lambda deployment: deployment.replace_ca(dry_run=True),
     ],
     ids=["deploy", "revoke", "rotate", "replace the CA"],
 )
 def test_installing_an_older_revocation_list_is_refused(
     tmp_path: Path, task: Callable[[Deployment], Any]
 ) -> None:
-    found = new_deployment(tmp_path)
-    behind(found)
-    found.world.done.clear()
+    deployment = new_deployment(tmp_path)
+    make_store_outdated(deployment)
+    deployment.world.done.clear()
     with pytest.raises(Refused, match="would be accepted again") as caught:
-        task(found)
+        task(deployment)
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "ca.crl revokes def")
     assert "copy ca.crl from a node (/etc/etcd/pki/current)" in caught.value.hint
     assert "certs.revoke --serial def --crl ca.crl`" in caught.value.hint
-    assert found.world.done == []
+    assert deployment.world.done == []
 
 
 def test_revocation_list_copied_from_a_node_can_be_imported(tmp_path: Path) -> None:
-    found = new_deployment(tmp_path)
-    newer = behind(found)
-    agreed = unattended_consent(found.shown, dry_run=True)
-    todo = revoke(found.session(), agreed, RevokeOptions(serial="def", crl=str(newer)))
-    assert "certificate (serial def)" in todo.title
+    deployment = new_deployment(tmp_path)
+    newer = make_store_outdated(deployment)
+    consent = unattended_consent(deployment.shown, dry_run=True)
+    plan = revoke(deployment.session(), consent, RevokeOptions(serial="def", crl=str(newer)))
+    assert "certificate (serial def)" in plan.title
 
 
 @pytest.mark.parametrize("serial", ["def", "abc"])
 def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serial: str
 ) -> None:
-    found = new_deployment(tmp_path)
-    newer = behind(found)
-    ports = refuse_clients(monkeypatch, found)
-    wanted = RevokeOptions(serial=serial, crl=str(newer))
-    agreed = unattended_consent(found.shown, dry_run=True)
-    assert KNOWN_THERE in revoke(found.session(), agreed, wanted).notes
-    assert found.held.revocations.serials == {"abc"}, "a dry run takes nothing in"
-    assert not revoke(found.session(), unattended_consent(found.shown), wanted)
-    assert found.held.revocations.serials == {"abc", "def"}
-    assert not deployed(found)
-    assert not revoke(found.session(), unattended_consent(found.shown), RevokeOptions(serial="def"))
+    deployment = new_deployment(tmp_path)
+    newer = make_store_outdated(deployment)
+    ports = refuse_clients(monkeypatch, deployment)
+    options = RevokeOptions(serial=serial, crl=str(newer))
+    consent = unattended_consent(deployment.shown, dry_run=True)
+    assert KNOWN_THERE in revoke(deployment.session(), consent, options).notes
+    assert deployment.held.revocations.serials == {"abc"}, "a dry run takes nothing in"
+    assert not revoke(deployment.session(), unattended_consent(deployment.shown), options)
+    assert deployment.held.revocations.serials == {"abc", "def"}
+    assert not plan_deploy(deployment)
+    assert not revoke(deployment.session(), unattended_consent(deployment.shown), RevokeOptions(serial="def"))
     assert ports == {2379}, "no list of peers holds it"
 
 
 def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found = new_deployment(tmp_path)
-    serial = issue(found.cluster, IssueOptions("app"), datetime.now(UTC)).certificate.leaf.serial
-    ship(found, "abc")
-    root = found.store.root
-    kept = found.store.root.with_name("kept")
-    shutil.copytree(root, kept, symlinks=True)
-    ship(found, serial)
+    deployment = new_deployment(tmp_path)
+    serial = issue(deployment.cluster, IssueOptions("app"), datetime.now(UTC)).certificate.leaf.serial
+    install_revocations(deployment, "abc")
+    root = deployment.store.root
+    old_store = deployment.store.root.with_name("kept")
+    shutil.copytree(root, old_store, symlinks=True)
+    install_revocations(deployment, serial)
     shutil.rmtree(root)
-    kept.rename(root)
+    old_store.rename(root)
     skip_host_checks(monkeypatch)
-    refuse_clients(monkeypatch, found)
-    assert set(revoke(found.session(), unattended_consent(found.shown), RevokeOptions("app")).hosts) == {
+    refuse_clients(monkeypatch, deployment)
+    assert set(
+        revoke(deployment.session(), unattended_consent(deployment.shown), RevokeOptions("app")).hosts
+    ) == {
         "n1",
         "n2",
         "n3",
     }
-    assert found.held.revocations.serials == {"abc", serial}
-    assert not deployed(found)
+    assert deployment.held.revocations.serials == {"abc", serial}
+    assert not plan_deploy(deployment)
 
 
 def test_revoke_with_an_outdated_store_advises_importing_a_nodes_list(tmp_path: Path) -> None:
     """A `deploy` first would be refused for the same reason."""
-    found = new_deployment(tmp_path)
-    behind(found)
+    deployment = new_deployment(tmp_path)
+    make_store_outdated(deployment)
     with pytest.raises(Refused, match="would be accepted again") as caught:
-        planned(found, "def")
+        plan_revocation(deployment, "def")
     assert "certs.revoke --serial def --crl ca.crl`" in caught.value.hint
 
 
 def test_store_missing_both_revocation_lists_must_import_both(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found = new_deployment(tmp_path)
-    kept = found.store.root.with_name("kept")
-    shutil.copytree(found.store.root, kept, symlinks=True)
-    ship(found, "abc", "def")
-    ship(found, "77", port="peer")
+    deployment = new_deployment(tmp_path)
+    old_store = deployment.store.root.with_name("kept")
+    shutil.copytree(deployment.store.root, old_store, symlinks=True)
+    install_revocations(deployment, "abc", "def")
+    install_revocations(deployment, "77", port="peer")
     lists = {name: tmp_path / name for name in crl.FILES.values()}
     for name, path in lists.items():
-        path.write_bytes(found.held.revocations.files[name])
-    shutil.rmtree(found.store.root)
-    kept.rename(found.store.root)
+        path.write_bytes(deployment.held.revocations.files[name])
+    shutil.rmtree(deployment.store.root)
+    old_store.rename(deployment.store.root)
     with pytest.raises(Refused) as caught:
-        deployed(found)
+        plan_deploy(deployment)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
-    ports = refuse_clients(monkeypatch, found)
-    one = RevokeOptions(serial="abc", crl=str(lists["ca.crl"]))
+    ports = refuse_clients(monkeypatch, deployment)
+    client_only = RevokeOptions(serial="abc", crl=str(lists["ca.crl"]))
     with pytest.raises(Refused, match="older than a revocation") as caught:
-        revoke(found.session(), unattended_consent(found.shown), one)
+        revoke(deployment.session(), unattended_consent(deployment.shown), client_only)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
     both = RevokeOptions(serial="77", crl=",".join(map(str, lists.values())))
-    assert not revoke(found.session(), unattended_consent(found.shown), both)
-    assert {(entry.serial, entry.ports) for entry in found.held.revocations.entries} == {
+    assert not revoke(deployment.session(), unattended_consent(deployment.shown), both)
+    assert {(entry.serial, entry.ports) for entry in deployment.held.revocations.entries} == {
         ("abc", ("client",)),
         ("def", ("client",)),
         ("77", ("peer",)),
     }
     assert ports == {2380}
-    assert not deployed(found)
+    assert not plan_deploy(deployment)
 
 
 def test_revoking_an_unknown_serial_requires_the_cluster_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The serial may be mistyped, so --yes is not enough. Once it is revoked, it counts as known."""
-    found = new_deployment(tmp_path)
+    deployment = new_deployment(tmp_path)
     skip_host_checks(monkeypatch)
-    refuse_clients(monkeypatch, found)
-    found.world.done.clear()
-    for given, said in (
+    refuse_clients(monkeypatch, deployment)
+    deployment.world.done.clear()
+    for confirm, message in (
         ("", "there is nobody to ask"),
         ("other", "--confirm other is not the cluster's name"),
     ):
-        with pytest.raises(UsageError, match=said):
+        with pytest.raises(UsageError, match=message):
             revoke(
-                found.session(), unattended_consent(found.shown, confirm=given), RevokeOptions(serial=UNHEARD)
+                deployment.session(),
+                unattended_consent(deployment.shown, confirm=confirm),
+                RevokeOptions(serial=UNKNOWN_SERIAL),
             )
-    assert found.world.done == []
-    assert found.held.revocations.serials == frozenset()
-    assert UNKNOWN in found.shown[-1].notes
+    assert deployment.world.done == []
+    assert deployment.held.revocations.serials == frozenset()
+    assert UNKNOWN in deployment.shown[-1].notes
     assert revoke(
-        found.session(), unattended_consent(found.shown, confirm="demo"), RevokeOptions(serial=UNHEARD)
+        deployment.session(),
+        unattended_consent(deployment.shown, confirm="demo"),
+        RevokeOptions(serial=UNKNOWN_SERIAL),
     )
-    assert found.held.revocations.serials == {UNHEARD.lower()}
-    assert not revoke(found.session(), unattended_consent(found.shown), RevokeOptions(serial=UNHEARD))
+    assert deployment.held.revocations.serials == {UNKNOWN_SERIAL.lower()}
+    assert not revoke(
+        deployment.session(), unattended_consent(deployment.shown), RevokeOptions(serial=UNKNOWN_SERIAL)
+    )
 
 
 def test_deploy_replaces_an_unreadable_revocation_list(tmp_path: Path) -> None:
     """An unreadable list locks every client out, so the deploy repairs it instead of refusing."""
-    found = new_deployment(tmp_path)
-    ship(found, "abc")
-    change_pki_file(found.world, "n2", "ca.crl", sha256="0" * 64, content=b"garbage")
-    assert deployed(found).hosts == ("n2",)
+    deployment = new_deployment(tmp_path)
+    install_revocations(deployment, "abc")
+    change_pki_file(deployment.world, "n2", "ca.crl", sha256="0" * 64, content=b"garbage")
+    assert plan_deploy(deployment).hosts == ("n2",)
 
 
 def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:

@@ -1,4 +1,4 @@
-"""Leaves are renewed under a running cluster: no restart, one member at a time, killed anywhere."""
+"""Leaves are renewed in a running cluster, one member at a time and without a restart. A killed run can be finished."""
 
 from __future__ import annotations
 
@@ -29,20 +29,20 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
     deployment = make_deployment()
     deployment.world.leader = "n2"
     before = deployment.starts()
-    shown = deployment.shows()
-    todo = deployment.rotate(FORCED)
-    assert [stage.hosts for stage in todo.stages] == [("n1",), ("n3",), ("n2",)]
-    assert all(isinstance(step, WriteFiles) for stage in todo.stages for step in stage.steps)
-    assert len(todo.notes) == 9
-    assert todo.notes[0] == "server certificate for n1 (requested)"
+    served = deployment.shows()
+    plan = deployment.rotate(FORCED)
+    assert [stage.hosts for stage in plan.stages] == [("n1",), ("n3",), ("n2",)]
+    assert all(isinstance(step, WriteFiles) for stage in plan.stages for step in stage.steps)
+    assert len(plan.notes) == 9
+    assert plan.notes[0] == "server certificate for n1 (requested)"
     assert deployment.starts() == before
-    assert all(deployment.shows()[name] != shown[name] for name in shown)
+    assert all(deployment.shows()[name] != served[name] for name in served)
     assert not deployment.rotate()
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
 
-def test_nothing_due_is_nothing_to_do(make_deployment: DeploymentFactory) -> None:
+def test_nothing_is_planned_if_no_leaf_is_due(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     before = deployment.held.state_when_read
     assert not deployment.rotate()
@@ -53,8 +53,8 @@ def test_nothing_due_is_nothing_to_do(make_deployment: DeploymentFactory) -> Non
 def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment(born=days_ago(250))
     assert not deployment.rotate(Due(timedelta(days=30)), dry_run=True)
-    todo = deployment.rotate()
-    assert todo.notes[0].startswith("server certificate for n1 (expires in 11")
+    plan = deployment.rotate()
+    assert plan.notes[0].startswith("server certificate for n1 (expires in 11")
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -72,16 +72,16 @@ def test_only_the_selected_kinds_and_nodes_are_renewed(
 ) -> None:
     deployment = make_deployment()
     before = dict(deployment.held.leaves)
-    todo = deployment.rotate(due)
+    plan = deployment.rotate(due)
     after = deployment.held.leaves
     assert {
         (node, kind.value) for (node, kind), leaf in after.items() if leaf != before[node, kind]
     } == renewed
-    assert set(step_hosts(todo)) == {node for node, _ in renewed}
+    assert set(step_hosts(plan)) == {node for node, _ in renewed}
     deployment.assert_converged()
 
 
-def test_an_unknown_node_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
+def test_an_unknown_node_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     before = deployment.held.state_when_read
     with pytest.raises(UsageError, match="--node n7, n9") as caught:
@@ -93,9 +93,9 @@ def test_an_unknown_node_is_wrong_usage(make_deployment: DeploymentFactory) -> N
 def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     before = deployment.held.state_when_read
-    shown = deployment.shows()
+    served = deployment.shows()
     assert deployment.rotate(FORCED, dry_run=True).changes == 3
-    assert (deployment.held.state_when_read, deployment.shows(), deployment.shown) == (before, shown, [])
+    assert (deployment.held.state_when_read, deployment.shows(), deployment.shown) == (before, served, [])
 
 
 @pytest.mark.long
@@ -110,10 +110,10 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
         issued = deployment.held.leaves
         deployment.world.budget = None
         deployment.world.write("between")
-        todo = deployment.rotate()
-        assert len(step_hosts(todo)) == size - cut
+        plan = deployment.rotate()
+        assert len(step_hosts(plan)) == size - cut
         assert any(
-            "differ from the certificate store: an earlier run was interrupted" in x for x in todo.notes
+            "differ from the certificate store: an earlier run was interrupted" in x for x in plan.notes
         )
         assert deployment.held.leaves == issued
         assert deployment.starts() == before
@@ -129,19 +129,19 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
         before = deployment.starts()
         nodes = [replace(n, names=("x.example",)) if n.name == "n2" else n for n in deployment.cluster.nodes]
         deployment.cluster = replace(deployment.cluster, nodes=tuple(nodes))
-        todo: Plan = getattr(deployment, task)()
-        assert "n2" in step_hosts(todo)
-        assert [stage.hosts for stage in todo.stages if stage.title.startswith("Switch")] == [("n2",)]
+        plan: Plan = getattr(deployment, task)()
+        assert "n2" in step_hosts(plan)
+        assert [stage.hosts for stage in plan.stages if stage.title.startswith("Switch")] == [("n2",)]
         if task == "rotate":
-            assert set(step_hosts(todo)) == {"n2"}
-            assert "server certificate for n2 (names changed: +x.example)" in todo.notes
+            assert set(step_hosts(plan)) == {"n2"}
+            assert "server certificate for n2 (names changed: +x.example)" in plan.notes
         assert deployment.starts() == before
         assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
         deployment.assert_never_disrupted()
 
 
 @pytest.mark.parametrize(
-    ("change", "said"),
+    ("change", "note"),
     [
         ({"sha256": "0" * 64}, "n2: server.crt is not the one that was issued"),
         ({"mode": 0o666}, "n2: server.crt has the wrong mode or owner (0666 root:root)"),
@@ -149,7 +149,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
     ],
 )
 def test_damaged_certificate_file_on_a_host_is_rewritten(
-    make_deployment: DeploymentFactory, change: dict[str, object] | None, said: str
+    make_deployment: DeploymentFactory, change: dict[str, object] | None, note: str
 ) -> None:
     deployment = make_deployment()
     before = deployment.held.leaves
@@ -157,9 +157,9 @@ def test_damaged_certificate_file_on_a_host_is_rewritten(
         change_pki_file(deployment.world, "n2", "server.crt", **change)
     else:
         remove_pki_file(deployment.world, "n2", "server.crt")
-    todo = deployment.rotate()
-    assert step_hosts(todo) == ["n2"]
-    assert said in todo.notes
+    plan = deployment.rotate()
+    assert step_hosts(plan) == ["n2"]
+    assert note in plan.notes
     assert deployment.held.leaves == before
     deployment.assert_converged()
 
@@ -170,8 +170,8 @@ def test_a_member_that_is_seen_between_two_crashes_is_started(make_deployment, m
     remove_pki_file(deployment.world, "n2", "server.crt")
     observe = deployment.world.observe
 
-    def with_young_n2(*asked):
-        state = observe(*asked)
+    def with_young_n2(*args):
+        state = observe(*args)
         n2 = state.hosts["n2"]
         young = replace(n2, endpoint=None, members=None, unit=replace(n2.unit, age=0.1))
         return replace(state, hosts={**state.hosts, "n2": young})
@@ -195,9 +195,9 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
             )
     link = machine.paths["/etc/etcd/pki/current"]
     machine.paths["/etc/etcd/pki/current"] = replace(link, target="old")
-    todo = deployment.rotate()
-    assert step_hosts(todo) == ["n2"]
-    assert todo.notes[0].startswith("the certificates on n2 differ from the certificate store")
+    plan = deployment.rotate()
+    assert step_hosts(plan) == ["n2"]
+    assert plan.notes[0].startswith("the certificates on n2 differ from the certificate store")
     deployment.assert_converged()
 
 
@@ -205,10 +205,10 @@ def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFac
     deployment = make_deployment()
     deployment.world.stop("n3")
     deployment.world.forget()
-    todo = deployment.rotate(FORCED)
-    assert [stage.hosts for stage in todo.stages] == [("n3",), ("n2",), ("n1",)]
-    assert "n3 is unhealthy and gets its certificates first, before the other members" in todo.notes
-    assert "n3 was stopped: it gets its certificates, but is not started" in todo.notes
+    plan = deployment.rotate(FORCED)
+    assert [stage.hosts for stage in plan.stages] == [("n3",), ("n2",), ("n1",)]
+    assert "n3 is unhealthy and gets its certificates first, before the other members" in plan.notes
+    assert "n3 was stopped: it gets its certificates, but is not started" in plan.notes
     assert not deployment.world.machines["n3"].running
     assert not deployment.rotate()
     deployment.world.start("n3")
@@ -218,10 +218,10 @@ def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFac
 def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.lose("n2")
-    todo = deployment.rotate(FORCED)
-    assert set(step_hosts(todo)) == {"n1", "n3"}
-    assert (todo.left_out, todo.incomplete) == (("n2",), True)
-    assert [note for note in todo.notes if not isinstance(note, Fact)] == ["n2 is left out: no route to host"]
+    plan = deployment.rotate(FORCED)
+    assert set(step_hosts(plan)) == {"n1", "n3"}
+    assert (plan.left_out, plan.incomplete) == (("n2",), True)
+    assert [note for note in plan.notes if not isinstance(note, Fact)] == ["n2 is left out: no route to host"]
     deployment.lost.clear()
     assert step_hosts(deployment.rotate()) == ["n2"]
     assert not deployment.rotate()
@@ -275,9 +275,9 @@ def test_members_of_another_store_are_not_touched(make_deployment: DeploymentFac
 def test_rotation_stops_when_a_member_goes_down_after_planning(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     session = deployment.session()
-    todo = deployment.rotate(FORCED, dry_run=True)
-    first = replace(todo, stages=todo.stages[:1])
-    rest = replace(todo, stages=todo.stages[1:])
+    plan = deployment.rotate(FORCED, dry_run=True)
+    first = replace(plan, stages=plan.stages[:1])
+    rest = replace(plan, stages=plan.stages[1:])
     deployment.world.stop("n3")
     with pytest.raises(Refused, match="n3: etcd is inactive"):
         session.execute(first)
@@ -302,24 +302,26 @@ def test_rotate_is_refused_while_another_member_is_unhealthy(make_deployment: De
     other = make_deployment()
     deployment = make_deployment()
     deployment.world.machines["n3"].trusts = other.world.machines["n3"].trusts
-    shown = deployment.shows()
+    served = deployment.shows()
     with pytest.raises(
         Refused, match="n3: running but unhealthy, although the certificates are correct"
     ) as caught:
         deployment.rotate(Due(None, only=("n1",), force=True))
     assert list(caught.value.hosts) == ["n3"]
-    assert deployment.shows() == shown
+    assert deployment.shows() == served
 
 
-def test_a_ca_in_its_last_third_is_named(make_deployment: DeploymentFactory) -> None:
+def test_plan_advises_replacing_a_ca_in_the_last_third_of_its_validity(
+    make_deployment: DeploymentFactory,
+) -> None:
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 400, ca_days: 400")
-    todo = deployment.rotate(FORCED)
-    assert sum("replace it with `rotate-certs --ca`" in note for note in todo.notes) == 2
+    plan = deployment.rotate(FORCED)
+    assert sum("replace it with `rotate-certs --ca`" in note for note in plan.notes) == 2
     deployment.replace_ca(pause="before-drop")
-    todo = deployment.rotate(FORCED)
+    plan = deployment.rotate(FORCED)
     assert (
         "a CA is being replaced (state 2 of 3, use new certificates): run `rotate-certs --ca` to finish"
-        in todo.notes
+        in plan.notes
     )
     deployment.assert_converged()
 
@@ -329,12 +331,12 @@ def test_rotate_fails_if_the_final_check_finds_differences(make_deployment: Depl
     deployment = make_deployment()
     apply = deployment.world.apply
 
-    def spoiled(step: object) -> None:
+    def apply_and_damage_n2(step: object) -> None:
         apply(step)  # type: ignore[arg-type]
         if getattr(step, "host", "") == "n1":
             change_pki_file(deployment.world, "n2", "server.crt", mode=0o666)
 
-    deployment.world.apply = spoiled  # type: ignore[method-assign]
+    deployment.world.apply = apply_and_damage_n2  # type: ignore[method-assign]
     with pytest.raises(Failed, match="the final check found differences") as caught:
         deployment.rotate(FORCED)
     assert set(caught.value.hosts) == {"n2"}

@@ -20,8 +20,8 @@ def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment
     starts = deployment.starts()
     deployment.rotate(FORCED)
     second = deployment.shows()
-    todo = deployment.rotate(back=True)
-    assert todo.notes == ("all certificates (back to generation 0001)",)
+    plan = deployment.rotate(back=True)
+    assert plan.notes == ("all certificates (back to generation 0001)",)
     assert deployment.shows() == first
     deployment.assert_converged()
     deployment.rotate(back=True)
@@ -37,7 +37,7 @@ def test_rollback_is_refused_without_earlier_certificates(make_deployment: Deplo
         deployment.rotate(back=True)
 
 
-def test_back_to_leaves_that_have_expired_is_refused(make_deployment: DeploymentFactory) -> None:
+def test_rollback_to_expired_leaves_is_refused(make_deployment: DeploymentFactory) -> None:
     """After the switch, no client or peer could connect."""
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     deployment.world.clock = days_ago(0)
@@ -52,13 +52,13 @@ def test_back_to_leaves_that_have_expired_is_refused(make_deployment: Deployment
 
 
 def test_expired_leaves_are_replaced_under_members_that_still_run(make_deployment: DeploymentFactory) -> None:
-    """We cannot connect to them any more, but etcd reads the new files at the next handshake, without a restart."""
+    """We cannot connect to the members any more, but etcd reads the new files at the next handshake, without a restart."""
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     starts = deployment.starts()
     assert not deployment.world.observe().has_quorum
-    todo = deployment.rotate(Due())
-    assert [stage.hosts for stage in todo.stages] == [("n1", "n2", "n3")]
-    assert todo.notes[0].startswith("server certificate for n1 (expired on")
+    plan = deployment.rotate(Due())
+    assert [stage.hosts for stage in plan.stages] == [("n1", "n2", "n3")]
+    assert plan.notes[0].startswith("server certificate for n1 (expired on")
     assert deployment.starts() == starts
     deployment.assert_converged()
 
@@ -69,8 +69,8 @@ def test_members_that_crashed_on_expired_leaves_are_started(make_deployment: Dep
     for name in ("n1", "n2", "n3"):
         deployment.world.stop(name)
         deployment.world.machines[name].failed = True
-    todo = deployment.rotate(Due())
-    assert [type(step) for step in todo.stages[-1].steps] == [StartEtcd] * 3
+    plan = deployment.rotate(Due())
+    assert [type(step) for step in plan.stages[-1].steps] == [StartEtcd] * 3
     deployment.assert_converged()
 
 
@@ -87,10 +87,10 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
         with pytest.raises(Crash):
             deployment.rotate(Due())
         deployment.world.budget = None
-        todo = deployment.rotate(Due())
+        plan = deployment.rotate(Due())
         if cut == 5:  # two of three are a quorum, so the third is left to `start`
-            assert not todo
-            assert todo.notes == (
+            assert not plan
+            assert plan.notes == (
                 "n3 has crashed, and this task does not start it because its certificates are correct; "
                 "check `logs --node n3`, then run `start`",
             )
@@ -110,10 +110,10 @@ def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFac
         replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
     )
     before = deployment.held.state_when_read
-    shown = deployment.shows()
+    served = deployment.shows()
     with pytest.raises(Refused, match="they would reject every connection") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "runs with ca.crl")
     with pytest.raises(Refused, match="they would reject every connection"):
         deployment.replace_ca()
-    assert (deployment.held.state_when_read, deployment.shows()) == (before, shown)
+    assert (deployment.held.state_when_read, deployment.shows()) == (before, served)

@@ -41,7 +41,7 @@ from tests.unit.pki import handshakes, openssl
 from tests.unit.pki.passphrases import PassphraseTypist
 from tests.unit.pki.stores import contents
 
-RIGHT = "correct horse"
+PASSPHRASE = "correct horse"
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ def plain(tmp_path: Path) -> ClusterSpec:
 def sealed(plain: ClusterSpec) -> ClusterSpec:
     """Three nodes whose CA key is sealed by a passphrase."""
     spec = replace(plain, pki=PkiSpec(peer_ca="same", ca_key=CaKeySpec("passphrase")))
-    return stored(spec, Keyring(spec.pki.ca_key, PassphraseTypist()))
+    return create_store(spec, Keyring(spec.pki.ca_key, PassphraseTypist()))
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def ca(tmp_path: Path) -> openssl.Made:
     return openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer")
 
 
-def elsewhere(spec: ClusterSpec, ca: openssl.Made, *, command: list[str] | None = None) -> ClusterSpec:
+def with_external_ca(spec: ClusterSpec, ca: openssl.Made, *, command: list[str] | None = None) -> ClusterSpec:
     """Return the cluster with an external CA, which signs through a command or a folder."""
     root = ca.certificate.with_name("root.crt")
     folder = spec.source.parent / "requests"
@@ -77,65 +77,65 @@ def elsewhere(spec: ClusterSpec, ca: openssl.Made, *, command: list[str] | None 
     return replace(spec, pki=PkiSpec(peer_ca="same", external=external))
 
 
-def stored(spec: ClusterSpec, keys: Keyring | None = None) -> ClusterSpec:
+def create_store(spec: ClusterSpec, keys: Keyring | None = None) -> ClusterSpec:
     store = Store.beside(spec, keys)
     now = datetime.now(UTC)
     store.save(store.sign_pending(store.prepare(spec, now), spec, now))
     return spec
 
 
-def answered(spec: ClusterSpec, ca: openssl.Made) -> None:
+def sign_requests(spec: ClusterSpec, ca: openssl.Made) -> None:
     """Sign the pending requests, as the CA's operator would."""
     for csr in (spec.source.parent / "requests").glob("*.csr"):
         leaf = openssl.sign(ca, csr.read_bytes(), ca.key.parent)
         csr.with_suffix(".crt").write_bytes(leaf + ca.chain.read_bytes())
 
 
-def waiting(spec: ClusterSpec, ca: openssl.Made) -> ClusterSpec:
+def create_store_by_folder(spec: ClusterSpec, ca: openssl.Made) -> ClusterSpec:
     """Return a cluster whose node certificates have been signed through a folder."""
     with pytest.raises(Refused):
-        stored(spec)
-    answered(spec, ca)
-    stored(spec)
+        create_store(spec)
+    sign_requests(spec, ca)
+    create_store(spec)
     store = Store.beside(spec)
-    store.tidy(spec, tuple(held(spec).credentials.values()))
+    store.tidy(spec, tuple(load_generation(spec).credentials.values()))
     return spec
 
 
-def held(spec: ClusterSpec) -> Generation:
-    kept = Store.beside(spec).load()
-    assert kept is not None
-    return kept
+def load_generation(spec: ClusterSpec) -> Generation:
+    generation = Store.beside(spec).load()
+    assert generation is not None
+    return generation
 
 
-def root(spec: ClusterSpec) -> Path:
+def store_root(spec: ClusterSpec) -> Path:
     return Store.beside(spec).root
 
 
-def asking(spec: ClusterSpec, types: str = RIGHT) -> tuple[Keyring, PassphraseTypist]:
-    person = PassphraseTypist(types)
+def keyring_and_typist(spec: ClusterSpec, passphrase: str = PASSPHRASE) -> tuple[Keyring, PassphraseTypist]:
+    person = PassphraseTypist(passphrase)
     return Keyring(spec.pki.ca_key, person), person
 
 
-def issuing(spec: ClusterSpec, name: str = "app", *, out: str = "", csr: str = "") -> Issuance:
+def issue_certificate(spec: ClusterSpec, name: str = "app", *, out: str = "", csr: str = "") -> Issuance:
     return issue(spec, IssueOptions(name, out=out, csr=csr), datetime.now(UTC))
 
 
-def request(folder: Path) -> str:
-    made = x509.CertificateSigningRequestBuilder(x509.Name([])).sign(
+def write_csr(folder: Path) -> str:
+    csr = x509.CertificateSigningRequestBuilder(x509.Name([])).sign(
         ec.generate_private_key(ec.SECP256R1()), hashes.SHA256()
     )
-    (folder / "theirs.csr").write_bytes(made.public_bytes(serialization.Encoding.PEM))
+    (folder / "theirs.csr").write_bytes(csr.public_bytes(serialization.Encoding.PEM))
     return str(folder / "theirs.csr")
 
 
-def accepted(spec: ClusterSpec, out: Path, name: str, folder: Path) -> tuple[str, str]:
-    """Shake hands with a member, with the files that an application was given and nothing else."""
-    own = Credential((out / f"{name}.crt").read_bytes(), Secret((out / f"{name}.key").read_bytes()))
-    member = held(spec)
-    server = member.credential("n1", Kind.SERVER)
+def handshake_with_member(spec: ClusterSpec, out: Path, name: str, folder: Path) -> tuple[str, str]:
+    """Do a TLS handshake with n1, using only the files that the application was given."""
+    credential = Credential((out / f"{name}.crt").read_bytes(), Secret((out / f"{name}.key").read_bytes()))
+    generation = load_generation(spec)
+    server = generation.credential("n1", Kind.SERVER)
     return handshakes.handshake(
-        folder, server, member.ca_bundle, "10.0.0.1", own, (out / "ca.crt").read_bytes()
+        folder, server, generation.ca_bundle, "10.0.0.1", credential, (out / "ca.crt").read_bytes()
     )
 
 
@@ -144,29 +144,32 @@ def accepted(spec: ClusterSpec, out: Path, name: str, folder: Path) -> tuple[str
 
 def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> None:
     now = datetime.now(UTC)
-    keys, person = asking(sealed)
+    keys, person = keyring_and_typist(sealed)
     issue(sealed, IssueOptions("app", out=str(tmp_path / "app")), now, keys=keys)
-    issue(sealed, IssueOptions("theirs", csr=request(tmp_path)), now, keys=keys)
+    issue(sealed, IssueOptions("theirs", csr=write_csr(tmp_path)), now, keys=keys)
     export(sealed, IssueOptions(out=str(tmp_path / "out")), now, keys=keys)
     assert [what.split(" of ")[0] for what in person.asked] == ["Passphrase"]
-    assert accepted(sealed, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
-    assert accepted(sealed, tmp_path / "out", "operator", tmp_path) == ("etcd-server-n1", "operator")
-    keys, person = asking(sealed)
+    assert handshake_with_member(sealed, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
+    assert handshake_with_member(sealed, tmp_path / "out", "operator", tmp_path) == (
+        "etcd-server-n1",
+        "operator",
+    )
+    keys, person = keyring_and_typist(sealed)
     export(sealed, IssueOptions(out=str(tmp_path / "out")), now, keys=keys)
     assert person.asked == []
 
 
 def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path) -> None:
-    issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=asking(sealed)[0])
+    issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=keyring_and_typist(sealed)[0])
     before = contents(tmp_path)
-    for keys, said in (
-        (asking(sealed, "wrong")[0], "the passphrase is wrong"),
+    for keys, message in (
+        (keyring_and_typist(sealed, "wrong")[0], "the passphrase is wrong"),
         (None, "no terminal to ask for it"),
     ):
-        with pytest.raises(UsageError, match=said):
+        with pytest.raises(UsageError, match=message):
             issue(sealed, IssueOptions("other", out=str(tmp_path / "out")), datetime.now(UTC), keys=keys)
-        with pytest.raises(UsageError, match=said):
-            revoking(sealed, keys)
+        with pytest.raises(UsageError, match=message):
+            revoke_app(sealed, keys)
     assert contents(tmp_path) == before
 
 
@@ -174,30 +177,32 @@ def test_conflicting_files_are_refused_before_asking_for_the_passphrase(
     sealed: ClusterSpec, tmp_path: Path
 ) -> None:
     (tmp_path / "app.key").write_text("mine")
-    keys, person = asking(sealed)
+    keys, person = keyring_and_typist(sealed)
     with pytest.raises(Refused, match=r"app\.key: already exists and was not issued here"):
         issue(sealed, IssueOptions("app", out=str(tmp_path)), datetime.now(UTC), keys=keys)
     assert person.asked == []
 
 
-def revoking(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False) -> crl.Revocations:
-    kept = Store.beside(spec, keys).load()
+def revoke_app(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False) -> crl.Revocations:
+    generation = Store.beside(spec, keys).load()
     now = datetime.now(UTC)
-    assert kept is not None
-    targets = find_targets(root(spec), kept, RevokeOptions("app"), now)
-    return build_revocations(kept, targets, RevokeOptions("app"), now, planned=planned)
+    assert generation is not None
+    targets = find_targets(store_root(spec), generation, RevokeOptions("app"), now)
+    return build_revocations(generation, targets, RevokeOptions("app"), now, planned=planned)
 
 
-def test_revoking_opens_the_key_once_and_a_plan_never(sealed: ClusterSpec) -> None:
-    one = issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=asking(sealed)[0]).certificate
-    planned = revoking(sealed, None, planned=True)
-    keys, person = asking(sealed)
-    done = revoking(sealed, keys)
+def test_revoking_opens_the_key_once_and_planning_does_not_open_it(sealed: ClusterSpec) -> None:
+    issued = issue(
+        sealed, IssueOptions("app"), datetime.now(UTC), keys=keyring_and_typist(sealed)[0]
+    ).certificate
+    planned = revoke_app(sealed, None, planned=True)
+    keys, person = keyring_and_typist(sealed)
+    revocations = revoke_app(sealed, keys)
     assert len(person.asked) == 1
-    assert planned.serials == done.serials == {one.leaf.serial}
-    assert planned.files.keys() == done.files.keys()
-    signed = x509.load_der_x509_crl(done.files["ca.crl"])
-    assert signed.is_signature_valid(held(sealed).authorities.client.parsed.public_key())  # type: ignore[arg-type]
+    assert planned.serials == revocations.serials == {issued.leaf.serial}
+    assert planned.files.keys() == revocations.files.keys()
+    signed = x509.load_der_x509_crl(revocations.files["ca.crl"])
+    assert signed.is_signature_valid(load_generation(sealed).authorities.client.parsed.public_key())  # type: ignore[arg-type]
 
 
 # -- an intermediate -----------------------------------------------------------------------------
@@ -208,18 +213,18 @@ def test_certificate_files_include_the_intermediate_ca(
 ) -> None:
     spec = replace(plain, pki=PkiSpec(peer_ca="same"))
     certs_init(spec, Store.beside(spec), Imports(f"{ca.chain},{ca.key}"), dry_run=False)
-    stored(spec)
-    issuing(spec, out=str(tmp_path / "app"))
-    issuing(spec, "theirs", csr=request(tmp_path), out=str(tmp_path / "theirs"))
+    create_store(spec)
+    issue_certificate(spec, out=str(tmp_path / "app"))
+    issue_certificate(spec, "theirs", csr=write_csr(tmp_path), out=str(tmp_path / "theirs"))
     export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
     export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
-    assert [one.name for one in read_register(root(spec))] == ["app", "theirs", "operator"]
+    assert [entry.name for entry in read_register(store_root(spec))] == ["app", "theirs", "operator"]
     for path in (tmp_path / "app/app.crt", tmp_path / "theirs/theirs.crt", tmp_path / "out/operator.crt"):
-        _, *behind = chain.load(path.read_bytes())
-        assert chain.pem(behind) == chain.pem(chain.load(ca.certificate.read_bytes()))
+        _, *intermediates = chain.load(path.read_bytes())
+        assert chain.pem(intermediates) == chain.pem(chain.load(ca.certificate.read_bytes()))
     trusted = chain.load((tmp_path / "app/ca.crt").read_bytes())
     assert trusted == chain.load(ca.certificate.with_name("root.crt").read_bytes())
-    assert accepted(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
+    assert handshake_with_member(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
 
 
 @pytest.mark.parametrize("outside", [False, True])
@@ -227,15 +232,15 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path, *, outside: bool
 ) -> None:
     if outside:
-        spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
+        spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     else:
         spec = replace(plain, pki=PkiSpec(peer_ca="same"))
         certs_init(spec, Store.beside(spec), Imports(f"{ca.chain},{ca.key}"), dry_run=False)
-        stored(spec)
-    issuing(spec)
+        create_store(spec)
+    issue_certificate(spec)
     now = datetime.now(UTC)
-    used = for_listing(root(spec), (), now)
-    *_, row = judge(Survey(spec, held(spec), {}, {}, now, timedelta(0), used))
+    used = for_listing(store_root(spec), (), now)
+    *_, row = judge(Survey(spec, load_generation(spec), {}, {}, now, timedelta(0), used))
     assert (row.node, row.verdict) == ("app", Validity.OK)
 
 
@@ -245,92 +250,92 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
 def test_external_command_signs_an_application_certificate(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
-    handed = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
+    spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
+    issuance = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
     output = (tmp_path / "log").read_text().splitlines()[-1]
     assert output == "app application clientAuth urn:etcdctl-remote:demo:application:app"
-    assert accepted(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
-    assert handed.certificate.authority == "0001"
-    assert handed.certificate.leaf.days_left(datetime.now(UTC)) == 19
+    assert handshake_with_member(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
+    assert issuance.certificate.authority == "0001"
+    assert issuance.certificate.leaf.days_left(datetime.now(UTC)) == 19
     export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), datetime.now(UTC))
     assert contents(tmp_path / "again") == contents(tmp_path / "app")
     for _ in range(2):
         export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
-    assert [one.name for one in read_register(root(spec))] == ["app", "operator"]
+    assert [entry.name for entry in read_register(store_root(spec))] == ["app", "operator"]
 
 
 def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
-    spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
-    before = contents(root(spec))
+    spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
+    before = contents(store_root(spec))
     log = (tmp_path / "log").read_text()
     (tmp_path / "app.key").write_text("mine")
     with pytest.raises(Refused, match="already exists and was not issued here"):
-        issuing(spec, out=str(tmp_path))
+        issue_certificate(spec, out=str(tmp_path))
     assert (tmp_path / "log").read_text() == log
     ca.key.unlink()
     with pytest.raises(Failed, match="not signed as requested") as caught:
-        issuing(spec, out=str(tmp_path / "out"))
+        issue_certificate(spec, out=str(tmp_path / "out"))
     assert list(caught.value.by_host) == ["app-application"]
-    assert contents(root(spec)) == before
+    assert contents(store_root(spec)) == before
     assert not (tmp_path / "out").exists()
 
 
 def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    spec = waiting(elsewhere(plain, ca), ca)
+    spec = create_store_by_folder(with_external_ca(plain, ca), ca)
     folder = tmp_path / "requests"
     serials = []
     for _ in range(2):
         with pytest.raises(Refused, match="must be signed by the external CA") as caught:
-            issuing(spec, out=str(tmp_path / "out"))
+            issue_certificate(spec, out=str(tmp_path / "out"))
         assert "in the same folder as app-application.crt, then run the task again" in caught.value.hint
         assert list(caught.value.by_host) == ["app-application.csr"]
         assert b"PRIVATE" not in b"".join(contents(folder).values())
-        assert (root(spec) / "pending/app-application.key").stat().st_mode & 0o777 == 0o600
+        assert (store_root(spec) / "pending/app-application.key").stat().st_mode & 0o777 == 0o600
         with pytest.raises(Refused):
-            issuing(spec, out=str(tmp_path / "out"))
-        answered(spec, ca)
-        serials.append(issuing(spec, out=str(tmp_path / "out")).certificate.leaf.serial)
+            issue_certificate(spec, out=str(tmp_path / "out"))
+        sign_requests(spec, ca)
+        serials.append(issue_certificate(spec, out=str(tmp_path / "out")).certificate.leaf.serial)
         assert not list(folder.glob("*.csr"))
-        assert not list((root(spec) / "pending").iterdir())
-    assert [one.leaf.serial for one in read_register(root(spec))] == serials
+        assert not list((store_root(spec) / "pending").iterdir())
+    assert [entry.leaf.serial for entry in read_register(store_root(spec))] == serials
     assert len(set(serials)) == 2
-    assert accepted(spec, tmp_path / "out", "app", tmp_path) == ("etcd-server-n1", "app")
+    assert handshake_with_member(spec, tmp_path / "out", "app", tmp_path) == ("etcd-server-n1", "app")
 
 
 def test_externally_signed_certificate_is_imported_only_once(
     plain: ClusterSpec, ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This also holds if a run was killed after it registered the certificate, and before it removed the request."""
-    spec = waiting(elsewhere(plain, ca), ca)
+    spec = create_store_by_folder(with_external_ca(plain, ca), ca)
     with pytest.raises(Refused):
-        issuing(spec)
-    answered(spec, ca)
+        issue_certificate(spec)
+    sign_requests(spec, ca)
     with monkeypatch.context() as patch:
         patch.setattr(Store, "tidy", lambda *_: None)
-        issuing(spec)
+        issue_certificate(spec)
     with pytest.raises(Refused, match="must be signed by the external CA"):
-        issuing(spec)
-    assert len(read_register(root(spec))) == 1
+        issue_certificate(spec)
+    assert len(read_register(store_root(spec))) == 1
 
 
 def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    spec = waiting(elsewhere(plain, ca), ca)
+    spec = create_store_by_folder(with_external_ca(plain, ca), ca)
     with pytest.raises(Refused):
-        issuing(spec)
-    answered(spec, ca)
-    issuing(spec)
+        issue_certificate(spec)
+    sign_requests(spec, ca)
+    issue_certificate(spec)
     before = contents(tmp_path)
-    csr = request(tmp_path)
+    csr = write_csr(tmp_path)
     with pytest.raises(Refused, match="cannot be signed here") as caught:
-        issuing(spec, "theirs", csr=csr)
+        issue_certificate(spec, "theirs", csr=csr)
     assert "CN theirs and the usages clientAuth" in caught.value.hint
     (tmp_path / "theirs.csr").unlink()
     with pytest.raises(Refused, match=r"no revocation list can be signed") as caught:
-        revoking(spec, None)
+        revoke_app(spec, None)
     assert "--crl FILE" in caught.value.hint
     assert contents(tmp_path) == before
 
@@ -346,7 +351,7 @@ nodes: {{n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}}
 pki: {{peer_ca: same, external: {{trust: {ca.certificate.with_name("root.crt")}, command: [{script}]}}}}
 """
     plain.source.write_text(text)
-    issuing(stored(elsewhere(plain, ca, command=[script])))
+    issue_certificate(create_store(with_external_ca(plain, ca, command=[script])))
     with pytest.raises(
         Refused, match=r"`pki.external`\), so no revocation list can be signed; nothing was changed"
     ):
@@ -356,37 +361,42 @@ pki: {{peer_ca: same, external: {{trust: {ca.certificate.with_name("root.crt")},
 def test_only_the_issuing_cas_revocation_list_is_accepted(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
-    one = issuing(spec, out=str(tmp_path / "app")).certificate
+    spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
+    issued = issue_certificate(spec, out=str(tmp_path / "app")).certificate
     now = datetime.now(UTC)
-    kept = held(spec)
-    wanted = RevokeOptions("app", crl=str(openssl.revoke(ca, tmp_path / "app/app.crt", tmp_path)))
-    done = build_revocations(kept, find_targets(root(spec), kept, wanted, now), wanted, now)
-    assert done.serials == {one.leaf.serial}
-    assert done.files.keys() == {"ca.crl", "peer-ca.crl"}
+    generation = load_generation(spec)
+    options = RevokeOptions("app", crl=str(openssl.revoke(ca, tmp_path / "app/app.crt", tmp_path)))
+    revocations = build_revocations(
+        generation, find_targets(store_root(spec), generation, options, now), options, now
+    )
+    assert revocations.serials == {issued.leaf.serial}
+    assert revocations.files.keys() == {"ca.crl", "peer-ca.crl"}
     (other := tmp_path / "other").mkdir()
-    false = openssl.below(openssl.root(other, "root"), other, "signer")
-    wanted = RevokeOptions("app", crl=str(openssl.revoke(false, tmp_path / "app/app.crt", other)))
+    impostor = openssl.below(openssl.root(other, "root"), other, "signer")
+    options = RevokeOptions("app", crl=str(openssl.revoke(impostor, tmp_path / "app/app.crt", other)))
     with pytest.raises(UsageError, match="was not signed by 'root'"):
-        build_revocations(kept, find_targets(root(spec), kept, wanted, now), wanted, now)
+        build_revocations(generation, find_targets(store_root(spec), generation, options, now), options, now)
 
 
 # -- before a CA is removed ------------------------------------------------------------------------
 
 
-def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:
+def test_holders_are_the_newest_valid_certificates_of_each_application(plain: ClusterSpec) -> None:
     now = datetime.now(UTC)
-    spec = stored(plain)
-    assert holders(root(spec), held(spec), now) == ()
+    spec = create_store(plain)
+    assert holders(store_root(spec), load_generation(spec), now) == ()
     issue(spec, IssueOptions("old", days=50), now)
     issue(spec, IssueOptions("old", days=1), now)
-    one = issue(spec, IssueOptions("old", days=50), now).certificate
+    issued = issue(spec, IssueOptions("old", days=50), now).certificate
     issue(spec, IssueOptions("short", days=1), now)
-    gone = issuing(spec).certificate
-    lists = revoking(spec, None)
-    Store.beside(spec).save(replace(held(spec), revocations=lists, issued=("revoked",)))
-    assert gone.leaf.serial in lists.serials
-    assert [each.entry.leaf for each in holders(root(spec), held(spec), now + timedelta(days=2))] == [
-        one.leaf
+    revoked = issue_certificate(spec).certificate
+    lists = revoke_app(spec, None)
+    Store.beside(spec).save(replace(load_generation(spec), revocations=lists, issued=("revoked",)))
+    assert revoked.leaf.serial in lists.serials
+    assert [
+        each.entry.leaf for each in holders(store_root(spec), load_generation(spec), now + timedelta(days=2))
+    ] == [issued.leaf]
+    assert [each.entry.name for each in holders(store_root(spec), load_generation(spec), now)] == [
+        "old",
+        "short",
     ]
-    assert [each.entry.name for each in holders(root(spec), held(spec), now)] == ["old", "short"]

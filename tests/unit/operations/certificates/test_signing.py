@@ -25,11 +25,11 @@ from tests.simulation.deployment import (
 )
 from tests.unit.operations.certificates.revocations import refuse_clients, skip_host_checks
 
-SAID = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
+SEALED_NOTE = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
 
-class Asked:
-    """Somebody at a terminal, who gives one answer."""
+class FixedAnswer:
+    """An operator who gives the same answer to every question."""
 
     def __init__(self, answer: bool) -> None:
         self.answer = answer
@@ -44,38 +44,38 @@ class Asked:
 @pytest.fixture
 def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
     """Return a cluster whose CA key is sealed for an identity that is not available."""
-    made = pyrage.x25519.Identity.generate()
+    age_key = pyrage.x25519.Identity.generate()
     identity = tmp_path / "away.txt"
-    identity.write_text(f"{made}\n")
-    sealing = f"{{protect: age, recipients: [{made.to_public()}], identity: {identity}}}"
-    found = new_deployment(tmp_path, pki=f"ca_key: {sealing}")
+    identity.write_text(f"{age_key}\n")
+    sealing = f"{{protect: age, recipients: [{age_key.to_public()}], identity: {identity}}}"
+    deployment = new_deployment(tmp_path, pki=f"ca_key: {sealing}")
     identity.rename(tmp_path / "kept.txt")
     monkeypatch.setattr(
         "etcdctl_remote.engine.rollout.trials.new_certificates.request_port",
-        simulated_handshake(found.world),
+        simulated_handshake(deployment.world),
     )
-    return found
+    return deployment
 
 
 def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
     before = sealed.shows()
-    seen = list[Plan]()
+    shown = list[Plan]()
     with pytest.raises(Declined):
-        rotate(sealed.session(), Consent(seen.append, Asked(answer=False)), FORCED)
-    (todo,) = seen
-    assert SAID in todo.notes
+        rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=False)), FORCED)
+    (plan,) = shown
+    assert SEALED_NOTE in plan.notes
     with pytest.raises(UsageError, match="identity"):
-        rotate(sealed.session(), Consent(seen.append, Asked(answer=True)), FORCED)
+        rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=True)), FORCED)
     assert sealed.shows() == before
     assert sealed.world.done == []
 
 
 def test_a_dry_run_opens_no_key(sealed: Deployment) -> None:
-    assert SAID in sealed.rotate(FORCED, dry_run=True).notes
+    assert SEALED_NOTE in sealed.rotate(FORCED, dry_run=True).notes
     assert sealed.replace_ca(dry_run=True)
 
 
-def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Deployment, tmp_path: Path) -> None:
+def test_a_confirmed_plan_is_signed_and_executed(sealed: Deployment, tmp_path: Path) -> None:
     (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
     before = sealed.shows()
     sealed.rotate(FORCED)
@@ -84,18 +84,20 @@ def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Deployment,
     sealed.assert_never_disrupted()
 
 
-def test_a_list_is_signed_by_the_sealed_key_once_agreed_to(
+def test_the_sealed_key_signs_a_revocation_list_only_after_confirmation(
     sealed: Deployment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     skip_host_checks(monkeypatch)
     refuse_clients(monkeypatch, sealed)
-    wanted = RevokeOptions(serial="abc")
-    assert revoke(sealed.session(), unattended_consent([], dry_run=True), wanted).notes.count(SAID) == 1
+    options = RevokeOptions(serial="abc")
+    assert (
+        revoke(sealed.session(), unattended_consent([], dry_run=True), options).notes.count(SEALED_NOTE) == 1
+    )
     with pytest.raises(UsageError, match="identity"):
-        revoke(sealed.session(), unattended_consent([], confirm="demo"), wanted)
+        revoke(sealed.session(), unattended_consent([], confirm="demo"), options)
     assert (sealed.world.done, sealed.held.revocations.files) == ([], {})
     (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
-    revoke(sealed.session(), unattended_consent([], confirm="demo"), wanted)
+    revoke(sealed.session(), unattended_consent([], confirm="demo"), options)
     shipped = x509.load_der_x509_crl(sealed.held.revocations.files["ca.crl"])
     assert shipped.is_signature_valid(sealed.held.authorities.client.parsed.public_key())
     assert not sealed.deploy()
@@ -105,18 +107,18 @@ def test_a_key_that_should_be_sealed_is_named_in_every_plan(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The inventory asks for sealing, but `certs.init` was not run. A deploy, a renewal and a replacement all say so."""
-    found = new_deployment(tmp_path, pki="peer_ca: same")
+    deployment = new_deployment(tmp_path, pki="peer_ca: same")
     monkeypatch.setattr(
         "etcdctl_remote.engine.rollout.trials.new_certificates.request_port",
-        simulated_handshake(found.world),
+        simulated_handshake(deployment.world),
     )
-    found.cluster = parse_inventory(tmp_path, pki="peer_ca: same, ca_key: {protect: passphrase}")
+    deployment.cluster = parse_inventory(tmp_path, pki="peer_ca: same, ca_key: {protect: passphrase}")
     plans = [
-        deploy(found.session(), unattended_consent([], dry_run=True)),
-        found.rotate(),
-        found.rotate(FORCED, dry_run=True),
-        found.replace_ca(dry_run=True),
+        deploy(deployment.session(), unattended_consent([], dry_run=True)),
+        deployment.rotate(),
+        deployment.rotate(FORCED, dry_run=True),
+        deployment.replace_ca(dry_run=True),
     ]
-    assert [bool(todo) for todo in plans] == [False, False, True, True]
-    said = "the key of ca/0001/ca.crt is stored unencrypted, but the inventory says `pki.ca_key.protect: passphrase`"
-    assert all([note.startswith(said) for note in todo.notes].count(True) == 1 for todo in plans)
+    assert [bool(plan) for plan in plans] == [False, False, True, True]
+    warning = "the key of ca/0001/ca.crt is stored unencrypted, but the inventory says `pki.ca_key.protect: passphrase`"
+    assert all([note.startswith(warning) for note in plan.notes].count(True) == 1 for plan in plans)

@@ -19,46 +19,48 @@ from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.operations.recovery.restore_plans import BACKUP, plan_restore, survivor_logs
 
 
-def restoring(deployment: Deployment, folder: Path) -> None:
+def run_restore(deployment: Deployment, folder: Path) -> None:
     restore.restore(
         deployment.session(), unattended_consent(deployment.shown, confirm="demo"), BACKUP, folder
     )
 
 
-def undoing(deployment: Deployment, folder: Path) -> None:
+def run_undo(deployment: Deployment, folder: Path) -> None:
     undo.undo(deployment.session(), unattended_consent(deployment.shown, confirm="demo"), folder)
 
 
-def recovering(deployment: Deployment, folder: Path) -> None:
+def run_recover(deployment: Deployment, folder: Path) -> None:
     for name in ("n2", "n3"):
         deployment.world.stop(name)
         deployment.world.machines[name].log = None
     recover.recover(deployment.session(), unattended_consent(deployment.shown, confirm="demo"), folder)
 
 
-@pytest.mark.parametrize("task", [restoring, undoing, recovering])
+@pytest.mark.parametrize("task", [run_restore, run_undo, run_recover])
 def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, task: Callable[[Deployment, Path], None]
 ) -> None:
     """A name was added since the deploy. Placeholder certificates on all hosts would cost the quorum."""
     monkeypatch.chdir(tmp_path)
     BACKUP.path.touch()
-    made = pyrage.x25519.Identity.generate()
-    (tmp_path / "identity.txt").write_text(f"{made}\n")
-    sealing = f"ca_key: {{protect: age, recipients: [{made.to_public()}], identity: {tmp_path}/identity.txt}}"
-    found = new_deployment(tmp_path, pki=sealing)
-    world = found.world = SnapshotWorld(**vars(found.world), snapshots={BACKUP.path: ["first"]})
-    monkeypatch.setattr(restore.rebuild, "verify_members", lambda *given: None)
-    for each in (from_survivor, recover, undo):
-        monkeypatch.setattr(each, "read_logs", lambda session, now: survivor_logs(world, now))
-    monkeypatch.setattr(old_keys, "on_host", lambda *given: old_keys.OldKeys(revision=2))
-    monkeypatch.setattr(restore, "trial_restore", lambda *given, **more: None)
+    age_key = pyrage.x25519.Identity.generate()
+    (tmp_path / "identity.txt").write_text(f"{age_key}\n")
+    sealing = (
+        f"ca_key: {{protect: age, recipients: [{age_key.to_public()}], identity: {tmp_path}/identity.txt}}"
+    )
+    deployment = new_deployment(tmp_path, pki=sealing)
+    world = deployment.world = SnapshotWorld(**vars(deployment.world), snapshots={BACKUP.path: ["first"]})
+    monkeypatch.setattr(restore.rebuild, "verify_members", lambda *args: None)
+    for module in (from_survivor, recover, undo):
+        monkeypatch.setattr(module, "read_logs", lambda session, state: survivor_logs(world, state))
+    monkeypatch.setattr(old_keys, "on_host", lambda *args: old_keys.OldKeys(revision=2))
+    monkeypatch.setattr(restore, "trial_restore", lambda *args, **kwargs: None)
     monkeypatch.setattr(restore.old_keys, "in_file", lambda path: restore.old_keys.OldKeys(1))
-    monkeypatch.setattr(from_survivor, "refuse_full", lambda *given: None)
-    want = DesiredState(found.cluster, found.session().certs.prepare(), {})
-    run(plan_restore(want, world.observe(), BACKUP), world)
+    monkeypatch.setattr(from_survivor, "refuse_full", lambda *args: None)
+    desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    run(plan_restore(desired, world.observe(), BACKUP), world)
 
-    found.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")
-    task(found, tmp_path)
-    assert SEALED in found.shown[0].notes
-    found.assert_converged()
+    deployment.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")
+    task(deployment, tmp_path)
+    assert SEALED in deployment.shown[0].notes
+    deployment.assert_converged()

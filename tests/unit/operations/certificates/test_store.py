@@ -38,79 +38,79 @@ def spec(tmp_path: Path) -> ClusterSpec:
     return spec
 
 
-def elsewhere(spec: ClusterSpec) -> ClusterSpec:
+def on_other_hosts(spec: ClusterSpec) -> ClusterSpec:
     """Another inventory in the same folder: the same names, other hosts."""
     return replace(spec, nodes=tuple(replace(node, address=f"10.7.0.{node.name[1]}") for node in spec.nodes))
 
 
-def held(spec: ClusterSpec) -> Generation:
-    found = Store.beside(spec).load()
-    assert found is not None
-    return found
+def load_generation(spec: ClusterSpec) -> Generation:
+    generation = Store.beside(spec).load()
+    assert generation is not None
+    return generation
 
 
-def destroyed(opened: Any, consent: Consent) -> Plan:
-    return destroy(opened, replace(consent, confirm="demo"), delete_data=True)
+def run_destroy(session: Any, consent: Consent) -> Plan:
+    return destroy(session, replace(consent, confirm="demo"), delete_data=True)
 
 
-@pytest.mark.parametrize("task", [start, stop, destroyed])
+@pytest.mark.parametrize("task", [start, stop, run_destroy])
 def test_store_of_a_cluster_on_other_nodes_is_refused_and_unchanged(
     spec: ClusterSpec, task: Callable[..., Plan]
 ) -> None:
-    other = elsewhere(spec)
-    before = held(spec).token
+    other = on_other_hosts(spec)
+    before = load_generation(spec).token
     hosts = [CannedHost(node.name, BLANK) for node in other.nodes]
     with pytest.raises(Refused, match="belongs to a cluster on n1"):
         task(fake_session(*hosts, spec=other), unattended_consent([]))
-    assert held(spec).token == before
+    assert load_generation(spec).token == before
     assert {command.writes for host in hosts for command in host.asked} == {False}
 
 
 def test_hosts_with_our_token_are_accepted_at_new_addresses(spec: ClusterSpec) -> None:
-    other = elsewhere(spec)
+    other = on_other_hosts(spec)
     config = UnitConfig(
-        "/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", held(spec).token
+        "/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", load_generation(spec).token
     )
     with pytest.raises(Refused):
-        refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1")}))
-    refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1", installed=config)}))
+        refuse_other_store(other, load_generation(spec), ClusterState({"n1": HostState("n1")}))
+    refuse_other_store(other, load_generation(spec), ClusterState({"n1": HostState("n1", installed=config)}))
     refuse_other_store(other, None, ClusterState({"n1": HostState("n1")}))
 
 
 def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -> None:
     """The hosts were reinstalled, or a destroy was interrupted at its end. The next deploy must then be a first one."""
     blank = fake_session(*(CannedHost(node.name, BLANK) for node in spec.nodes), spec=spec)
-    before = held(spec).token
+    before = load_generation(spec).token
     shown = list[Plan]()
-    assert not destroyed(blank, unattended_consent(shown, dry_run=True))
+    assert not run_destroy(blank, unattended_consent(shown, dry_run=True))
     with pytest.raises(UsageError):
         destroy(blank, unattended_consent(shown), delete_data=False)
-    assert held(spec).token == before
+    assert load_generation(spec).token == before
     shown.clear()
-    assert not destroyed(blank, unattended_consent(shown))
+    assert not run_destroy(blank, unattended_consent(shown))
     assert "its record is removed from certs/demo" in shown[0].notes[0]
-    assert held(spec).token != before
+    assert load_generation(spec).token != before
     shown.clear()
-    after = held(spec).token
-    assert not destroyed(blank, unattended_consent(shown))
-    assert (shown, held(spec).token) == ([], after), "twice is once"
+    after = load_generation(spec).token
+    assert not run_destroy(blank, unattended_consent(shown))
+    assert (shown, load_generation(spec).token) == ([], after), "twice is once"
 
 
-def test_only_a_cluster_that_serves_is_remembered(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    spec = replace(want.cluster, source=tmp_path / "inventory.yaml")
+def test_store_records_a_cluster_only_once_it_serves(tmp_path: Path) -> None:
+    desired = desired_cluster(tmp_path)
+    spec = replace(desired.cluster, source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, NOW))
-    opened = fake_session(spec=spec)
-    generation = held(spec)
-    opened.certs.remember(generation, blank_world(want).observe())
-    world = deployed_world(want)
-    now = world.observe()
+    session = fake_session(spec=spec)
+    generation = load_generation(spec)
+    session.certs.remember(generation, blank_world(desired).observe())
+    world = deployed_world(desired)
+    state = world.observe()
     for name in world.machines:
         world.stop(name)
-    opened.certs.remember(generation, world.observe())
-    assert held(spec).formed is None
-    opened.certs.remember(generation, now)
-    formed = held(spec).formed
+    session.certs.remember(generation, world.observe())
+    assert load_generation(spec).formed is None
+    session.certs.remember(generation, state)
+    formed = load_generation(spec).formed
     assert formed is not None
-    assert [formed.cluster_id] == list(now.cluster_ids)
+    assert [formed.cluster_id] == list(state.cluster_ids)
