@@ -11,26 +11,26 @@ from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.manifest import Manifest
 
 
-def snapshot_bytes(found: Manifest) -> bytes:
+def snapshot_bytes(manifest: Manifest) -> bytes:
     """Return a stand-in for a snapshot: some bytes, followed by their SHA-256."""
-    body = found.name.encode().ljust(512, b"\0")
+    body = manifest.name.encode().ljust(512, b"\0")
     return body + hashlib.sha256(body).digest()
 
 
-def with_checksums(found: Manifest) -> Manifest:
+def with_checksums(manifest: Manifest) -> Manifest:
     """Return the manifest with the size and checksums of `snapshot_bytes`."""
-    data = snapshot_bytes(found)
-    sum_ = hashlib.sha256(data).hexdigest()
-    return replace(found, size=len(data), sha256=sum_, stored_size=len(data), stored_sha256=sum_)
+    data = snapshot_bytes(manifest)
+    checksum = hashlib.sha256(data).hexdigest()
+    return replace(manifest, size=len(data), sha256=checksum, stored_size=len(data), stored_sha256=checksum)
 
 
-def put_backup(folder: Folder, found: Manifest) -> Manifest:
+def put_backup(folder: Folder, manifest: Manifest) -> Manifest:
     """Store a backup with its manifest."""
-    found = with_checksums(found)
+    manifest = with_checksums(manifest)
     folder.path.mkdir(exist_ok=True)
-    (folder.path / found.name).write_bytes(snapshot_bytes(found))
-    store_manifest(folder, found)
-    return found
+    (folder.path / manifest.name).write_bytes(snapshot_bytes(manifest))
+    store_manifest(folder, manifest)
+    return manifest
 
 
 def flip_bit(file: Path) -> None:

@@ -1,4 +1,4 @@
-"""When a revision counts as fallen, and which backup is then named."""
+"""Detect that a cluster's revision has fallen below a recorded one, and name the backup that has the lost data."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tests.unit.plan.clusters import Voter, observed
 
 GOOD = Baseline(1, 288, "good", accepted=True)
 EMPTY = Baseline(1, 7, "empty", fell_from=288)
-SEEN = Baseline(1, 7, fell_from=288)
+OBSERVED_FALL = Baseline(1, 7, fell_from=288)
 CASES = {
     "nothing is known": ([], 1, None),
     "an idle cluster": ([GOOD], 288, None),
@@ -36,16 +36,16 @@ CASES = {
     "below the attach": ([Baseline(1, 288)], 7, Fall(288, 7, "")),
     "another cluster ID": ([replace(GOOD, cluster_id=2)], 7, None),
     "risen again": ([GOOD, EMPTY], 500, Fall(288, 500, "good")),
-    "seen, and risen again": ([GOOD, SEEN], 500, Fall(288, 500, "good")),
-    "seen, and its backup is gone": ([SEEN], 500, Fall(288, 500, "")),
+    "seen, and risen again": ([GOOD, OBSERVED_FALL], 500, Fall(288, 500, "good")),
+    "seen, and its backup is gone": ([OBSERVED_FALL], 500, Fall(288, 500, "")),
     "seen below a later file": (
-        [GOOD, Baseline(1, 300, "file"), replace(SEEN, fell_from=300)],
+        [GOOD, Baseline(1, 300, "file"), replace(OBSERVED_FALL, fell_from=300)],
         500,
         Fall(300, 500, "file"),
     ),
-    "seen, and restored": ([replace(GOOD, cluster_id=2), replace(SEEN, cluster_id=2)], 500, None),
-    "seen, and accepted": ([GOOD, SEEN, Baseline(1, 8, "new", accepted=True)], 8, None),
-    "seen while it was accepted": ([GOOD, Baseline(1, 8, "new", accepted=True), SEEN], 8, None),
+    "seen, and restored": ([replace(GOOD, cluster_id=2), replace(OBSERVED_FALL, cluster_id=2)], 500, None),
+    "seen, and accepted": ([GOOD, OBSERVED_FALL, Baseline(1, 8, "new", accepted=True)], 8, None),
+    "seen while it was accepted": ([GOOD, Baseline(1, 8, "new", accepted=True), OBSERVED_FALL], 8, None),
     "attached again": ([GOOD, Baseline(1, 7)], 7, Fall(288, 7, "good")),
     "accepted": ([GOOD, EMPTY, Baseline(1, 8, "new", accepted=True)], 8, None),
     "saved while it was down": ([GOOD, Baseline(1, 300, "file")], 7, Fall(300, 7, "file")),
@@ -99,33 +99,33 @@ def test_a_folder_that_cannot_be_looked_up_is_skipped(cluster, tmp_path):
     assert [baseline.revision for baseline in local_baselines(cluster)] == [288]
 
 
-def at_revision(revision):
+def state_at_revision(revision):
     host = observed([Voter()]).hosts["n1"]
     endpoint = replace(host.endpoint, cluster_id=1, revision=revision)
     return replace(observed([Voter()]), hosts={"n1": replace(host, endpoint=endpoint)})
 
 
-def look(cluster, baselines, first, *later):
+def observe_revisions(cluster, baselines, first, *later):
     """Observe these revisions as `status` does, and return its warnings."""
     warnings = []
     ui = UserInterface(warn=warnings.append)
-    session = ReplaySession(cluster, Fleet({}), None, ui, states=map(at_revision, later))
-    remember_fall(session, "status", baselines, observed_fall(baselines, at_revision(first)))
+    session = ReplaySession(cluster, Fleet({}), None, ui, states=map(state_at_revision, later))
+    remember_fall(session, "status", baselines, observed_fall(baselines, state_at_revision(first)))
     return warnings
 
 
 def test_a_fall_is_recorded_once_and_outlasts_new_writes(cluster):
-    look(cluster, [GOOD], 7, 7)
-    look(cluster, [GOOD, *local_baselines(cluster)], 500)
-    assert local_baselines(cluster) == [SEEN]
+    observe_revisions(cluster, [GOOD], 7, 7)
+    observe_revisions(cluster, [GOOD, *local_baselines(cluster)], 500)
+    assert local_baselines(cluster) == [OBSERVED_FALL]
 
 
 def test_a_member_that_was_only_behind_leaves_no_record(cluster):
-    look(cluster, [GOOD], 280, 288)
+    observe_revisions(cluster, [GOOD], 280, 288)
     assert not beside(cluster.source).exists()
 
 
 def test_a_journal_that_cannot_be_written_causes_only_a_warning(cluster):
     beside(cluster.source).mkdir()
-    (warning,) = look(cluster, [GOOD], 7, 7)
+    (warning,) = observe_revisions(cluster, [GOOD], 7, 7)
     assert "only until new writes" in warning

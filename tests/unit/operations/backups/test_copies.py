@@ -30,7 +30,7 @@ HOUR = timedelta(hours=1)
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> ClusterSpec:
-    """Return a cluster with encrypted backups. That proves no origin, because anybody can encrypt for its recipients."""
+    """Return a cluster with encrypted backups. Encryption proves no origin: anybody can encrypt for the recipients."""
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     backup = BackupSpec(encrypt=(str(identity.to_public()),), identity=tmp_path / "identity")
@@ -47,27 +47,26 @@ def stores(tmp_path: Path) -> tuple[Folder, Folder]:
     return Folder(tmp_path / "one"), Folder(tmp_path / "two")
 
 
-def ours(folder: Folder, found: Manifest, signer: Signer) -> Manifest:
-    """Store a backup that is signed."""
-    return put_backup(folder, sign_manifest(with_checksums(found), signer))
+def put_signed_backup(folder: Folder, backup: Manifest, signer: Signer) -> Manifest:
+    return put_backup(folder, sign_manifest(with_checksums(backup), signer))
 
 
-def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> FetchedBackup:
+def fetch_backup(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> FetchedBackup:
     """Fetch a backup into an empty folder."""
-    own = cluster.source.parent / "spool"
-    own.mkdir(exist_ok=True)
-    for left in own.iterdir():
-        left.unlink()
-    return Fetcher(cluster, stores, own).take(name)
+    spool = cluster.source.parent / "spool"
+    spool.mkdir(exist_ok=True)
+    for leftover in spool.iterdir():
+        leftover.unlink()
+    return Fetcher(cluster, stores, spool).take(name)
 
 
 def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    known = ours(stores[0], manifest(), signer)
+    signed = put_signed_backup(stores[0], manifest(), signer)
     older = put_backup(stores[0], manifest(NOW - HOUR))
-    found = take(cluster, *stores)
-    assert (found.manifest, found.doubt, found.notes) == (known, "", ())
+    fetched = fetch_backup(cluster, *stores)
+    assert (fetched.manifest, fetched.doubt, fetched.notes) == (signed, "", ())
     forged = put_backup(stores[0], manifest(NOW + HOUR))
     stranger = put_backup(
         stores[1],
@@ -75,19 +74,21 @@ def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
             with_checksums(manifest(NOW + 2 * HOUR)), with_signing_key(cluster.source.parent / "x")
         ),
     )
-    untried = ours(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
+    untried = put_signed_backup(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
     with pytest.raises(
         Refused,
-        match=f"origin of {stranger.name} is not verified, and it is newer than {known.name}, the last",
+        match=f"origin of {stranger.name} is not verified, and it is newer than {signed.name}, the last",
     ) as caught:
-        take(cluster, *stores)
+        fetch_backup(cluster, *stores)
     assert caught.value.hosts == {untried.name: "it has had no test restore"}
-    assert f"`restore --from {known.name}`" in caught.value.hint
+    assert f"`restore --from {signed.name}`" in caught.value.hint
     assert f"`restore --from {stranger.name}`" in caught.value.hint
-    assert take(cluster, *stores, name=known.name).doubt == ""
-    assert take(cluster, *stores, name=forged.name).doubt == "it is not signed"
-    assert take(cluster, *stores, name=stranger.name).doubt == "it is not signed with this cluster's key"
-    assert take(cluster, *stores, name=older.name).doubt == "it is not signed"
+    assert fetch_backup(cluster, *stores, name=signed.name).doubt == ""
+    assert fetch_backup(cluster, *stores, name=forged.name).doubt == "it is not signed"
+    assert (
+        fetch_backup(cluster, *stores, name=stranger.name).doubt == "it is not signed with this cluster's key"
+    )
+    assert fetch_backup(cluster, *stores, name=older.name).doubt == "it is not signed"
 
 
 def test_latest_takes_the_newest_backup_if_backups_were_never_signed(
@@ -95,8 +96,8 @@ def test_latest_takes_the_newest_backup_if_backups_were_never_signed(
 ) -> None:
     put_backup(stores[0], manifest(NOW - HOUR))
     newest = put_backup(stores[1], manifest())
-    found = take(cluster, *stores)
-    assert (found.manifest, found.doubt, found.notes) == (newest, "it is not signed", ())
+    fetched = fetch_backup(cluster, *stores)
+    assert (fetched.manifest, fetched.doubt, fetched.notes) == (newest, "it is not signed", ())
 
 
 def test_latest_is_refused_when_all_signed_backups_are_gone(
@@ -107,76 +108,78 @@ def test_latest_is_refused_when_all_signed_backups_are_gone(
     with pytest.raises(
         Refused, match=f"{newest.name} is not verified, and no backup location has any backup that was signed"
     ) as caught:
-        take(cluster, *stores)
+        fetch_backup(cluster, *stores)
     assert f"if you trust this backup, run `restore --from {newest.name}`" in caught.value.hint
-    assert take(cluster, *stores, name=newest.name).doubt == "it is not signed"
+    assert fetch_backup(cluster, *stores, name=newest.name).doubt == "it is not signed"
 
 
 def test_latest_takes_an_older_unsigned_backup_if_the_signed_one_failed(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     old = put_backup(stores[0], manifest(NOW - HOUR))
-    failed = ours(stores[0], manifest(drilled=False), signer)
-    found = take(cluster, *stores)
-    assert (found.manifest, found.doubt) == (old, "it is not signed")
-    assert found.notes[0].startswith(f"{failed.name} is newer, but was skipped: its test restore failed")
+    failed = put_signed_backup(stores[0], manifest(drilled=False), signer)
+    fetched = fetch_backup(cluster, *stores)
+    assert (fetched.manifest, fetched.doubt) == (old, "it is not signed")
+    assert fetched.notes[0].startswith(f"{failed.name} is newer, but was skipped: its test restore failed")
 
 
 def test_forged_date_does_not_make_an_old_backup_the_latest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    old = ours(stores[0], manifest(NOW - 99 * HOUR), signer)
-    newest = ours(stores[0], manifest(), signer)
+    old = put_signed_backup(stores[0], manifest(NOW - 99 * HOUR), signer)
+    newest = put_signed_backup(stores[0], manifest(), signer)
     put_backup(stores[1], replace(old, taken_at=NOW + HOUR, signature=""))
-    assert take(cluster, *stores).manifest == newest
+    assert fetch_backup(cluster, *stores).manifest == newest
 
 
 def test_signed_copy_is_preferred_to_an_unsigned_copy_of_the_same_name(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    known = ours(stores[1], manifest(), signer)
+    signed = put_signed_backup(stores[1], manifest(), signer)
     put_backup(stores[0], manifest())
-    for name in ("latest", known.name):
-        found = take(cluster, *stores, name=name)
-        assert (found.manifest, found.doubt) == (known, "")
-        assert found.notes == (f"{stores[0].url}: its copy of {known.name} was skipped: it is not signed",)
-    flip_bit(stores[1].path / known.name)
+    for name in ("latest", signed.name):
+        fetched = fetch_backup(cluster, *stores, name=name)
+        assert (fetched.manifest, fetched.doubt) == (signed, "")
+        assert fetched.notes == (f"{stores[0].url}: its copy of {signed.name} was skipped: it is not signed",)
+    flip_bit(stores[1].path / signed.name)
     with pytest.raises(Damaged):
-        take(cluster, *stores)
-    assert take(cluster, stores[0], name=known.name).doubt == "it is not signed", "asked for by its place"
+        fetch_backup(cluster, *stores)
+    assert fetch_backup(cluster, stores[0], name=signed.name).doubt == "it is not signed", (
+        "asked for by its place"
+    )
 
 
-class TwoFaced(Folder):
+class ChangingStore(Folder):
     """A store that returns another manifest after the first one has been verified."""
 
-    asked = 0
+    manifest_reads = 0
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         super().get(name, into, sent, check)
         if name.endswith(".json"):
-            self.asked += 1
+            self.manifest_reads += 1
             (self.path / name).write_bytes(with_checksums(manifest()).encode())
 
 
 def test_backup_that_changes_while_being_read_is_refused(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    ours(stores[0], manifest(), signer)
-    store = TwoFaced(stores[0].path)
+    put_signed_backup(stores[0], manifest(), signer)
+    store = ChangingStore(stores[0].path)
     with pytest.raises(Refused, match="changed while it was being read; nothing was changed"):
-        take(cluster, store)
-    assert store.asked == 2
+        fetch_backup(cluster, store)
+    assert store.manifest_reads == 2
 
 
 def test_long_list_of_skipped_backups_is_shortened(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    ours(stores[0], manifest(), signer)
+    put_signed_backup(stores[0], manifest(), signer)
     forged = [
         put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)
     ]
-    more, *messages = take(cluster, *stores).notes
-    assert more == "3 more: `backup.list` shows them all"
+    summary, *messages = fetch_backup(cluster, *stores).notes
+    assert summary == "3 more: `backup.list` shows them all"
     assert [line.partition(" ")[0] for line in messages] == [each.name for each in forged[3:]]
 
 
@@ -184,77 +187,79 @@ def test_changed_certificate_archive_is_reported_as_damaged(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], tmp_path: Path
 ) -> None:
     """An attacker who replaces the certificates beside a backup could give the cluster their own CA."""
-    known = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="0" * 64)
-    known = ours(stores[0], known, signer)
-    (stores[0].path / known.pki).write_bytes(b"others")
+    signed = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="0" * 64)
+    signed = put_signed_backup(stores[0], signed, signer)
+    (stores[0].path / signed.pki).write_bytes(b"others")
     (tmp_path / "own").mkdir()
-    with pytest.raises(Damaged, match=f"{known.pki} has changed since it was stored"):
+    with pytest.raises(Damaged, match=f"{signed.pki} has changed since it was stored"):
         Fetcher(cluster, [stores[0]], tmp_path / "own").take("latest", with_pki=True)
 
 
 def test_copy_larger_than_its_manifest_says_is_skipped(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    known = ours(stores[0], manifest(), signer)
-    ours(stores[1], manifest(), signer)
-    with (stores[0].path / known.name).open("r+b") as file:
+    signed = put_signed_backup(stores[0], manifest(), signer)
+    put_signed_backup(stores[1], manifest(), signer)
+    with (stores[0].path / signed.name).open("r+b") as file:
         file.truncate(1 << 40)
-    found = take(cluster, *stores)
-    assert found.path.read_bytes() == snapshot_bytes(known)
-    assert f"is larger than expected: more than {known.size} B were received" in found.notes[0]
+    fetched = fetch_backup(cluster, *stores)
+    assert fetched.path.read_bytes() == snapshot_bytes(signed)
+    assert f"is larger than expected: more than {signed.size} B were received" in fetched.notes[0]
 
 
 def test_latest_is_refused_if_no_backup_passed_a_test_restore(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    ours(stores[0], manifest(drilled=False), signer)
+    put_signed_backup(stores[0], manifest(drilled=False), signer)
     with pytest.raises(Refused, match="found no backup of demo that has passed a test restore"):
-        take(cluster, *stores)
+        fetch_backup(cluster, *stores)
 
 
 @pytest.mark.parametrize("drilled", [True, False])
 def test_unsigned_backup_dated_in_the_future_is_not_taken_as_latest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], drilled: bool
 ) -> None:
-    known = ours(stores[0], manifest(drilled=drilled), signer)
-    ahead = put_backup(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
-    with pytest.raises(Refused, match=ahead.name) as caught:
-        take(cluster, *stores)
-    assert f"`restore --from {ahead.name}`" in caught.value.hint
-    assert (f"`restore --from {known.name}`" in caught.value.hint) is drilled
+    signed = put_signed_backup(stores[0], manifest(drilled=drilled), signer)
+    future = put_backup(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
+    with pytest.raises(Refused, match=future.name) as caught:
+        fetch_backup(cluster, *stores)
+    assert f"`restore --from {future.name}`" in caught.value.hint
+    assert (f"`restore --from {signed.name}`" in caught.value.hint) is drilled
 
 
 def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     now = datetime.now(UTC).replace(microsecond=0)
-    made = [ours(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]
-    with pytest.raises(Refused, match=f"{made[-1].name} may not be the newest backup: it is dated") as caught:
-        take(cluster, *stores)
-    assert f"to use this backup, run `restore --from {made[-1].name}`" in caught.value.hint
+    backups = [put_signed_backup(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]
+    with pytest.raises(
+        Refused, match=f"{backups[-1].name} may not be the newest backup: it is dated"
+    ) as caught:
+        fetch_backup(cluster, *stores)
+    assert f"to use this backup, run `restore --from {backups[-1].name}`" in caught.value.hint
     journal = Journal(beside(cluster.source))
     journal.start("backup", "demo", {})
-    for each in made:
+    for each in backups:
         journal(BackedUp(each.name, each.stored_sha256, each.sum))
-    found = take(cluster, *stores)
-    assert found.manifest == made[-1]
-    (said,) = found.notes
-    assert said.startswith(f"{made[-1].name}: it is dated")
+    fetched = fetch_backup(cluster, *stores)
+    assert fetched.manifest == backups[-1]
+    (note,) = fetched.notes
+    assert note.startswith(f"{backups[-1].name}: it is dated")
 
 
 @pytest.mark.parametrize("order", [1, -1], ids=["signed first", "signed last"])
 @pytest.mark.parametrize("flaw", [{"drills": ()}, {"fell_from": 900}], ids=["undrilled", "fallen"])
 def test_an_unsigned_manifest_does_not_make_a_signed_backup_count(cluster, signer, stores, order, flaw):
-    good = ours(stores[0], manifest(NOW - HOUR), signer)
-    bad = ours(stores[0], replace(manifest(), **flaw), signer)
+    good = put_signed_backup(stores[0], manifest(NOW - HOUR), signer)
+    bad = put_signed_backup(stores[0], replace(manifest(), **flaw), signer)
     put_backup(stores[1], manifest())
-    found = take(cluster, *stores[::order])
-    assert found.manifest == good
-    assert [note.partition(":")[0] for note in found.notes] == [f"{bad.name} is newer, but was skipped"]
+    fetched = fetch_backup(cluster, *stores[::order])
+    assert fetched.manifest == good
+    assert [note.partition(":")[0] for note in fetched.notes] == [f"{bad.name} is newer, but was skipped"]
 
 
 @pytest.mark.parametrize("order", [1, -1], ids=["counting first", "counting last"])
 def test_latest_is_fetched_with_the_manifest_that_made_it_count(cluster, stores, order):
     counting = put_backup(stores[0], manifest())
     put_backup(stores[1], replace(manifest(), fell_from=900))
-    assert take(cluster, *stores[::order]).manifest == counting
+    assert fetch_backup(cluster, *stores[::order]).manifest == counting

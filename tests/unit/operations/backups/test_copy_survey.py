@@ -1,4 +1,4 @@
-"""When the copies of the data are read, and which tasks they stop."""
+"""When tasks compare the copies of the data (members, moved-aside folders, backups), and when they then refuse."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(re
     assert rescuer.world.sent == sent
 
 
-def test_a_backup_without_a_quorum_competes_by_its_name(rescuer):
+def test_a_newer_backup_without_a_quorum_is_advised_by_name(rescuer):
     rescuer.back_up(5)
     backup = rescuer.back_up(7, agreement=WITHOUT_QUORUM)
     rescuer.befall(STALE, EMPTIED, EMPTIED)
@@ -87,13 +87,13 @@ def test_a_backup_without_a_quorum_competes_by_its_name(rescuer):
     ],
     ids=["no test restore", "another member differs", "a partial salvage of 0.6.0"],
 )
-def test_a_backup_that_lacks_more_than_a_quorum_does_not_compete(rescuer, flaw):
+def test_a_backup_without_a_quorum_is_not_advised_if_it_has_another_flaw(rescuer, flaw):
     rescuer.back_up(7, **{"agreement": WITHOUT_QUORUM} | flaw)
     rescuer.befall(STALE, EMPTIED, EMPTIED)
     assert rescuer.advised() == "recover"
 
 
-def test_a_backup_without_a_quorum_shows_the_fall_if_older_data_serves_later(rescuer, tmp_path):
+def test_a_backup_without_a_quorum_is_advised_if_members_later_serve_older_data(rescuer, tmp_path):
     rescuer.befall(STALE, STALE, CURRENT)
     session = rescuer.session()
     request = SalvageRequest("backup", "n3")
@@ -103,23 +103,23 @@ def test_a_backup_without_a_quorum_shows_the_fall_if_older_data_serves_later(res
     assert rescuer.advised() == f"restore --from {backup}"
 
 
-def test_a_later_backup_of_a_stale_member_does_not_end_the_history_of_a_better_one(rescuer):
+def test_a_later_backup_of_a_stale_member_does_not_outrank_a_backup_with_newer_data(rescuer):
     rescuer.back_up(6)
     rescuer.back_up(7, agreement=WITHOUT_QUORUM, content=Content(revision=5, compacted=0, keys=4, hash=0))
     rescuer.befall(STALE, EMPTIED, EMPTIED)
     assert rescuer.advised() == "restore --from latest"
 
 
-@pytest.mark.parametrize(("node", "saved", "downloads"), [("", "n2", 3), ("n3", "n3", 1)])
+@pytest.mark.parametrize(("node", "source", "downloads"), [("", "n2", 3), ("n3", "n3", 1)])
 def test_a_backup_without_a_quorum_salvages_the_best_member_or_reads_only_the_named(
-    rescuer, node, saved, downloads, monkeypatch
+    rescuer, node, source, downloads, monkeypatch
 ):
     monkeypatch.setattr(without_quorum.snapshot, "read", lambda path: None)
     rescuer.befall(STALE, DAMAGED, STALE_DAMAGED)
     session = rescuer.session()
     request = SalvageRequest("backup", node)
     with work_folder() as folder:
-        result = without_quorum.save_from_remains(
+        backup = without_quorum.save_from_remains(
             session, session.observe(), folder / "b", request, with_log=True
         )
-    assert (result.node, rescuer.world.sent.count("files")) == (saved, downloads)
+    assert (backup.node, rescuer.world.sent.count("files")) == (source, downloads)

@@ -1,4 +1,4 @@
-"""A restored snapshot is compared with the member that it came from, even if that changes meanwhile."""
+"""A restored snapshot is compared with the member that it came from, even if the member's data changes meanwhile."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.fake_hosts import command_result, fake_session
 from tests.unit.observed.host_states import serving_host
 
-MINE = Content(revision=100, compacted=10, keys=5, hash=7)
+CONTENT = Content(revision=100, compacted=10, keys=5, hash=7)
 SOURCE = replace(serving_host("n1"), installed=UnitConfig("", "", "", "etcdctl", ""))
 
 
 @dataclass
 class Member:
-    """A member that gives one answer after the other."""
+    """A fake member that answers each HashKV request with the next of `answers`."""
 
     answers: Iterator[Content | Problem]
     name: str = "n1"
@@ -39,80 +39,82 @@ class Member:
         if isinstance(answer, Problem):
             raise answer
         header = {"revision": answer.revision + 50}
-        hashed = {"header": header, "hash": answer.hash, "compact_revision": answer.compacted}
+        hash_kv = {"header": header, "hash": answer.hash, "compact_revision": answer.compacted}
         self.keys = answer.keys
-        return command_result(json.dumps([{"HashKV": hashed}]))
+        return command_result(json.dumps([{"HashKV": hash_kv}]))
 
 
 @dataclass
-class Copy:
-    """A fake test restore. If it is compacted further, it has another hash."""
+class FakeRestore:
+    """A fake test restore that records each compaction. Compacting the restored copy changes its hash."""
 
     compacted: list[int] = field(default_factory=list)
 
-    def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> DrillResult:
+    def __call__(self, site: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> DrillResult:
         self.compacted.append(compact)
-        return DrillResult(hashed(compact) if compact else MINE, (), False, "laptop", 1.0)
+        return DrillResult(compacted_at(compact) if compact else CONTENT, (), False, "laptop", 1.0)
 
 
-def hashed(compacted: int) -> Content:
-    """The same data with less history."""
-    return replace(MINE, compacted=compacted, hash=MINE.hash + compacted)
+def compacted_at(compacted: int) -> Content:
+    """Return `CONTENT` as it is after a compaction at this revision."""
+    return replace(CONTENT, compacted=compacted, hash=CONTENT.hash + compacted)
 
 
 Compare = Callable[..., tuple[DrillResult, Drill]]
 
 
 @pytest.fixture
-def copy() -> Copy:
-    return Copy()
+def fake_restore() -> FakeRestore:
+    return FakeRestore()
 
 
 @pytest.fixture
-def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Compare:
-    """Compare with what the member answers."""
-    monkeypatch.setattr(DrillSite, "restore", lambda *given: copy(*given))
+def compare(fake_restore: FakeRestore, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Compare:
+    """Return a function that drills a snapshot against a member with the given answers."""
+    monkeypatch.setattr(DrillSite, "restore", lambda *args: fake_restore(*args))
     snapshot = tmp_path / "x.db"
     snapshot.touch()
 
     def run(*answers: Content | Problem) -> tuple[DrillResult, Drill]:
         host: Any = Member(iter(answers))
-        opened = fake_session(host)
-        at = DrillSite(opened, ClusterState({"n1": SOURCE}), opened.cluster.version)
-        return drill_and_compare(at, SOURCE, snapshot, lambda size: None)
+        session = fake_session(host)
+        site = DrillSite(session, ClusterState({"n1": SOURCE}), session.cluster.version)
+        return drill_and_compare(site, SOURCE, snapshot, lambda size: None)
 
     return run
 
 
 def test_drill_passes_when_the_restored_data_matches_the_member(compare: Compare) -> None:
-    restored, drill = compare(MINE)
-    assert (drill.ok, drill.said, restored.content) == (True, "", MINE)
+    restored, drill = compare(CONTENT)
+    assert (drill.ok, drill.said, restored.content) == (True, "", CONTENT)
 
 
-@pytest.mark.parametrize("other", [replace(MINE, keys=4), replace(MINE, hash=8)])
+@pytest.mark.parametrize("other", [replace(CONTENT, keys=4), replace(CONTENT, hash=8)])
 def test_drill_fails_when_the_restored_data_differs_from_the_member(compare: Compare, other: Content) -> None:
     _, drill = compare(other)
     assert not drill.ok
     assert f"n1 has {other.keys} keys at revision 100, HashKV {other.hash:08x}" in drill.said
 
 
-def test_drill_compacts_the_copy_when_the_cluster_compacts_meanwhile(compare: Compare, copy: Copy) -> None:
-    restored, drill = compare(hashed(50), hashed(50))
+def test_drill_compacts_the_copy_when_the_cluster_compacts_meanwhile(
+    compare: Compare, fake_restore: FakeRestore
+) -> None:
+    restored, drill = compare(compacted_at(50), compacted_at(50))
     assert (drill.ok, drill.said) == (True, "")
-    assert copy.compacted == [0, 50]
-    assert restored.content == MINE
+    assert fake_restore.compacted == [0, 50]
+    assert restored.content == CONTENT
 
 
 def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Compare) -> None:
-    _, drill = compare(hashed(50), hashed(60))
+    _, drill = compare(compacted_at(50), compacted_at(60))
     assert drill.ok
     assert "HashKV was not compared: n1 compacts" in drill.said
-    _, drill = compare(hashed(50), replace(hashed(60), keys=4))
+    _, drill = compare(compacted_at(50), replace(compacted_at(60), keys=4))
     assert not drill.ok
 
 
 @pytest.mark.parametrize(
-    ("why", "expected"),
+    ("problem", "expected"),
     [
         (
             CommandFailed("n1", "ask", 1, "mvcc: required revision has been compacted"),
@@ -123,17 +125,17 @@ def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Com
     ],
 )
 def test_drill_passes_with_a_note_when_the_member_cannot_be_compared(
-    compare: Compare, why: Problem, expected: str
+    compare: Compare, problem: Problem, expected: str
 ) -> None:
     """The member may be failing, and this may be its last snapshot. So it is kept, with a note on what was not compared."""
-    _, drill = compare(why)
+    _, drill = compare(problem)
     assert drill.ok
     assert expected in drill.said
 
 
-def test_without_a_local_etcd_the_place_of_the_drill_is_a_node(tmp_path, monkeypatch):
+def test_drill_runs_on_a_node_if_there_is_no_local_etcd(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     session = fake_session(Member(iter(())))
     version = session.cluster.version
-    now = ClusterState({"n1": replace(SOURCE, releases=frozenset({str(version)}))})
-    assert DrillSite(session, now, version).place == "n1"
+    state = ClusterState({"n1": replace(SOURCE, releases=frozenset({str(version)}))})
+    assert DrillSite(session, state, version).place == "n1"

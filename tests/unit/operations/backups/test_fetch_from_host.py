@@ -1,4 +1,4 @@
-"""What `--from NODE:NAME` names, and how a timer's backup is fetched."""
+"""Parse `--from NODE:NAME`, and fetch a backup that a node's timer has taken."""
 
 from __future__ import annotations
 
@@ -26,41 +26,41 @@ def timer(tmp_path):
     return Folder(tmp_path / "timer")
 
 
-def parsed(text, tmp_path, **changes):
+def parse_source(text, tmp_path, **changes):
     cluster = replace(cluster_spec(), source=tmp_path / "inventory.yaml", **changes)
     return parse_host_copy(cluster, text, tmp_path, foreign=False)
 
 
 @pytest.mark.parametrize("text", ["latest", "n1", "n9:a.db", "./n1:a.db", "at-10:00.db", "sftp://n1:22/a.db"])
-def test_only_a_node_of_the_inventory_names_a_host(text, tmp_path):
-    assert parsed(text, tmp_path) is None
+def test_source_without_a_node_prefix_is_not_a_host_copy(text, tmp_path):
+    assert parse_source(text, tmp_path) is None
 
 
-def test_an_existing_file_or_a_url_wins(tmp_path, monkeypatch):
+def test_an_existing_file_or_a_url_is_not_taken_for_a_host_copy(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "kept").mkdir()
     backup = BackupSpec(to=("kept",))
     for file in (tmp_path / "n1:a.db", tmp_path / "kept/n1:b.db"):
-        assert parsed(file.name, tmp_path, backup=backup).name == file.name
+        assert parse_source(file.name, tmp_path, backup=backup).name == file.name
         file.touch()
-        assert parsed(file.name, tmp_path, backup=backup) is None
+        assert parse_source(file.name, tmp_path, backup=backup) is None
     node = replace(cluster_spec().nodes[0], name="s3")
-    assert parsed("s3://bucket/a.db", tmp_path, nodes=(node,)) is None
+    assert parse_source("s3://bucket/a.db", tmp_path, nodes=(node,)) is None
 
 
 @pytest.mark.parametrize("name", ["", "../member", "/var/lib/etcd.old", "moved-aside.*", "a\nb", "x" * 300])
 def test_a_name_that_no_copy_can_have_is_refused_before_any_connection(name, tmp_path):
     with pytest.raises(UsageError, match="expected only the name"):
-        parsed(f"n1:{name}", tmp_path)
+        parse_source(f"n1:{name}", tmp_path)
 
 
 @runs("backups/sizes", "backups/send")
 def test_a_timers_backup_comes_with_its_manifest_and_is_confirmed_as_unsigned(tmp_path, timer):
     stored = put_backup(timer, manifest(drilled=None))
-    found = fetch(tmp_path, stored.name)
-    assert (found.manifest, found.path.read_bytes()) == (stored, snapshot_bytes(stored))
+    fetched = fetch(tmp_path, stored.name)
+    assert (fetched.manifest, fetched.path.read_bytes()) == (stored, snapshot_bytes(stored))
     unsigned = f"the origin of n1:{stored.name} is not verified (it is not signed)"
-    assert unsigned in describe_danger(cluster_spec(), found)
+    assert unsigned in describe_danger(cluster_spec(), fetched)
 
 
 def test_a_damaged_backup_is_refused_and_a_damaged_manifest_is_not_needed(tmp_path, timer):
@@ -96,7 +96,7 @@ def test_a_file_that_became_a_link_after_the_listing_is_not_followed(tmp_path, t
 def test_an_unreachable_host_says_why(tmp_path):
     session = fake_session(unreachable={"n1": Unreachable("n1: no route")})
     with pytest.raises(Unreachable, match="n1: no route; nothing was changed"):
-        at_hand(session, parsed("n1:a.db", tmp_path))
+        at_hand(session, parse_source("n1:a.db", tmp_path))
 
 
 def test_a_computer_without_certificates_makes_no_new_ca_while_a_location_has_them(tmp_path):
@@ -104,4 +104,4 @@ def test_a_computer_without_certificates_makes_no_new_ca_while_a_location_has_th
     (tmp_path / "kept/demo-20270101T000000Z.db.pki.age").touch()
     cluster = replace(cluster_spec(), source=tmp_path / "inventory.yaml", backup=BackupSpec(to=("kept",)))
     with pytest.raises(Refused, match=r"no certificates of demo on this computer or next to n1:a\.db"):
-        accept(cluster, parsed("n1:a.db", tmp_path), unattended_consent([]))
+        accept(cluster, parse_source("n1:a.db", tmp_path), unattended_consent([]))

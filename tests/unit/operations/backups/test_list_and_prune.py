@@ -31,21 +31,23 @@ from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_sp
 
 HOUR = timedelta(hours=1)
 LATER = NOW + 72 * HOUR
-"""When backups are pruned."""
+"""The time at which `run_prune` runs."""
 
 
-def look_at(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Listings:
+def list_backups(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Listings:
     return read_listings(retention_spec(keep), stores, at)
 
 
-def pruned(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> PruneResult:
+def run_prune(
+    *stores: BackupStore, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None
+) -> PruneResult:
     messages = [] if events is None else events
     report = read_listings(retention_spec(keep), stores, LATER, check_files=True)
     return prune(report, stores, lambda: True, messages.append)
 
 
 @pytest.fixture
-def full(tmp_path: Path) -> Folder:
+def five_backups(tmp_path: Path) -> Folder:
     """Five hourly backups, of which the newest two were not drilled."""
     folder = Folder(tmp_path / "full")
     for hours in range(5):
@@ -53,15 +55,20 @@ def full(tmp_path: Path) -> Folder:
     return folder
 
 
-def names(folder: Folder) -> set[str]:
+def file_names(folder: Folder) -> set[str]:
     return set(folder.sizes())
 
 
-def test_failing_store_is_reported_and_other_stores_are_still_listed(full: Folder, tmp_path: Path) -> None:
+def test_failing_store_is_reported_and_other_stores_are_still_listed(
+    five_backups: Folder, tmp_path: Path
+) -> None:
     (tmp_path / "file").touch()
     broken = Folder(tmp_path / "file")
-    report = look_at(broken, full)
-    assert [(place.url, len(place.verdicts)) for place in report.places] == [(broken.url, 0), (full.url, 5)]
+    report = list_backups(broken, five_backups)
+    assert [(place.url, len(place.verdicts)) for place in report.places] == [
+        (broken.url, 0),
+        (five_backups.url, 5),
+    ]
     assert set(report.silent) == {broken.url}
     assert (report.late(report.places[1]), report.ok) == (False, False)
 
@@ -71,25 +78,25 @@ def test_only_drilled_backups_count_for_the_age_check(tmp_path: Path, hours: int
     folder = Folder(tmp_path / "backups")
     store(folder, manifest(NOW - hours * HOUR))
     store(folder, manifest(NOW, drilled=None))
-    assert look_at(folder).ok is not late
-    assert not look_at(Folder(tmp_path / "none")).ok
+    assert list_backups(folder).ok is not late
+    assert not list_backups(Folder(tmp_path / "none")).ok
 
 
 def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) -> None:
     """Its date says nothing about the newest backup's age. It is listed with a note, and kept."""
     folder = Folder(tmp_path / "backups")
-    ahead = manifest(NOW + 30000 * HOUR)
-    store(folder, ahead)
+    future = manifest(NOW + 30000 * HOUR)
+    store(folder, future)
     store(folder, manifest(NOW - 25 * HOUR))
-    report = look_at(folder)
+    report = list_backups(folder)
     assert not report.ok
     text = BackupsView(report).text(plain)
-    assert f"does not count: {ahead.name}: it is dated 2030-05-23 10:15 UTC" in text
+    assert f"does not count: {future.name}: it is dated 2030-05-23 10:15 UTC" in text
     assert "newest drilled backup is 25 h old (maximum age: 24 h)" in text
     write_metrics(tmp_path / "x.prom", report)
     taken = int((NOW - 25 * HOUR).timestamp())
     assert (tmp_path / "x.prom").read_text("utf-8").count(f"}} {taken}\n") == 2
-    assert pruned(folder).deleted == ()
+    assert run_prune(folder).deleted == ()
 
 
 def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Path) -> None:
@@ -99,40 +106,45 @@ def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Pat
     assert higher.content
     store(folder, dated)
     store(folder, replace(higher, content=replace(higher.content, revision=5000)))
-    report = look_at(folder)
+    report = list_backups(folder)
     assert report.places[0].drilled == dated
-    assert pruned(folder).deleted == ()
+    assert run_prune(folder).deleted == ()
 
 
-def test_metrics_give_the_newest_backup_time_per_store_or_zero(full: Folder, tmp_path: Path) -> None:
+def test_metrics_give_the_newest_backup_time_per_store_or_zero(five_backups: Folder, tmp_path: Path) -> None:
     """An empty store gets zero, so that an alert on the age fires."""
-    write_metrics(tmp_path / "x.prom", look_at(full, Folder(tmp_path / "none")))
+    write_metrics(tmp_path / "x.prom", list_backups(five_backups, Folder(tmp_path / "none")))
     text = (tmp_path / "x.prom").read_text("utf-8")
-    where = f'{{cluster="demo",store="{full.url}"}}'
+    labels = f'{{cluster="demo",store="{five_backups.url}"}}'
     newest, drilled = (int((NOW - hours * HOUR).timestamp()) for hours in (0, 2))
-    assert f"etcdctl_remote_backup_newest_timestamp_seconds{where} {newest}\n" in text
-    assert f"etcdctl_remote_backup_newest_drilled_timestamp_seconds{where} {drilled}\n" in text
+    assert f"etcdctl_remote_backup_newest_timestamp_seconds{labels} {newest}\n" in text
+    assert f"etcdctl_remote_backup_newest_drilled_timestamp_seconds{labels} {drilled}\n" in text
     assert f'drilled_timestamp_seconds{{cluster="demo",store="{tmp_path}/none"}} 0\n' in text
     assert 'etcdctl_remote_backup_max_age_seconds{cluster="demo"} 86400\n' in text
 
 
-def test_prune_deletes_old_backups_with_their_manifests_oldest_first(full: Folder) -> None:
+def test_prune_deletes_old_backups_with_their_manifests_oldest_first(five_backups: Folder) -> None:
     events: list[Event] = []
-    done = pruned(full, events=events)
+    result = run_prune(five_backups, events=events)
     gone = [manifest(NOW - hours * HOUR).name for hours in (4, 3, 1)]
-    assert [each.name for _, each in done.deleted] == gone
+    assert [each.name for _, each in result.deleted] == gone
     assert [each.step for each in events if isinstance(each, StepDone)] == [f"delete {name}" for name in gone]
-    stay = {manifest(NOW - hours * HOUR).name for hours in (0, 2)}
-    assert names(full) == stay | {f"{name}.json" for name in stay}
-    assert pruned(full).deleted == ()
+    remaining = {manifest(NOW - hours * HOUR).name for hours in (0, 2)}
+    assert file_names(five_backups) == remaining | {f"{name}.json" for name in remaining}
+    assert run_prune(five_backups).deleted == ()
 
 
-def test_prune_deletes_nothing_without_confirmation(full: Folder) -> None:
-    before = names(full)
+def test_prune_deletes_nothing_without_confirmation(five_backups: Folder) -> None:
+    before = file_names(five_backups)
     with pytest.raises(Declined):
-        prune(look_at(full), [full], lambda: False, lambda event: None)
-    assert names(full) == before
-    prune(look_at(full, keep=KeepSpec()), [full], lambda: pytest.fail("asked"), lambda event: None)
+        prune(list_backups(five_backups), [five_backups], lambda: False, lambda event: None)
+    assert file_names(five_backups) == before
+    prune(
+        list_backups(five_backups, keep=KeepSpec()),
+        [five_backups],
+        lambda: pytest.fail("asked"),
+        lambda event: None,
+    )
 
 
 @given(
@@ -155,24 +167,26 @@ def test_prune_keeps_the_newest_intact_backup_and_the_newest_intact_drilled_one(
                 (folder.path / backup.name).write_text(backup.name.upper())
             elif not backup.failed:
                 intact.append(backup)
-        assert pruned(folder, keep=replace(KEEP_ONE, last=last)).problems == ()
+        assert run_prune(folder, keep=replace(KEEP_ONE, last=last)).problems == ()
         best = intact[:1] + [backup for backup in intact if backup.drilled][:1]
-        assert {backup.name for backup in best} <= names(folder)
+        assert {backup.name for backup in best} <= file_names(folder)
 
 
-def test_prune_names_and_keeps_a_damaged_backup_and_still_deletes_old_ones(full):
+def test_prune_names_and_keeps_a_damaged_backup_and_still_deletes_old_ones(five_backups):
     damaged = manifest(NOW - 2 * HOUR).name
-    (full.path / damaged).write_text("")
-    (warning,) = describe_unknown_files(read_listings(retention_spec(), [full], LATER, check_files=True))
-    assert warning.startswith(f"{full.url}: keeping {damaged}: its file has changed")
-    assert [each.name for _, each in pruned(full).deleted] == [
+    (five_backups.path / damaged).write_text("")
+    (warning,) = describe_unknown_files(
+        read_listings(retention_spec(), [five_backups], LATER, check_files=True)
+    )
+    assert warning.startswith(f"{five_backups.url}: keeping {damaged}: its file has changed")
+    assert [each.name for _, each in run_prune(five_backups).deleted] == [
         manifest(NOW - hours * HOUR).name for hours in (4, 1)
     ]
 
 
-def test_prune_reads_no_backup_if_it_has_nothing_to_delete(full, monkeypatch):
+def test_prune_reads_no_backup_if_it_has_nothing_to_delete(five_backups, monkeypatch):
     monkeypatch.setattr(Folder, "checksum", lambda *_: pytest.fail("read"))
-    assert pruned(full, keep=KeepSpec()) == PruneResult((), ())
+    assert run_prune(five_backups, keep=KeepSpec()) == PruneResult((), ())
 
 
 @pytest.mark.parametrize(("content", "deleted"), [(b"keys", 1), (b"kexs", 0), (None, 0)])
@@ -186,41 +200,41 @@ def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp
     folder.remove(backup.pki)
     if content:
         (folder.path / backup.pki).write_bytes(content)
-    assert len(pruned(folder).deleted) == deleted
+    assert len(run_prune(folder).deleted) == deleted
 
 
-class Locked(Folder):
+class UndeletableStore(Folder):
     """A store that refuses to delete."""
 
     def remove(self, name: str) -> None:
         raise Refused(f"{self.url}: {name} cannot be deleted")
 
 
-def test_prune_continues_in_other_stores_when_a_delete_fails(full: Folder, tmp_path: Path) -> None:
-    locked = Locked(tmp_path / "locked")
+def test_prune_continues_in_other_stores_when_a_delete_fails(five_backups: Folder, tmp_path: Path) -> None:
+    locked = UndeletableStore(tmp_path / "locked")
     for hours in range(3):
         store(locked, manifest(NOW - hours * HOUR))
     events: list[Event] = []
-    done = pruned(locked, full, events=events)
-    assert len(done.deleted) == 3
-    assert [str(problem) for problem in done.problems] == [
+    result = run_prune(locked, five_backups, events=events)
+    assert len(result.deleted) == 3
+    assert [str(problem) for problem in result.problems] == [
         f"{locked.url}: {manifest(NOW - 2 * HOUR).name} cannot be deleted"
     ]
     assert [type(event) for event in events].count(StepFailed) == 1
-    assert len(look_at(locked).places[0].verdicts) == 3
+    assert len(list_backups(locked).places[0].verdicts) == 3
 
 
-def test_prune_leaves_a_manifest_whose_backup_is_missing(full: Folder) -> None:
+def test_prune_leaves_a_manifest_whose_backup_is_missing(five_backups: Folder) -> None:
     """A killed run has deleted a backup, but not yet its manifest."""
     oldest = manifest(NOW - 4 * HOUR).name
-    full.remove(oldest)
-    pruned(full, keep=KeepSpec())
-    assert [name for name in names(full) if name.startswith(oldest)] == [f"{oldest}.json"]
-    assert len(look_at(full).places[0].verdicts) == 4
+    five_backups.remove(oldest)
+    run_prune(five_backups, keep=KeepSpec())
+    assert [name for name in file_names(five_backups) if name.startswith(oldest)] == [f"{oldest}.json"]
+    assert len(list_backups(five_backups).places[0].verdicts) == 4
 
 
 @dataclass
-class Dying(Folder):
+class InterruptingStore(Folder):
     """A store that interrupts the run after a number of deletions."""
 
     left: int = 0
@@ -233,26 +247,28 @@ class Dying(Folder):
 
 
 @pytest.mark.parametrize("removed", [0, 1, 2])
-def test_interrupted_prune_leaves_no_certificate_archive_after_a_rerun(full: Folder, removed: int) -> None:
+def test_interrupted_prune_leaves_no_certificate_archive_after_a_rerun(
+    five_backups: Folder, removed: int
+) -> None:
     old = manifest(NOW - 9 * HOUR)
     for each in (old, manifest(NOW + HOUR)):
-        store(full, replace(each, pki=pki_of(each.name)))
-        (full.path / pki_of(each.name)).touch()
+        store(five_backups, replace(each, pki=pki_of(each.name)))
+        (five_backups.path / pki_of(each.name)).touch()
     with pytest.raises(KeyboardInterrupt):
-        pruned(Dying(full.path, left=removed))
-    pruned(full)
-    assert names(full).isdisjoint({old.name, pki_of(old.name)})
+        run_prune(InterruptingStore(five_backups.path, left=removed))
+    run_prune(five_backups)
+    assert file_names(five_backups).isdisjoint({old.name, pki_of(old.name)})
 
 
-def test_prune_ignores_a_manifest_that_points_outside_the_store(full: Folder, tmp_path: Path) -> None:
+def test_prune_ignores_a_manifest_that_points_outside_the_store(five_backups: Folder, tmp_path: Path) -> None:
     (tmp_path / "inventory.yaml").touch()
-    store(full, replace(manifest(NOW - 9 * HOUR), pki="../inventory.yaml"))
-    pruned(full)
+    store(five_backups, replace(manifest(NOW - 9 * HOUR), pki="../inventory.yaml"))
+    run_prune(five_backups)
     assert (tmp_path / "inventory.yaml").exists()
-    assert [name for name in names(full) if name.startswith(manifest(NOW - 9 * HOUR).name)]
+    assert [name for name in file_names(five_backups) if name.startswith(manifest(NOW - 9 * HOUR).name)]
 
 
-STRANGERS = st.sampled_from(
+UNRELATED_NAMES = st.sampled_from(
     [
         "film.db",
         "demo.db",
@@ -270,7 +286,7 @@ STRANGERS = st.sampled_from(
 
 @pytest.mark.slow
 @settings(deadline=None, max_examples=60)
-@given(st.sets(STRANGERS), st.lists(st.integers(0, 4000), unique=True, max_size=12), st.integers(0, 3))
+@given(st.sets(UNRELATED_NAMES), st.lists(st.integers(0, 4000), unique=True, max_size=12), st.integers(0, 3))
 def test_prune_never_deletes_unrelated_files(
     tmp_path_factory: pytest.TempPathFactory, strangers: set[str], ages: Sequence[int], last: int
 ) -> None:
@@ -282,10 +298,10 @@ def test_prune_never_deletes_unrelated_files(
         store(folder, manifest(NOW, cluster="demo-3"))
         for name in strangers:
             (folder.path / name).write_text(f"{name} is mine")
-        before = names(folder)
-        done = pruned(folder, keep=replace(KEEP_ONE, last=last))
-        ours = {f"{each.name}{suffix}" for _, each in done.deleted for suffix in ("", ".json")}
-        assert before - names(folder) == ours
+        before = file_names(folder)
+        result = run_prune(folder, keep=replace(KEEP_ONE, last=last))
+        ours = {f"{each.name}{suffix}" for _, each in result.deleted for suffix in ("", ".json")}
+        assert before - file_names(folder) == ours
         assert ours.isdisjoint(strangers)
         assert all((folder.path / name).read_text() == f"{name} is mine" for name in strangers)
 
@@ -313,6 +329,6 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     report = read_listings(spec, [folder], NOW)
     assert "newest drilled backup is 26 h old" in BackupsView(report).text(plain)
     assert ours.name not in BackupsView(report).text(plain).partition("cannot verify the origin")[2]
-    done = prune(read_listings(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
-    assert ours.name not in {each.name for _, each in done.deleted}
-    assert len(done.deleted) == 4
+    result = prune(read_listings(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
+    assert ours.name not in {each.name for _, each in result.deleted}
+    assert len(result.deleted) == 4

@@ -1,4 +1,7 @@
-"""A member that is ahead of the others stays known, whatever they write, until the operator has chosen a side."""
+"""A member with newer data than the serving members is reported until the operator chooses which data to keep.
+
+In these tests, n1 and n2 were rolled back and serve, while n3 has the newer data. Later writes must not hide that.
+"""
 
 from __future__ import annotations
 
@@ -35,14 +38,14 @@ def write(rescuer, keys=LATER):
         rescuer.world.write(key)
 
 
-def refusal(rescuer, command):
+def expect_refusal(rescuer, command):
     with pytest.raises(Refused) as caught:
         rescuer.obey(command)
     assert caught.value.code == "newer-data"
     return caught.value
 
 
-def commands(advice):
+def commands_in(advice):
     return re.findall("`(.+?)`", advice)
 
 
@@ -55,7 +58,7 @@ def status_while_stopped(rescuer):
 
 SIGHTINGS = {
     "status": lambda rescuer: rescuer.status(),
-    "start": lambda rescuer: refusal(rescuer, "start"),
+    "start": lambda rescuer: expect_refusal(rescuer, "start"),
     "backup": lambda rescuer: rescuer.save_backup(),
     "status while stopped": status_while_stopped,
     "health": lambda rescuer: rescuer.health(),
@@ -67,14 +70,14 @@ def test_later_writes_do_not_hide_what_a_task_has_seen(rescuer, seen_by):
     SIGHTINGS[seen_by](rescuer)
     write(rescuer)
     for command in ("start", "recover", "replace-node --name n3"):
-        ways = commands(refusal(rescuer, command).hint)
-        assert ways == ["backup", "recover --node n3", "backup --accept", "replace-node --name n3"]
+        advised = commands_in(expect_refusal(rescuer, command).hint)
+        assert advised == ["backup", "recover --node n3", "backup --accept", "replace-node --name n3"]
 
 
 def raise_index(monkeypatch):
     """Give the serving members more entries than n3 has, as elections and leases do."""
-    usual = WithFiles._endpoint
-    monkeypatch.setattr(WithFiles, "_endpoint", lambda *given: replace(usual(*given), raft_index=100))
+    real_endpoint = WithFiles._endpoint
+    monkeypatch.setattr(WithFiles, "_endpoint", lambda *args: replace(real_endpoint(*args), raft_index=100))
 
 
 def break_logs(monkeypatch):
@@ -91,7 +94,7 @@ def test_a_higher_revision_is_remembered_where_the_log_proves_nothing(rescuer, h
     assert rescuer.status().advice[0].code == "newer-data"
     write(rescuer)
     for command in ("start", "replace-node --name n3"):
-        assert "recover --node n3" in commands(refusal(rescuer, command).hint)
+        assert "recover --node n3" in commands_in(expect_refusal(rescuer, command).hint)
 
 
 @pytest.mark.parametrize("later", [[], LATER], ids=["idle", "busy"])
@@ -108,7 +111,7 @@ def test_a_member_that_was_only_stopped_is_started(rescuer, later):
 def test_a_large_database_is_not_downloaded_without_a_sign_of_a_loss(rescuer, monkeypatch):
     raise_index(monkeypatch)
     monkeypatch.setattr(newer_data, "SMALL_DATABASE", 999)  # the simulated hosts report 1000 bytes
-    monkeypatch.setattr(old_keys, "on_host", lambda *given: pytest.fail("it was downloaded"))
+    monkeypatch.setattr(old_keys, "on_host", lambda *args: pytest.fail("it was downloaded"))
     rescuer.status()
 
 
@@ -127,7 +130,7 @@ def test_status_says_whether_both_sides_have_writes_after_the_members_have_stopp
 
 
 @both_installations
-def test_a_plain_backup_decides_nothing_and_the_recovery_names_its_loss(rescuer):
+def test_a_plain_backup_keeps_the_advice_and_recover_warns_of_lost_writes(rescuer):
     rescuer.status()
     write(rescuer)
     assert not rescuer.save_backup().manifest.counts
@@ -159,13 +162,17 @@ def test_a_later_backup_without_a_quorum_competes_in_the_history_of_its_member(r
 def test_after_an_accepted_backup_the_member_is_replaced_with_a_danger_and_never_started(rescuer):
     assert rescuer.save_backup(accept=True).manifest.counts
     write(rescuer)
-    assert commands(refusal(rescuer, "start").hint) == [rescuer.advised()] == ["replace-node --name n3"]
+    assert (
+        commands_in(expect_refusal(rescuer, "start").hint)
+        == [rescuer.advised()]
+        == ["replace-node --name n3"]
+    )
     (danger,) = rescuer.obey("replace-node --name n3").dangers
     assert "only n3 has: its database has 3 keys that n1 lacks" in danger
     assert (rescuer.world.holds(), rescuer.advised()) == ([SERVING] * 3, "")
 
 
-def test_an_acceptance_that_names_no_member_as_in_0_6_0_still_holds(rescuer):
+def test_an_accepted_backup_recorded_by_0_6_0_without_a_member_still_counts(rescuer):
     journal = rescuer.session().journal
     journal.start("backup", "demo", {"accept": True})
     journal(Baseline(rescuer.world.ids("n1")[0], 1, "", accepted=True))
@@ -196,7 +203,7 @@ def test_recover_does_not_choose_a_side_once_the_quorum_is_lost(rescuer):
     write(rescuer)
     rescuer.world.stop_all()
     rescuer.world.machines["n1"].log = None
-    assert commands(rescuer.status().advice[0]) == ["recover --node n3", "recover --node n2"]
+    assert commands_in(rescuer.status().advice[0]) == ["recover --node n3", "recover --node n2"]
     with pytest.raises(Refused, match="different clusters or histories"):
         rescuer.recover()
 
@@ -220,7 +227,7 @@ def test_an_accepted_backup_ends_the_record_of_a_member_that_agrees_again(rescue
 def test_no_recovery_is_advised_once_the_others_have_their_right_disks_again(rescuer):
     rescuer.status()
     write(rescuer, [*WRITES[STALE_WRITES:], *LATER])
-    assert commands(rescuer.status().advice[0]) == ["backup --accept", "replace-node --name n3"]
+    assert commands_in(rescuer.status().advice[0]) == ["backup --accept", "replace-node --name n3"]
 
 
 @contextmanager
@@ -233,7 +240,7 @@ def in_another_folder(rescuer):
     journal.write_text(entries)
 
 
-def test_an_acceptance_in_another_folder_ends_the_choice_here(rescuer):
+def test_a_backup_accepted_in_another_folder_counts_in_this_folder(rescuer):
     rescuer.save_backup()
     with in_another_folder(rescuer):
         rescuer.save_backup(accept=True)
@@ -248,8 +255,8 @@ def test_a_folder_that_knows_only_of_the_fall_asks_before_it_gives_up_the_member
         assert "lost writes that n3 still has" in rescuer.obey("replace-node --name n3").dangers[0]
 
 
-def test_a_member_that_cannot_be_read_costs_no_backup(rescuer, monkeypatch):
-    def lose_connection(*given):
+def test_a_backup_is_stored_although_the_newer_member_cannot_be_read(rescuer, monkeypatch):
+    def lose_connection(*args):
         raise ConnectionLost("n3: the link broke")
 
     monkeypatch.setattr(old_keys, "on_host", lose_connection)
@@ -270,7 +277,7 @@ def test_the_warning_stays_while_the_host_is_unreachable(rescuer):
     assert "To get those writes back, make n3 reachable" in rescuer.status().advice[0]
 
 
-def test_deleting_the_node_from_the_inventory_decides_nothing(rescuer):
+def test_the_warning_stays_after_the_node_is_deleted_from_the_inventory(rescuer):
     rescuer.status()
     write(rescuer)
     rescuer.deployment.lose("n3")
@@ -279,7 +286,7 @@ def test_deleting_the_node_from_the_inventory_decides_nothing(rescuer):
     assert "To get those writes back, put n3 back into the inventory" in rescuer.status().advice[0]
     assert not rescuer.save_backup().manifest.counts
     assert rescuer.save_backup(accept=True).manifest.counts
-    assert commands(rescuer.status().advice[0]) == ["remove-node --name n3"]
+    assert commands_in(rescuer.status().advice[0]) == ["remove-node --name n3"]
 
 
 @pytest.mark.parametrize("other", [{}, {"log_id": "2-2"}, {"member_id": 7}, {"cluster_id": 7}], ids=str)

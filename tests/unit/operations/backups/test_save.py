@@ -48,46 +48,51 @@ from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result
 BODY = b"all that was written"
 
 
-def applied(now: ClusterState, **entries: int) -> ClusterState:
+def with_applied(state: ClusterState, **entries: int) -> ClusterState:
     """Return the state with these applied indexes. All members know the commit index."""
-    hosts = dict(now.hosts)
+    hosts = dict(state.hosts)
     for name, index in entries.items():
-        found = hosts[name].endpoint
-        assert found
-        hosts[name] = replace(hosts[name], endpoint=replace(found, raft_applied=index))
-    ends = {name: host.endpoint for name, host in hosts.items()}
-    last = max(end.raft_applied for end in ends.values() if end)
-    known = {name: end and replace(end, raft_index=last) for name, end in ends.items()}
-    return replace(now, hosts={name: replace(host, endpoint=known[name]) for name, host in hosts.items()})
+        endpoint = hosts[name].endpoint
+        assert endpoint
+        hosts[name] = replace(hosts[name], endpoint=replace(endpoint, raft_applied=index))
+    endpoints = {name: host.endpoint for name, host in hosts.items()}
+    commit_index = max(endpoint.raft_applied for endpoint in endpoints.values() if endpoint)
+    updated = {
+        name: endpoint and replace(endpoint, raft_index=commit_index) for name, endpoint in endpoints.items()
+    }
+    return replace(state, hosts={name: replace(host, endpoint=updated[name]) for name, host in hosts.items()})
 
 
-def running(now: ClusterState, version: str) -> ClusterState:
+def with_version(state: ClusterState, version: str) -> ClusterState:
     """Return the state with all members reporting this version."""
-    ends = {name: host.endpoint for name, host in now.hosts.items()}
-    endpoints = {name: end and replace(end, version=version) for name, end in ends.items()}
+    current = {name: host.endpoint for name, host in state.hosts.items()}
+    endpoints = {name: endpoint and replace(endpoint, version=version) for name, endpoint in current.items()}
     return replace(
-        now, hosts={name: replace(host, endpoint=endpoints[name]) for name, host in now.hosts.items()}
+        state, hosts={name: replace(host, endpoint=endpoints[name]) for name, host in state.hosts.items()}
     )
 
 
 def test_snapshot_is_taken_from_an_up_to_date_follower_by_default(tmp_path: Path) -> None:
-    now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
-    assert now.leader == "n1"
-    assert choose_member(now) == "n3"
-    assert choose_member(applied(now, n3=10)) == "n2"
-    assert choose_member(applied(now, n2=10, n3=10)) == "n1"
-    assert choose_member(applied(now, n3=10), "n3") == "n3"
+    state = with_applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
+    assert state.leader == "n1"
+    assert choose_member(state) == "n3"
+    assert choose_member(with_applied(state, n3=10)) == "n2"
+    assert choose_member(with_applied(state, n2=10, n3=10)) == "n1"
+    assert choose_member(with_applied(state, n3=10), "n3") == "n3"
     alone = deployed_world(desired_cluster(tmp_path, 1)).observe()
     assert choose_member(alone) == "n1"
 
 
 def test_member_reporting_an_implausible_raft_index_is_not_chosen(tmp_path: Path) -> None:
-    now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8990, n3=9000)
-    end = now.hosts["n3"].endpoint
-    assert end
-    for claim in (replace(end, raft_applied=1 << 62), replace(end, raft_applied=1 << 62, raft_index=1 << 62)):
-        hosts = {**now.hosts, "n3": replace(now.hosts["n3"], endpoint=claim)}
-        assert choose_member(replace(now, hosts=hosts)) == "n2"
+    state = with_applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8990, n3=9000)
+    endpoint = state.hosts["n3"].endpoint
+    assert endpoint
+    for claim in (
+        replace(endpoint, raft_applied=1 << 62),
+        replace(endpoint, raft_applied=1 << 62, raft_index=1 << 62),
+    ):
+        hosts = {**state.hosts, "n3": replace(state.hosts["n3"], endpoint=claim)}
+        assert choose_member(replace(state, hosts=hosts)) == "n2"
 
 
 def test_no_member_is_chosen_that_is_unhealthy_or_without_quorum(tmp_path: Path) -> None:
@@ -105,39 +110,39 @@ GRANT = "user grant-role etcdctl-{} root`"
 
 
 def test_snapshot_denied_by_auth_names_the_missing_root_role(tmp_path: Path) -> None:
-    now = deployed_world(desired_cluster(tmp_path)).observe()
+    state = deployed_world(desired_cluster(tmp_path)).observe()
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     result = command_result(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
     host = CannedHost("n2", {"save a snapshot": result})
-    opened = replace(fake_session(host), ui=UserInterface())
+    session = replace(fake_session(host), ui=UserInterface())
     with pytest.raises(
         Refused, match="only users with the role root may take a snapshot; nothing was saved"
     ) as caught:
-        save_from_member(StageReporter(opened, 1), now, "n2", tmp_path / "x.db")
+        save_from_member(StageReporter(session, 1), state, "n2", tmp_path / "x.db")
     assert caught.value.hosts == {"n2": "etcdctl-n2 does not have that role (permission denied)"}
     assert f"{GRANT.format('n2')}. Do the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
-    silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
-    for node, wants in (("", "n1"), ("n3", "n3")):
+    silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in state.hosts.items()}
+    for node, member in (("", "n1"), ("n3", "n3")):
         with pytest.raises(Refused, match="only users with the role root") as caught:
-            choose_member(replace(now, hosts=silent), node)
-        assert GRANT.format(wants) in caught.value.hint
-    assert choose_member(replace(now, hosts={**silent, "n2": now.hosts["n2"]})) == "n2"
+            choose_member(replace(state, hosts=silent), node)
+        assert GRANT.format(member) in caught.value.hint
+    assert choose_member(replace(state, hosts={**silent, "n2": state.hosts["n2"]})) == "n2"
 
 
-class Broken(Folder):
+class BrokenStore(Folder):
     """A store that fails every upload."""
 
     def put(self, name: str, source: Path, sent: object) -> None:
         raise Failed(f"{self.url}: connection reset", "look there")
 
 
-Back = Callable[..., SavedBackup]
+SaveBackup = Callable[..., SavedBackup]
 
 
 @pytest.fixture
-def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
+def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
     """Return a function that backs up a fake snapshot into the given stores."""
-    now = deployed_world(desired_cluster(tmp_path)).observe()
+    state = deployed_world(desired_cluster(tmp_path)).observe()
 
     def fetch(host: object, etcdctl: object, into: Path, sent: object, messages: int) -> snapshot.Sums:
         into.write_bytes(BODY)
@@ -152,114 +157,119 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         messages: list[str] | None = None,
         pki: bytes = b"",
         version: str = "3.6.14",
-        clocks: timedelta | None = None,
+        clock_skew: timedelta | None = None,
         diverged: dict[str, str] | None = None,
     ) -> SavedBackup:
-        at = time.time() + clocks.total_seconds() if clocks is not None else 0.0
-        seen = replace(now, hosts={name: replace(host, clock=at) for name, host in now.hosts.items()})
-        monkeypatch.setattr(Session, "observe", lambda self, *asked: running(seen, version))
+        at = time.time() + clock_skew.total_seconds() if clock_skew is not None else 0.0
+        observed = replace(state, hosts={name: replace(host, clock=at) for name, host in state.hosts.items()})
+        monkeypatch.setattr(Session, "observe", lambda self, *args: with_version(observed, version))
         drill = Drill(datetime(2026, 12, 20, tzinfo=UTC), "laptop", ok, 1.0, "" if ok else "n2 has 57 keys")
         restored = DrillResult(Content(1, 0, 2, 3), (), False, "laptop", 1.0)
-        monkeypatch.setattr(operation, "drill_and_compare", lambda *given: (restored, drill))
+        monkeypatch.setattr(operation, "drill_and_compare", lambda *args: (restored, drill))
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
-        opened = fake_session(*(HashingHost(name, diverged or {}) for name in now.hosts))
+        session = fake_session(*(HashingHost(name, diverged or {}) for name in state.hosts))
         ui = UserInterface(tell=(messages if messages is not None else []).append)
-        journal = Journal(beside(opened.cluster.source))
-        return backup(replace(opened, ui=ui, journal=journal), stores, folder, BackupRequest(pki=pki))
+        journal = Journal(beside(session.cluster.source))
+        return backup(replace(session, ui=ui, journal=journal), stores, folder, BackupRequest(pki=pki))
 
     return run
 
 
 @pytest.mark.parametrize(
-    ("runs", "kept"), [("3.5.16+dfsg", "3.5.16"), ("3.7.0-rc.1", "3.7.0"), ("", "3.6.14")]
+    ("reported", "recorded"), [("3.5.16+dfsg", "3.5.16"), ("3.7.0-rc.1", "3.7.0"), ("", "3.6.14")]
 )
 def test_manifest_records_the_upstream_version_of_a_vendor_build(
-    save: Back, tmp_path: Path, runs: str, kept: str
+    save: SaveBackup, tmp_path: Path, reported: str, recorded: str
 ) -> None:
-    found = save(Folder(tmp_path / "folder"), version=runs)
-    assert (found.manifest.version, found.problems) == (kept, ())
+    saved = save(Folder(tmp_path / "folder"), version=reported)
+    assert (saved.manifest.version, saved.problems) == (recorded, ())
 
 
-@pytest.mark.parametrize(("hours", "dated"), [(-2, -2), (0, 0), (2, 0)])
+@pytest.mark.parametrize(("hours", "offset_hours"), [(-2, -2), (0, 0), (2, 0)])
 def test_clock_skew_is_reported_and_no_backup_is_dated_in_the_future(
-    save: Back, tmp_path: Path, hours: int, dated: int
+    save: SaveBackup, tmp_path: Path, hours: int, offset_hours: int
 ) -> None:
     messages = list[str]()
-    found = save(Folder(tmp_path / "folder"), messages=messages, clocks=timedelta(hours=hours)).manifest
-    wished = datetime.now(UTC) + timedelta(hours=dated)
-    assert abs(found.taken_at - wished) < timedelta(minutes=10)
+    manifest = save(
+        Folder(tmp_path / "folder"), messages=messages, clock_skew=timedelta(hours=hours)
+    ).manifest
+    expected = datetime.now(UTC) + timedelta(hours=offset_hours)
+    assert abs(manifest.taken_at - expected) < timedelta(minutes=10)
     assert any("the clock of this computer is 2 h" in line for line in messages) is (hours != 0)
 
 
-def test_failing_store_does_not_prevent_saving_to_other_stores(save: Back, tmp_path: Path) -> None:
-    broken = Broken(tmp_path / "broken")
+def test_failing_store_does_not_prevent_saving_to_other_stores(save: SaveBackup, tmp_path: Path) -> None:
+    broken = BrokenStore(tmp_path / "broken")
     folder = Folder(tmp_path / "folder")
-    found = save(broken, folder)
-    assert found.stored == (folder.url,)
-    assert found.problems == (
+    saved = save(broken, folder)
+    assert saved.stored == (folder.url,)
+    assert saved.problems == (
         f"the backup could not be stored in {broken.url}: {broken.url}: connection reset\n  → look there",
     )
-    assert read_listing(folder, "demo").manifests == (found.manifest,)
-    assert (folder.path / found.manifest.name).read_bytes() == BODY
+    assert read_listing(folder, "demo").manifests == (saved.manifest,)
+    assert (folder.path / saved.manifest.name).read_bytes() == BODY
 
 
 def test_newly_created_backup_folder_is_reported(
-    save: Back, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    save: SaveBackup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old = Folder(tmp_path / "old")
     new = Folder(tmp_path / "nas")
     own = Folder(tmp_path / "old/backups")
     old.path.mkdir()
     monkeypatch.chdir(old.path)
-    found = save(old, new, own)
+    saved = save(old, new, own)
     assert own.newly_created, "beside the inventory nothing is mounted"
     assert (
-        saved_text(found).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
+        saved_text(saved).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
     )
-    assert saved_document(found)["new_folders"] == [new.url]
+    assert saved_document(saved)["new_folders"] == [new.url]
 
 
-def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_path: Path) -> None:
+def test_backup_origin_is_verified_by_signature_or_by_journal(save: SaveBackup, tmp_path: Path) -> None:
     folder = Folder(tmp_path / "folder")
     store = PkiStore.beside(cluster_spec())
     store.save(store.prepare(cluster_spec(), datetime.now(UTC)))
-    found = save(folder, pki=b"keys").manifest
-    assert found.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
-    by = read_provenance(cluster_spec())
-    assert read_listing(folder, "demo", by).manifests == (found,)
-    assert (by.doubt(found), replace(by, journal_checksums=frozenset()).doubt(found)) == ("", "")
-    assert replace(by, signer=Signer()).doubt(found) == ""
+    manifest = save(folder, pki=b"keys").manifest
+    assert manifest.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
+    provenance = read_provenance(cluster_spec())
+    assert read_listing(folder, "demo", provenance).manifests == (manifest,)
     assert (
-        replace(by, journal_checksums=frozenset(), signer=Signer())
-        .doubt(found)
+        provenance.doubt(manifest),
+        replace(provenance, journal_checksums=frozenset()).doubt(manifest),
+    ) == ("", "")
+    assert replace(provenance, signer=Signer()).doubt(manifest) == ""
+    assert (
+        replace(provenance, journal_checksums=frozenset(), signer=Signer())
+        .doubt(manifest)
         .startswith("it is signed, but this computer has no")
     )
 
 
-def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: Back, tmp_path: Path) -> None:
+def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: SaveBackup, tmp_path: Path) -> None:
     folder = Folder(tmp_path / "folder")
     messages = list[str]()
-    found = save(folder, messages=messages)
-    assert found.problems == ()
+    saved = save(folder, messages=messages)
+    assert saved.problems == ()
     assert (
         "is not signed, so other computers cannot verify its origin: certs/demo contains no certificates"
         in messages[0]
     )
     assert (
-        json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())
+        json.loads((folder.path / f"{saved.manifest.name}.json").read_bytes())
         .keys()
         .isdisjoint({"signature", "pki_sha256"})
     )
     assert read_listing(folder, "demo", read_provenance(cluster_spec())).doubts == {}
-    assert read_listing(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
+    assert read_listing(folder, "demo").doubts == {saved.manifest.name: "it is not signed"}
 
 
-def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: Back, tmp_path: Path) -> None:
+def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: SaveBackup, tmp_path: Path) -> None:
     """It is stored because it may be the only copy, but it does not count as good, and the task fails."""
     folder = Folder(tmp_path / "folder")
-    found = save(folder, ok=False)
-    assert found.problems == ("the snapshot is stored, but does not match the data of n3: n2 has 57 keys",)
+    saved = save(folder, ok=False)
+    assert saved.problems == ("the snapshot is stored, but does not match the data of n3: n2 has 57 keys",)
     assert [each.drilled for each in read_listing(folder, "demo").manifests] == [False]
 
 
@@ -276,12 +286,17 @@ def test_backup_counts_only_if_a_majority_holds_its_data(
     save, tmp_path, diverged, node, verdict, members, others, counts
 ):
     folder = Folder(tmp_path / "folder")
-    found = save(folder, diverged=diverged)
+    saved = save(folder, diverged=diverged)
     (stored,) = read_listing(folder, "demo").manifests
-    agreed = stored.agreement
-    assert (stored.node, agreed.verdict, agreed.members, agreed.others) == (node, verdict, members, others)
+    agreement = stored.agreement
+    assert (stored.node, agreement.verdict, agreement.members, agreement.others) == (
+        node,
+        verdict,
+        members,
+        others,
+    )
     assert stored.counts is counts
-    assert [problem.code for problem in found.problems] == (["data-differs"] if diverged else [])
+    assert [problem.code for problem in saved.problems] == (["data-differs"] if diverged else [])
 
 
 def test_with_pki_without_recipients_is_a_usage_error() -> None:
@@ -296,15 +311,15 @@ def test_identity_that_cannot_decrypt_the_backups_is_refused(tmp_path: Path) -> 
     key = tmp_path / "identity.txt"
     key.write_text(f"{mine}\n", "utf-8")
 
-    def ask(recipient: pyrage.x25519.Identity, identity: Path | None) -> None:
+    def check_identity(recipient: pyrage.x25519.Identity, identity: Path | None) -> None:
         spec = BackupSpec(encrypt=(str(recipient.to_public()),), identity=identity)
         refuse_locked_out(replace(cluster_spec(), backup=spec))
 
-    ask(mine, key)
-    ask(other, None)
-    ask(other, tmp_path / "on a stick")
+    check_identity(mine, key)
+    check_identity(other, None)
+    check_identity(other, tmp_path / "on a stick")
     with pytest.raises(UsageError, match="cannot decrypt backups encrypted for"):
-        ask(other, key)
+        check_identity(other, key)
 
 
 def test_passphrase_protected_identity_is_refused(tmp_path: Path) -> None:

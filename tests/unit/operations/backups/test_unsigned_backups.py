@@ -1,6 +1,6 @@
-"""Backups, journal and store of the releases that signed nothing still work, and are reported as unproven.
+"""Backups, journals and stores of releases before signing still work. Their backups are reported as unverified.
 
-`data/unsigned.*` is what their own code wrote, with a snapshot of 544 bytes; only names and dates were changed.
+`data/unsigned.*` was written by such a release, with a snapshot of 544 bytes; only names and dates were changed.
 """
 
 from __future__ import annotations
@@ -41,12 +41,12 @@ def laptop(tmp_path: Path) -> Path:
     beside(tmp_path / "inventory.yaml").write_bytes((DATA / "unsigned.journal").read_bytes())
     for file in ("unsigned.json", "unsigned.age.json"):
         document = json.loads((DATA / file).read_bytes())
-        place = tmp_path / "backups" / document["name"]
-        place.write_bytes(SNAPSHOT)
+        path = tmp_path / "backups" / document["name"]
+        path.write_bytes(SNAPSHOT)
         if ".age" in file:  # no encryption gives the same bytes twice
-            place.write_bytes(sealed := pyrage.encrypt(SNAPSHOT, [identity.to_public()]))
+            path.write_bytes(sealed := pyrage.encrypt(SNAPSHOT, [identity.to_public()]))
             document |= {"stored_size": len(sealed), "stored_sha256": hashlib.sha256(sealed).hexdigest()}
-        place.with_name(f"{place.name}.json").write_text(json.dumps(document, indent=1))
+        path.with_name(f"{path.name}.json").write_text(json.dumps(document, indent=1))
     return tmp_path
 
 
@@ -55,15 +55,15 @@ def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> 
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
     assert read_provenance(cluster) == Provenance()
-    place = Folder(laptop / "backups")
-    plain, sealed = sorted(name for name in place.sizes() if not name.endswith(".json"))
-    for number, (name, wanted) in enumerate((("latest", sealed), (sealed, sealed), (plain, plain))):
-        (own := laptop / f"own{number}").mkdir()
-        found = Fetcher(cluster, [place], own).take(name)
-        assert (found.name, found.doubt, found.notes) == (wanted, "it is not signed", ())
-        assert found.path.read_bytes() == SNAPSHOT
-    done = run("backup.list", "--check", folder=laptop)
-    assert f"cannot verify the origin of {sealed}, {plain}\n" in done.stdout
+    folder = Folder(laptop / "backups")
+    plain, sealed = sorted(name for name in folder.sizes() if not name.endswith(".json"))
+    for number, (name, expected) in enumerate((("latest", sealed), (sealed, sealed), (plain, plain))):
+        (spool := laptop / f"own{number}").mkdir()
+        fetched = Fetcher(cluster, [folder], spool).take(name)
+        assert (fetched.name, fetched.doubt, fetched.notes) == (expected, "it is not signed", ())
+        assert fetched.path.read_bytes() == SNAPSHOT
+    process = run("backup.list", "--check", folder=laptop)
+    assert f"cannot verify the origin of {sealed}, {plain}\n" in process.stdout
 
 
 @pytest.fixture(scope="module")
@@ -74,25 +74,28 @@ def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.slow
 def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: Path, former: Path) -> None:
-    def his(*words: str) -> Done:
+    def run_former(*words: str) -> Done:
         return run(*words, folder=laptop, program=PROGRAM, env={"PYTHONPATH": str(former)})
 
-    assert his("certs.init").returncode == 0
+    assert run_former("certs.init").returncode == 0
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
     signer = store.ensure_backup_signer()
-    held = store.load()
-    place = Folder(laptop / "backups")
-    (plain, *_) = read_listing(place, "demo").manifests[1:]
-    store_manifest(place, sign_manifest(plain, signer))
-    assert f"{plain.name}.2.json: was written by a newer release of this program" in his("backup.list").stdout
+    generation = store.load()
+    folder = Folder(laptop / "backups")
+    (plain, *_) = read_listing(folder, "demo").manifests[1:]
+    store_manifest(folder, sign_manifest(plain, signer))
+    assert (
+        f"{plain.name}.2.json: was written by a newer release of this program"
+        in run_former("backup.list").stdout
+    )
 
     recipient = (laptop / "inventory.yaml").read_text().partition("encrypt: [")[2].partition("]")[0]
-    done = his("certs.backup", "--out", "copy.age", "--recipient", recipient)
-    assert done.returncode == 0, done.stderr
+    process = run_former("certs.backup", "--out", "copy.age", "--recipient", recipient)
+    assert process.returncode == 0, process.stderr
     shutil.rmtree(store.root)
-    done = his("certs.restore", "--from", "copy.age", "--identity", "identity")
-    assert done.returncode == 0, done.stderr
-    assert store.load() == held
+    process = run_former("certs.restore", "--from", "copy.age", "--identity", "identity")
+    assert process.returncode == 0, process.stderr
+    assert store.load() == generation
     assert store.ensure_backup_signer().sign(b"x") == signer.sign(b"x")
-    assert his("certs.init").stdout == "nothing to do\n"
+    assert run_former("certs.init").stdout == "nothing to do\n"

@@ -26,25 +26,25 @@ BODY = bytes(range(256)) * 4
 SNAPSHOT = BODY + hashlib.sha256(BODY).digest()
 
 
-def stored(folder: Folder, **wishes: object) -> Manifest:
+def store_backup(folder: Folder, **changes: object) -> Manifest:
     """Store a backup whose checksums are those of a valid snapshot."""
-    found = replace(manifest(), size=len(SNAPSHOT), sha256=hashlib.sha256(SNAPSHOT).hexdigest())
-    found = replace(found, stored_size=found.size, stored_sha256=found.sha256)
-    store(folder, replace(found, **wishes))  # type: ignore[arg-type]
-    (folder.path / found.name).write_bytes(SNAPSHOT)
-    return found
+    backup = replace(manifest(), size=len(SNAPSHOT), sha256=hashlib.sha256(SNAPSHOT).hexdigest())
+    backup = replace(backup, stored_size=backup.size, stored_sha256=backup.sha256)
+    store(folder, replace(backup, **changes))  # type: ignore[arg-type]
+    (folder.path / backup.name).write_bytes(SNAPSHOT)
+    return backup
 
 
 @dataclass
-class Drills:
+class FakeRestore:
     """A fake test restore with a fixed outcome."""
 
-    ends: Content | Problem
+    outcome: Content | Problem
 
     def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> DrillResult:
-        if isinstance(self.ends, Problem):
-            raise self.ends
-        return DrillResult(self.ends, (), False, "laptop", 1.0)
+        if isinstance(self.outcome, Problem):
+            raise self.outcome
+        return DrillResult(self.outcome, (), False, "laptop", 1.0)
 
 
 Drill = Callable[[Content | Problem], VerifyResult]
@@ -59,72 +59,72 @@ def folder(tmp_path: Path) -> Folder:
 def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Drill:
     """Return a function that verifies the newest backup, with a given outcome of the test restore."""
 
-    def run(ends: Content | Problem) -> VerifyResult:
-        monkeypatch.setattr(DrillSite, "restore", lambda *given: Drills(ends)(*given))
-        (found,) = verify(fake_session(), [folder], tmp_path).backups
+    def run(outcome: Content | Problem) -> VerifyResult:
+        monkeypatch.setattr(DrillSite, "restore", lambda *args: FakeRestore(outcome)(*args))
+        (verified,) = verify(fake_session(), [folder], tmp_path).backups
         assert [path.name for path in tmp_path.iterdir()] == ["backups"], "nothing is left in the clear"
-        return found
+        return verified
 
     return run
 
 
 def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
-    known = stored(folder, content=None, drills=())
-    assert known.content
-    assert drill(known.content).problem == ""
+    backup = store_backup(folder, content=None, drills=())
+    assert backup.content
+    assert drill(backup.content).problem == ""
     (after,) = read_listing(folder, "demo").manifests
-    assert (after.drilled, after.content) == (True, known.content)
+    assert (after.drilled, after.content) == (True, backup.content)
 
 
 def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
-    known = stored(folder)
-    assert known.content
-    for ends, said in (
+    backup = store_backup(folder)
+    assert backup.content
+    for outcome, message in (
         (Unrestorable("etcd does not take it"), "does not take it"),
-        (replace(known.content, keys=1), "it holds 1 key "),
+        (replace(backup.content, keys=1), "it holds 1 key "),
     ):
-        assert said in drill(ends).problem
+        assert message in drill(outcome).problem
         assert not read_listing(folder, "demo").manifests[0].drilled
-        assert drill(known.content).problem == ""
+        assert drill(backup.content).problem == ""
         assert read_listing(folder, "demo").manifests[0].drilled
-    (folder.path / known.name).write_bytes(SNAPSHOT[:-1] + b"x")
-    assert "not a complete snapshot" in drill(known.content).problem
+    (folder.path / backup.name).write_bytes(SNAPSHOT[:-1] + b"x")
+    assert "not a complete snapshot" in drill(backup.content).problem
     assert not read_listing(folder, "demo").manifests[0].drilled
 
 
 @pytest.mark.parametrize(
-    "why",
+    "problem",
     [NoRoom("no room"), Refused("there is no etcd 3.6.14 to restore it with"), Locked("somebody is at work")],
 )
 def test_failure_unrelated_to_the_backup_is_reported_but_not_recorded(
-    folder: Folder, drill: Drill, why: Problem
+    folder: Folder, drill: Drill, problem: Problem
 ) -> None:
-    known = stored(folder)
-    assert drill(why).problem == why.message
-    assert read_listing(folder, "demo").manifests == (known,)
+    backup = store_backup(folder)
+    assert drill(problem).problem == problem.message
+    assert read_listing(folder, "demo").manifests == (backup,)
 
 
 def test_failing_store_is_reported_and_other_stores_are_still_verified(
     folder: Folder, drill: Drill, tmp_path: Path
 ) -> None:
-    known = stored(folder)
-    assert known.content
-    drill(known.content)
+    backup = store_backup(folder)
+    assert backup.content
+    drill(backup.content)
     silent = Folder(tmp_path / "not mounted" / "backups")
-    found = verify(fake_session(), [silent, folder], tmp_path)
-    assert [each.problem for each in found.backups] == [""]
-    assert "not mounted does not exist" in found.silent[0]
-    assert not found.ok
+    report = verify(fake_session(), [silent, folder], tmp_path)
+    assert [each.problem for each in report.backups] == [""]
+    assert "not mounted does not exist" in report.silent[0]
+    assert not report.ok
     with pytest.raises(Failed, match="not mounted does not exist"):
         verify(fake_session(), [silent], tmp_path)
 
 
 def test_verify_skips_a_backup_dated_in_the_future(folder: Folder, drill: Drill) -> None:
     """Otherwise it would be chosen each time, and no other backup would be tested for years."""
-    known = stored(folder)
-    assert known.content
+    backup = store_backup(folder)
+    assert backup.content
     store(folder, manifest(datetime.now(UTC) + timedelta(days=1000)))
-    assert drill(known.content).manifest.name == known.name
+    assert drill(backup.content).manifest.name == backup.name
 
 
 def test_verify_without_a_matching_backup_is_a_usage_error(folder: Folder, tmp_path: Path) -> None:
@@ -136,8 +136,8 @@ def test_verify_without_a_matching_backup_is_a_usage_error(folder: Folder, tmp_p
 
 def recorded_drill(folder: Folder) -> tuple[bool, str]:
     """Return whether the only backup's last test restore passed, and its signature."""
-    (found,) = read_listing(folder, "demo").manifests
-    return found.drilled, found.signature
+    (backup,) = read_listing(folder, "demo").manifests
+    return backup.drilled, backup.signature
 
 
 def test_verify_does_not_sign_unsigned_or_foreign_backups(
@@ -145,28 +145,28 @@ def test_verify_does_not_sign_unsigned_or_foreign_backups(
 ) -> None:
     laptop = tmp_path_factory.mktemp("laptop")
     monkeypatch.chdir(laptop)
-    known = stored(folder)
-    assert known.content
+    backup = store_backup(folder)
+    assert backup.content
     signer = with_signing_key(laptop / "certs" / "demo")
-    for sound in (False, True):
-        found = drill(known.content if sound else Unrestorable("etcd does not take it"))
-        assert (found.doubt, recorded_drill(folder)) == ("it is not signed", (sound, ""))
+    for restorable in (False, True):
+        verified = drill(backup.content if restorable else Unrestorable("etcd does not take it"))
+        assert (verified.doubt, recorded_drill(folder)) == ("it is not signed", (restorable, ""))
 
-    theirs = sign_manifest(known, with_signing_key(laptop / "theirs"))
+    theirs = sign_manifest(backup, with_signing_key(laptop / "theirs"))
     store_manifest(folder, theirs)
-    found = drill(Unrestorable("etcd does not take it"))
-    assert found.doubt == "it is not signed with this cluster's key"
+    verified = drill(Unrestorable("etcd does not take it"))
+    assert verified.doubt == "it is not signed with this cluster's key"
     assert read_listing(folder, "demo").manifests == (theirs,)
 
-    store_manifest(folder, sign_manifest(known, signer))
-    for sound in (False, True):
-        assert drill(known.content if sound else Unrestorable("etcd does not take it")).doubt == ""
+    store_manifest(folder, sign_manifest(backup, signer))
+    for restorable in (False, True):
+        assert drill(backup.content if restorable else Unrestorable("etcd does not take it")).doubt == ""
         (after,) = read_listing(folder, "demo").manifests
-        assert after.drilled is sound
+        assert after.drilled is restorable
         assert signer.signed(after.text, after.signature)
 
 
-class TwoFaced(Folder):
+class ChangingStore(Folder):
     """A store that returns another manifest after the first download."""
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
@@ -179,9 +179,9 @@ class TwoFaced(Folder):
 def test_result_is_not_recorded_if_the_manifest_changes_during_verify(
     folder: Folder, drill: Drill, tmp_path: Path
 ) -> None:
-    known = stored(folder)
-    assert known.content
-    drill(known.content)
-    (found,) = verify(fake_session(), [TwoFaced(folder.path)], tmp_path).backups
-    assert found.problem == "its manifest changed during the check; run the task again"
+    backup = store_backup(folder)
+    assert backup.content
+    drill(backup.content)
+    (verified,) = verify(fake_session(), [ChangingStore(folder.path)], tmp_path).backups
+    assert verified.problem == "its manifest changed during the check; run the task again"
     assert len(read_listing(folder, "demo").manifests[0].drills) == 2

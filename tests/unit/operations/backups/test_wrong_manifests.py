@@ -36,40 +36,40 @@ DAMAGED = {
 
 
 @pytest.fixture(params=[*DAMAGED, "missing", "a list", "half"])
-def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Manifest]:
-    """Return a store with three backups, of which the newest has an invalid manifest, and that backup."""
+def damaged_store(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Manifest]:
+    """Store three backups, and damage the newest one's manifest. Return the store and that backup."""
     folder = Folder(tmp_path / "backups")
     newest = manifest(NOW)
-    for found in (newest, manifest(NOW - timedelta(hours=1)), manifest(NOW - timedelta(hours=2))):
-        store(folder, found)
-    paper = folder.path / f"{newest.name}.json"
-    text = paper.read_text()
+    for backup in (newest, manifest(NOW - timedelta(hours=1)), manifest(NOW - timedelta(hours=2))):
+        store(folder, backup)
+    manifest_file = folder.path / f"{newest.name}.json"
+    text = manifest_file.read_text()
     document = json.loads(text)
     if request.param in DAMAGED:
         text = json.dumps(document | {request.param: DAMAGED[request.param]})
-    paper.write_text(
+    manifest_file.write_text(
         {"missing": "{}", "a list": json.dumps([document]), "half": text[:200]}.get(request.param, text)
     )
     return folder, newest
 
 
 def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
-    damaged: tuple[Folder, Manifest], tmp_path: Path
+    damaged_store: tuple[Folder, Manifest], tmp_path: Path
 ) -> None:
-    folder, bad = damaged
+    folder, bad = damaged_store
     report = read_listings(retention_spec(KEEP_ONE), [folder], NOW)
     (place,) = report.places
     assert f"{bad.name}.json is not a backup manifest" in place.listing.unknown[bad.name]
     assert len(place.verdicts) == 2
 
-    found = find_latest([folder], "demo", datetime.now(UTC), Provenance())
-    assert found.best_first[0].name == manifest(NOW - timedelta(hours=1)).name
-    assert [bad.name in passed for passed in found.notes] == [True]
+    latest = find_latest([folder], "demo", datetime.now(UTC), Provenance())
+    assert latest.best_first[0].name == manifest(NOW - timedelta(hours=1)).name
+    assert [bad.name in note for note in latest.notes] == [True]
 
-    said: list[str] = []
-    verified = verify(replace(fake_session(), ui=UserInterface(tell=said.append)), [folder], tmp_path)
+    messages: list[str] = []
+    verified = verify(replace(fake_session(), ui=UserInterface(tell=messages.append)), [folder], tmp_path)
     assert [each.manifest.taken_at for each in verified.backups] == [NOW - timedelta(hours=1)]
-    assert any(f"{bad.name} was skipped" in line for line in said)
+    assert any(f"{bad.name} was skipped" in line for line in messages)
     with pytest.raises(Refused, match=f"{bad.name} is not a valid backup: {bad.name}.json"):
         verify(fake_session(), [folder], tmp_path, bad.name)
 
@@ -87,10 +87,10 @@ def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: 
     assert newer.content
     store(folder, older)
     store(folder, replace(newer, content=replace(newer.content, revision=5000)))
-    found = find_latest(
+    latest = find_latest(
         [folder], "demo", datetime.now(UTC), Provenance(journal_order=(older.name, newer.name))
     )
-    assert found.best_first[0].name == newer.name
+    assert latest.best_first[0].name == newer.name
     with pytest.raises(
         Refused, match=f"{older.name} has the later date, but {newer.name} has the higher"
     ) as caught:
@@ -100,13 +100,15 @@ def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: 
 
 def test_refusal_of_a_damaged_manifest_shows_how_to_restore_the_file(tmp_path: Path) -> None:
     folder = Folder(tmp_path / "backups")
-    own = tmp_path / "own"
-    own.mkdir()
-    found = put_backup(folder, manifest(NOW))
-    (folder.path / f"{found.name}.json").write_text("[]")
+    spool = tmp_path / "own"
+    spool.mkdir()
+    backup = put_backup(folder, manifest(NOW))
+    (folder.path / f"{backup.name}.json").write_text("[]")
     with pytest.raises(Refused, match="it is not a JSON object") as caught:
-        Fetcher(retention_spec(KEEP_ONE), (folder,), own).take(found.name)
-    assert f"`cp {folder.path}/{found.name} .`, then `restore --from ./{found.name}`" in caught.value.hint
-    away = Folder(tmp_path)
-    (away.path / found.name).write_bytes((folder.path / found.name).read_bytes())
-    assert Fetcher(retention_spec(KEEP_ONE), (away,), own).take(found.name).doubt == "it has no manifest"
+        Fetcher(retention_spec(KEEP_ONE), (folder,), spool).take(backup.name)
+    assert f"`cp {folder.path}/{backup.name} .`, then `restore --from ./{backup.name}`" in caught.value.hint
+    elsewhere = Folder(tmp_path)
+    (elsewhere.path / backup.name).write_bytes((folder.path / backup.name).read_bytes())
+    assert (
+        Fetcher(retention_spec(KEEP_ONE), (elsewhere,), spool).take(backup.name).doubt == "it has no manifest"
+    )
