@@ -1,4 +1,4 @@
-"""Operators' folders, and hosts that are directories here: the scripts for the record really run."""
+"""Simulate several operators' folders. Hosts are local directories, so the scripts for the change record really run."""
 
 from __future__ import annotations
 
@@ -28,10 +28,13 @@ RENEW = TaskPolicy("rotate-certs", writes_units=False)
 
 @dataclass
 class OperatorFolder:
+    """One operator's inventory and certificate store. The hosts' directories are beside it, and all folders share them."""
+
     path: Path
     warnings: list[str] = field(default_factory=list)
 
     def write(self, **keys):
+        """Write the inventory, with these additional keys."""
         self.path.mkdir(exist_ok=True)
         inventory = {"cluster": "demo", "version": "3.6.18", "nodes": NODES, **keys}
         (self.path / "inventory.yaml").write_text(json.dumps(inventory))
@@ -42,9 +45,12 @@ class OperatorFolder:
         return OperatorFolder(shutil.copytree(self.path, place, True, shutil.ignore_patterns(*without)))
 
     def on(self, node, path="/var/lib/etcdctl-remote/last-change"):
+        """Return the local path of a node's file: by default, its change record."""
         return self.path.with_name(node) / path.lstrip("/")
 
     def connected(self, hosts=NODES):
+        """Return a session whose store has not been checked against the hosts."""
+
         def host(name):
             return LocalHost(name, rename=lambda word: str(self.on(name, word)) if word[:1] == "/" else word)
 
@@ -54,6 +60,7 @@ class OperatorFolder:
         )
 
     def session(self, policy=DEPLOY, hosts=NODES):
+        """Return a session as a task gets it: the store has caught up, if it is shared, and has been checked."""
         session = self.connected(hosts)
         records = read_records(session, policy)
         if session.cluster.pki.shared:
@@ -62,6 +69,7 @@ class OperatorFolder:
 
     @contextmanager
     def changing(self, policy=DEPLOY, hosts=NODES):
+        """Yield a session whose change is recorded on the hosts."""
         session = self.session(policy, hosts)
         recorder = Recorder(session, policy, Journal(beside(session.cluster.source)))
         yield recorder.guarded()
@@ -84,19 +92,19 @@ class OperatorFolder:
             self.install(session, session.certs.prepare())
         return self
 
-    def install(self, session, held):
-        session.certs.save(held)
+    def install(self, session, generation):
+        session.certs.save(generation)
         session.guards.record_change()
         for node in session.fleet.hosts:
-            place = self.on(node, f"/etc/etcd/pki/{by_certificates.directory(held, node)}")
+            place = self.on(node, f"/etc/etcd/pki/{by_certificates.directory(generation, node)}")
             for folder in (place, self.on(node, "/var/lib")):
                 folder.mkdir(parents=True, exist_ok=True)
-            for name, content in held.node_files(node).items():
+            for name, content in generation.node_files(node).items():
                 (place / name).write_bytes(FileSpec("", content).data)
             place.with_name("current").unlink(missing_ok=True)
             place.with_name("current").symlink_to(place.name)
 
-    def falsify(self, node, edit):
+    def edit_record(self, node, edit):
         first, text = self.on(node).read_text().splitlines()
         record = json.loads(text)
         edit(record)

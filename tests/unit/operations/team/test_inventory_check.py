@@ -12,7 +12,8 @@ WIDER = {"clients": {"app": {"prefix": ["/a/", "/b/"]}}}
 READER = {"clients": {"app": {"prefix": "/a/", "access": "read"}}}
 
 
-def reverts(folder, policy=DEPLOY):
+def reverted_keys(folder, policy=DEPLOY):
+    """Return the inventory keys that a task would revert, each with whether that changes access."""
     return {
         each.key: each.changes_access for each in reverted_by_task(policy, unseen_changes(folder.session()))
     }
@@ -35,18 +36,18 @@ def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, a
     first = OperatorFolder(tmp_path / "a").write(**before).deploy()
     old = first.copy("b")
     first.write(**after).deploy()
-    assert (reverts(old), reverts(old, RENEW)) == (by_deploy, by_cron)
-    assert reverts(first.write(**before)) == {}
+    assert (reverted_keys(old), reverted_keys(old, RENEW)) == (by_deploy, by_cron)
+    assert reverted_keys(first.write(**before)) == {}
 
 
 def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp_path):
     first = OperatorFolder(tmp_path / "a").write().deploy()
     other = first.copy("b")
     first.write(**APP).deploy()
-    for inventory, left in (({}, {"clients.app": True}), (APP, {})):
+    for inventory, reverted in (({}, {"clients.app": True}), (APP, {})):
         with other.write(**inventory).changing():
             pass
-        assert reverts(other.write()) == left
+        assert reverted_keys(other.write()) == reverted
 
 
 def test_the_record_has_no_private_value(tmp_path):

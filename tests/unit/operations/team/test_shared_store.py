@@ -1,4 +1,4 @@
-"""Folders catch up from `pki.shared`."""
+"""Operators' folders update their certificate stores from the shared location, `pki.shared`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from tests.cluster.folders import new_identity
 from tests.unit.operations.team.team import DEPLOY, NODES, OperatorFolder
 
 
-def sharing(*recipients):
+def shared_pki(*recipients):
     return {"shared": {"at": "../disk/shared", "recipients": recipients, "identity": "identity"}}
 
 
@@ -42,23 +42,23 @@ def recipients(tmp_path, monkeypatch):
 
 @pytest.fixture
 def first(tmp_path, recipients):
-    return OperatorFolder(tmp_path / "a").write(pki=sharing(*recipients)).deploy()
+    return OperatorFolder(tmp_path / "a").write(pki=shared_pki(*recipients)).deploy()
 
 
 @pytest.fixture
 def second(tmp_path, recipients, first):
-    made = OperatorFolder(tmp_path / "b").write(pki=sharing(*recipients))
-    made.session()
-    return made
+    folder = OperatorFolder(tmp_path / "b").write(pki=shared_pki(*recipients))
+    folder.session()
+    return folder
 
 
-def newest(folder):
+def newest_shared_file(folder):
     return folder.path.parent / "disk/shared" / folder.session().records.last.shared.name
 
 
 def test_folders_take_turns_and_no_file_is_overwritten_or_written_in_vain(first, second):
-    oldest = newest(first)
-    content = newest(first).read_bytes()
+    oldest = newest_shared_file(first)
+    content = newest_shared_file(first).read_bytes()
     for folder in (second, first, second):
         folder.renew()
     first.deploy()
@@ -67,8 +67,8 @@ def test_folders_take_turns_and_no_file_is_overwritten_or_written_in_vain(first,
     assert first.warnings + second.warnings == []
 
 
-def test_a_look_with_the_finder_is_no_change_of_the_store(first):
-    shared = newest(first)
+def test_ds_store_files_are_no_change_of_the_store(first):
+    shared = newest_shared_file(first)
     root = first.session().certs.store().root
     for folder in (root, *(path for path in root.rglob("*") if path.is_dir())):
         (folder / ".DS_Store").write_bytes(b"Bud1")
@@ -80,18 +80,18 @@ def test_a_look_with_the_finder_is_no_change_of_the_store(first):
 def test_a_forged_file_is_not_taken_even_if_one_host_names_it(first, second, recipients):
     forged = encrypt(archive.pack(archive.StoreArchive("demo", {"forged": b""})), recipients)
     first.renew()
-    newest(first).write_bytes(forged)
-    first.falsify("n1", lambda record: record["shared"].update(sha256=hashlib.sha256(forged).hexdigest()))
+    newest_shared_file(first).write_bytes(forged)
+    first.edit_record("n1", lambda record: record["shared"].update(sha256=hashlib.sha256(forged).hexdigest()))
     for hosts in (NODES, ["n1", "n2"], ["n1"]):
         with pytest.raises(Refused, match="old copy"):
             second.session(hosts=hosts)
     assert not list(second.path.rglob("forged"))
-    newest(first).unlink()  # as the warning advises
+    newest_shared_file(first).unlink()  # as the warning advises
     first.deploy()
     assert not second.session().access.behind
 
 
-def test_a_location_that_is_down_holds_up_nothing_and_gets_the_store_later(first, second, tmp_path):
+def test_a_location_that_is_down_blocks_no_task_and_gets_the_store_later(first, second, tmp_path):
     (tmp_path / "disk").rename(tmp_path / "unmounted")
     first.renew()
     assert ["NOT SHARED" in line for line in first.warnings] == [True]
@@ -125,7 +125,7 @@ def test_catching_up_keeps_an_issued_certificate_and_the_next_change_shares_it(f
 
 
 def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second, recipients):
-    session = second.write(pki=sharing(*recipients), clients={"app": {"hosts": ["n1"]}}).connected()
+    session = second.write(pki=shared_pki(*recipients), clients={"app": {"hosts": ["n1"]}}).connected()
     store = session.certs.store()
     client_certificates.issue(
         store, session.cluster, store.load(), session.cluster.clients, datetime.now(UTC)
@@ -144,7 +144,7 @@ def begin_replacement(session):
 def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_path):
     with first.changing() as session:
         session.guards.before_new_ca()
-    assert len(list(newest(first).parent.iterdir())) == 2, (
+    assert len(list(newest_shared_file(first).parent.iterdir())) == 2, (
         "only a new file proves that the location takes one"
     )
     (tmp_path / "disk").rename(tmp_path / "unmounted")
@@ -158,7 +158,7 @@ def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_
 
 
 def test_blank_hosts_get_a_ca_only_if_it_was_shared_before(recipients, tmp_path):
-    folder = OperatorFolder(tmp_path / "a").write(pki=sharing(*recipients))
+    folder = OperatorFolder(tmp_path / "a").write(pki=shared_pki(*recipients))
     (tmp_path / "disk").rmdir()
     with pytest.raises(Refused, match="no host gets a new CA"):
         folder.deploy()
@@ -172,15 +172,17 @@ def test_blank_hosts_get_a_ca_only_if_it_was_shared_before(recipients, tmp_path)
 
 
 @pytest.mark.parametrize("leaves_first", [True, False])
-def test_only_a_replacement_from_before_a_removal_is_incomplete(first, recipients, leaves_first):
+def test_a_ca_replacement_is_incomplete_only_if_begun_before_a_colleague_was_removed(
+    first, recipients, leaves_first
+):
     if leaves_first:
-        first.write(pki=sharing(recipients[0]))
+        first.write(pki=shared_pki(recipients[0]))
     with first.changing() as session:
         first.install(session, begin_replacement(session))
-    first.write(pki=sharing(recipients[0]))
+    first.write(pki=shared_pki(recipients[0]))
     with first.changing() as session:
-        while (held := session.certs.load()).rotation:
-            first.install(session, rotation.next_ca_state(held))
+        while (generation := session.certs.load()).rotation:
+            first.install(session, rotation.next_ca_state(generation))
     assert bool(session.ui.undone) is not leaves_first
     assert NOT_LOCKED_OUT in first.warnings
     later = first.session()
@@ -190,21 +192,24 @@ def test_only_a_replacement_from_before_a_removal_is_incomplete(first, recipient
 
 def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, second, recipients):
     cron = first.copy("cron")
-    first.write(pki=sharing(recipients[0])).deploy()
+    first.write(pki=shared_pki(recipients[0])).deploy()
     cron.renew(TaskPolicy("rotate-certs", clients=ClientUpdate(sets_auth=True, new_passwords=True)))
     with pytest.raises(UsageError, match="cannot decrypt"):
-        decrypt(newest(first).read_bytes(), "store", second.path / "identity")
+        decrypt(newest_shared_file(first).read_bytes(), "store", second.path / "identity")
     assert first.certificates == cron.certificates
-    first.write(pki=sharing(*recipients)).renew()  # an old branch in the folder that removed the key
+    first.write(pki=shared_pki(*recipients)).renew()  # an old branch in the folder that removed the key
     assert len(first.session().records.last.shared.recipients) == 1
 
 
-def test_a_lie_in_a_tie_is_not_copied_to_a_majority(first):
-    first.falsify("n2", lambda record: record["by"].update(at="2099-01-01T00:00:00Z"))
-    first.falsify("n2", lambda record: record["shared"].update(sha256="0" * 64))
+def test_a_forged_record_on_one_of_two_hosts_is_not_copied_to_the_other(first):
+    first.edit_record("n2", lambda record: record["by"].update(at="2099-01-01T00:00:00Z"))
+    first.edit_record("n2", lambda record: record["shared"].update(sha256="0" * 64))
     with first.changing(hosts=["n1", "n2"]) as session:
         session.guards.record_change()
-    assert first.session().records.shared.sha256 == hashlib.sha256(newest(first).read_bytes()).hexdigest()
+    assert (
+        first.session().records.shared.sha256
+        == hashlib.sha256(newest_shared_file(first).read_bytes()).hexdigest()
+    )
 
 
 def test_the_only_current_store_is_never_replaced_by_the_shared_one(first, second, tmp_path):

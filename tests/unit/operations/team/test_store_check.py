@@ -1,4 +1,4 @@
-"""The hosts' vote on a folder's certificate store."""
+"""The hosts' change records decide by majority whether a folder's certificate store is current."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ def old(first):
 
 
 def assert_outdated(
-    folder, hosts=NODES, said="node certificates were changed by .+@.+ with rotate-certs on 20"
+    folder, hosts=NODES, message="node certificates were changed by .+@.+ with rotate-certs on 20"
 ):
-    with pytest.raises(Refused, match=said):
+    with pytest.raises(Refused, match=message):
         folder.session(hosts=hosts)
 
 
@@ -65,9 +65,9 @@ def test_a_host_that_missed_the_change_does_not_let_the_old_copy_in(first, old):
     assert not first.session(hosts=["n2", "n3"]).access.behind
 
 
-def test_one_lying_host_is_outvoted_and_sets_no_number(first):
-    first.falsify("n2", lambda record: record["store"].update(number=999))
-    first.falsify("n2", lambda record: record["store"]["parts"]["cas"].update(value="other"))
+def test_one_forged_record_is_outvoted_and_its_number_is_ignored(first):
+    first.edit_record("n2", lambda record: record["store"].update(number=999))
+    first.edit_record("n2", lambda record: record["store"]["parts"]["cas"].update(value="other"))
     first.renew()
     assert [line[:3] for line in first.warnings] == ["n2:"]
     assert first.session().records.last.store.number == 2
@@ -78,29 +78,29 @@ def test_without_a_readable_record_the_certificates_decide(first, old, text):
     first.renew_without_record()
     for node in NODES:
         first.on(node).write_text(text)
-    assert_outdated(old, said="left no record")
+    assert_outdated(old, message="left no record")
     assert not first.session().access.behind
 
 
 def test_one_host_is_enough_if_our_ca_signed_its_later_certificate(first, old):
     first.renew_without_record(only=["n2"])
-    assert_outdated(old, said="left no record")
+    assert_outdated(old, message="left no record")
 
 
 def test_a_record_carries_no_command_or_control_character_to_the_terminal(first):
     for node in NODES:
-        first.falsify(node, lambda record: record["by"].update(who="\x1b[2J`destroy`"))
+        first.edit_record(node, lambda record: record["by"].update(who="\x1b[2J`destroy`"))
     assert first.session().records.last.by.who == "[2J'destroy'"
 
 
-def test_a_host_that_cannot_keep_the_record_holds_up_nothing(first):
+def test_a_host_that_cannot_write_the_record_causes_only_a_warning(first):
     first.on("n1").with_suffix(".new").mkdir()
     first.renew()
     assert ([line[:3] for line in first.warnings], first.session().access.behind) == (["n1:"], {})
 
 
 @pytest.mark.parametrize("past", ["n3 missed the change and survives", "destroyed and deployed again"])
-def test_the_manifest_objects_in_place_of_lost_hosts(first, old, past):
+def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, old, past):
     store = old.connected().certs.store()
     lost = ["n1", "n2"] if "n3" in past else NODES
     store.record_formed(store.load().token, Formed(1, datetime.now(UTC)))
@@ -117,7 +117,7 @@ def test_the_manifest_objects_in_place_of_lost_hosts(first, old, past):
         old.session(restore)
 
 
-def test_upkeep_from_an_old_copy_does_not_choose_the_first_recorded_state(first, old):
+def test_upkeep_from_an_old_copy_does_not_outdate_the_newer_store_if_hosts_have_no_record(first, old):
     for node in NODES:
         first.on(node).unlink()
     (first.path / "certs/demo/passwords.key").write_text("{}")
