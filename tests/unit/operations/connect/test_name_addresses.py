@@ -1,4 +1,4 @@
-"""Which address a node binds that the inventory gives only by a DNS name."""
+"""Which address a node binds if the inventory gives only its DNS name."""
 
 from __future__ import annotations
 
@@ -20,21 +20,21 @@ INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: etcd1, n2: 10.0.0.2}\
 OWN = "own 10.0.0.1\nown 10.9.0.1\nown fd00::1\n"
 
 
-def chosen(here: str, there: str = "", before: str = "") -> str | Problem:
+def choose_address(on_n1: str, on_n2: str = "", before: str = "") -> str | Problem:
     """Return the address that n1 binds if n1 and n2 resolve its name to these addresses."""
     answers = {"n1": OWN, "n2": ""}
-    for host, found in (("n1", here), ("n2", there)):
-        answers[host] += "".join(f"{address}   STREAM etcd1\n" for address in found.split())
+    for host, addresses in (("n1", on_n1), ("n2", on_n2)):
+        answers[host] += "".join(f"{address}   STREAM etcd1\n" for address in addresses.split())
     fleet = Fleet(
         {host: CannedHost(host, {"resolve etcd1": command_result(text)}) for host, text in answers.items()}
     )
     session = Session(reader.parse(INVENTORY, Path("inv.yaml")), fleet, None, UserInterface())
-    found, problems = name_addresses.read(session, {"n1": before} if before else {})
-    return {**found, **problems}["n1"]
+    addresses, problems = name_addresses.read(session, {"n1": before} if before else {})
+    return {**addresses, **problems}["n1"]
 
 
 @pytest.mark.parametrize(
-    ("here", "there", "before", "address"),
+    ("on_n1", "on_n2", "before", "address"),
     [
         ("fd00::1 10.0.0.1 192.0.2.1", "", "", "10.0.0.1"),
         ("fd00::1", "", "", "fd00::1"),
@@ -45,13 +45,13 @@ def chosen(here: str, there: str = "", before: str = "") -> str | Problem:
         ("", "", "10.9.0.1", "10.9.0.1"),
     ],
 )
-def test_one_of_the_hosts_own_addresses_is_chosen(here: str, there: str, before: str, address: str) -> None:
-    """IPv4 is preferred, but a member keeps its address while its name still includes that, or does not resolve."""
-    assert chosen(here, there, before) == address
+def test_one_of_the_hosts_own_addresses_is_chosen(on_n1: str, on_n2: str, before: str, address: str) -> None:
+    """IPv4 is preferred. But a member keeps its address if its name still resolves to it, or does not resolve at all."""
+    assert choose_address(on_n1, on_n2, before) == address
 
 
 @pytest.mark.parametrize(
-    ("here", "there", "before", "message"),
+    ("on_n1", "on_n2", "before", "message"),
     [
         ("10.9.0.1 10.0.0.1", "", "", "n1: etcd1 resolves to several of its addresses: 10.0.0.1, 10.9.0.1"),
         (
@@ -63,8 +63,8 @@ def test_one_of_the_hosts_own_addresses_is_chosen(here: str, there: str, before:
         ("", "", "10.5.0.1", "n1: etcd1 does not resolve on this host"),
     ],
 )
-def test_no_address_is_guessed(here: str, there: str, before: str, message: str) -> None:
-    problem = chosen(here, there, before)
+def test_no_address_is_guessed(on_n1: str, on_n2: str, before: str, message: str) -> None:
+    problem = choose_address(on_n1, on_n2, before)
     assert problem.message.startswith(message)
     assert "`n1: {address: 10.0.0.1, advertise: etcd1, host: etcd1}`" in problem.hint
 
@@ -77,8 +77,8 @@ def test_dns_is_asked_only_if_the_name_is_loopback(tmp_path: Path) -> None:
         "getent",
         'case $2 in dns|plain) echo "10.0.0.1 STREAM";; debian) echo "127.0.1.1 STREAM";; *) exit 2;; esac',
     )
-    found = {name: host.run("observe/name_addresses", name)[:2] for name in ("plain", "debian", "unknown")}
-    assert found == {
+    outputs = {name: host.run("observe/name_addresses", name)[:2] for name in ("plain", "debian", "unknown")}
+    assert outputs == {
         "plain": (0, "own 10.0.0.1\n10.0.0.1 STREAM\n"),
         "debian": (0, "own 10.0.0.1\n10.0.0.1 STREAM\n127.0.1.1 STREAM\n"),
         "unknown": (0, "own 10.0.0.1\n\n"),

@@ -21,10 +21,10 @@ INSTALLED = (
 BLANK = command_result("@@data\nempty\n\n@@end\n")
 
 
-def member(of: str) -> Answer:
+def member_answer(cluster: str) -> Answer:
     """Answer as a host that once was a member of a cluster."""
     return command_result(
-        f"@@marker\n{Identity(of, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n"
+        f"@@marker\n{Identity(cluster, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n"
     )
 
 
@@ -33,9 +33,9 @@ FOREIGN = command_result(f"{INSTALLED}\n@@end\n")
 
 @pytest.mark.parametrize("partial", [True, False])
 @pytest.mark.parametrize(
-    ("answer", "says", "way"),
+    ("answer", "message", "hint"),
     [
-        (member("theirs"), "is a member of the cluster theirs, not of demo", "its own inventory"),
+        (member_answer("theirs"), "is a member of the cluster theirs, not of demo", "its own inventory"),
         (
             FOREIGN,
             "etcd 3.5.30 from another installation is running here and has data: "
@@ -45,25 +45,25 @@ FOREIGN = command_result(f"{INSTALLED}\n@@end\n")
     ],
 )
 def test_hosts_of_another_installation_are_refused(
-    answer: Answer, says: str, way: str, partial: bool
+    answer: Answer, message: str, hint: str, partial: bool
 ) -> None:
-    opened = fake_session(
+    session = fake_session(
         CannedHost("n1", {"observe": answer}), CannedHost("n2", {"observe": TimedOut("n2: late")})
     )
     with pytest.raises(NotOurs) as caught:
-        refuse_foreign_hosts(opened, TaskPolicy("deploy", needs_all_hosts=not partial))
-    assert says in caught.value.hosts["n1"]
-    assert way in caught.value.hint
+        refuse_foreign_hosts(session, TaskPolicy("deploy", needs_all_hosts=not partial))
+    assert message in caught.value.hosts["n1"]
+    assert hint in caught.value.hint
     assert "disable" not in str(caught.value)
 
 
-@pytest.mark.parametrize("other", [member("demo"), BLANK])
+@pytest.mark.parametrize("other", [member_answer("demo"), BLANK])
 def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: Answer) -> None:
     mine = CannedHost("n1", {"observe": other})
     theirs = CannedHost("n2", {"observe": FOREIGN})
-    opened = refuse_foreign_hosts(fake_session(mine, theirs), read_policy("status"))
-    assert set(opened.fleet.hosts) == {"n1"}
-    assert "etcd 3.5.30 from another installation" in opened.unreachable["n2"].message
+    session = refuse_foreign_hosts(fake_session(mine, theirs), read_policy("status"))
+    assert set(session.fleet.hosts) == {"n1"}
+    assert "etcd 3.5.30 from another installation" in session.unreachable["n2"].message
     with pytest.raises(NotOurs) as caught:
         refuse_foreign_hosts(fake_session(mine, theirs), TaskPolicy("deploy"))
     assert set(caught.value.hosts) == {"n2"}
@@ -74,16 +74,16 @@ def test_silent_blank_or_unreadable_hosts_are_not_refused_as_foreign() -> None:
     unhealthy = TimedOut("n2: late")
     hosts = [
         CannedHost(f"n{number}", {"observe": answer})
-        for number, answer in enumerate((member("demo"), unhealthy, torn, BLANK), 1)
+        for number, answer in enumerate((member_answer("demo"), unhealthy, torn, BLANK), 1)
     ]
-    opened = fake_session(*hosts, spec=cluster_spec(4))
-    assert refuse_foreign_hosts(opened, TaskPolicy("deploy")) is opened
+    session = fake_session(*hosts, spec=cluster_spec(4))
+    assert refuse_foreign_hosts(session, TaskPolicy("deploy")) is session
 
 
 def test_other_etcd_with_different_unit_paths_and_ports_is_tolerated() -> None:
     beside = command_result(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
-    opened = fake_session(CannedHost("n1", {"observe": beside}))
-    assert refuse_foreign_hosts(opened, TaskPolicy("deploy")) is opened
+    session = fake_session(CannedHost("n1", {"observe": beside}))
+    assert refuse_foreign_hosts(session, TaskPolicy("deploy")) is session
 
 
 def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: Path) -> None:
@@ -97,11 +97,11 @@ def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: 
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, datetime.now(UTC)))
-    opened = fake_session(
+    session = fake_session(
         CannedHost("n1", {"observe": host}), CannedHost("n2", {"observe": BLANK}), spec=spec
     )
     with pytest.raises(NotOurs, match="demo was not deployed with the certificates in certs/demo") as caught:
-        refuse_foreign_hosts(opened, read_policy("status"))
+        refuse_foreign_hosts(session, read_policy("status"))
     first = caught.value.hint.split("`")[1]
     assert first == "certs.restore --from-hosts"
-    assert refuse_foreign_hosts(opened, read_policy("certs.restore", store=StoreUse.REPLACES)) is opened
+    assert refuse_foreign_hosts(session, read_policy("certs.restore", store=StoreUse.REPLACES)) is session

@@ -46,14 +46,14 @@ def idle_task(session, consent):
 
 @dataclass
 class Run:
-    """A cluster on which the clients and the schedule each have one stage to run."""
+    """Runs a task and records what happens. The clients and the schedule each have one stage to run."""
 
     events: list[str] = field(default_factory=list)
     shown: list[Plan] = field(default_factory=list)
     forecasts: list[tuple[str, list[str]]] = field(default_factory=list)
     """Each forecast that was computed, with the stages that it saw."""
     hooks: dict[str, list[str]] = field(default_factory=dict)
-    """The parts that were told of each stage."""
+    """For each stage, the parts whose `before_stage` hook was called."""
     failing: str = ""
     error: BaseException = field(default_factory=lambda: Failed("it failed"))
 
@@ -104,8 +104,8 @@ def run(monkeypatch):
     monkeypatch.setattr(EndpointChange, "before_stage", hook("clients"))
     monkeypatch.setattr(PlannedOutage, "forecast", forecast_pause)
     monkeypatch.setattr(PlannedOutage, "before_stage", hook("patroni"))
-    monkeypatch.setattr(clients_part, "survey", lambda *given, ahead: (None, None))
-    monkeypatch.setattr(clients_part, "forecast", lambda *given: plan_of("clients"))
+    monkeypatch.setattr(clients_part, "survey", lambda *args, ahead: (None, None))
+    monkeypatch.setattr(clients_part, "forecast", lambda *args: plan_of("clients"))
     monkeypatch.setattr(
         clients_part, "deliver", lambda session, job: session.execute(plan_of("clients")) or {}
     )
@@ -124,7 +124,7 @@ def test_one_question_covers_all_parts_which_then_run_in_order(run):
     assert run.stages == ["task", "clients", "schedule", "resume"]
 
 
-def test_each_forecast_sees_the_plan_so_far_and_only_that_for_patroni_is_computed_again(run):
+def test_each_forecast_sees_the_plan_so_far_and_only_patronis_is_recomputed(run):
     def asks_twice(session, consent):
         consent.obtain(plan_of("first"))
         return own_task(session, consent)
@@ -137,7 +137,7 @@ def test_each_forecast_sees_the_plan_so_far_and_only_that_for_patroni_is_compute
     ]
 
 
-def test_without_a_plan_of_the_task_the_first_part_with_work_asks_for_the_later_ones_too(run):
+def test_if_the_task_is_idle_the_first_part_with_work_asks_for_all_parts(run):
     run.perform(idle_task)
     (shown,) = run.shown
     assert (titles(shown), schedule_part.AFTERWARDS in shown.notes) == (["clients"], True)
@@ -145,7 +145,7 @@ def test_without_a_plan_of_the_task_the_first_part_with_work_asks_for_the_later_
 
 
 def test_a_later_part_asks_if_only_it_has_work(run, monkeypatch):
-    monkeypatch.setattr(clients_part, "forecast", lambda *given: Plan(""))
+    monkeypatch.setattr(clients_part, "forecast", lambda *args: Plan(""))
     run.perform(idle_task)
     assert [titles(shown) for shown in run.shown] == [["schedule"]]
 
@@ -172,7 +172,7 @@ def test_a_task_may_ask_by_itself_or_run_a_plan_without_the_forecasts(run):
     assert run.stages == ["task", "clients", "schedule", "resume"]
 
 
-def test_a_part_has_only_the_hooks_of_later_parts(run):
+def test_a_parts_stages_call_only_the_hooks_of_later_parts(run):
     run.perform()
     assert run.hooks == {"task": ["clients", "patroni"], "clients": ["patroni"], "schedule": ["patroni"]}
 

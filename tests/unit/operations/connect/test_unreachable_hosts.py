@@ -18,29 +18,31 @@ GONE = Unreachable("n3: no route to host", "see that the host is up")
 
 
 def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE) -> str:
-    opened: Any = fake_session(*map(CannedHost, hosts), unreachable={"n3": problem}, spec=spec)
+    session: Any = fake_session(*map(CannedHost, hosts), unreachable={"n3": problem}, spec=spec)
 
-    class Seeing(type(opened)):  # type: ignore[misc]
+    class FixedSession(type(session)):  # type: ignore[misc]
         def observe(self, *_: object) -> ClusterState:
             return ClusterState(hosts, {"n3": "no route to host"})
 
-    seeing = Seeing(**{name: getattr(opened, name) for name in opened.__dataclass_fields__})
-    return unreachable_hosts.explain_unreachable(seeing).hint
+    fixed = FixedSession(**{name: getattr(session, name) for name in session.__dataclass_fields__})
+    return unreachable_hosts.explain_unreachable(fixed).hint
 
 
 def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pytest.MonkeyPatch) -> None:
     four = inventory_of("n1", "n2", "n3", "n4")
     three = inventory_of("n1", "n2", "n3")
-    instead = "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
-    off = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
-    assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)) == instead
-    assert hint_for(three, hosts_without("n3")).startswith(off)
+    replace_hint = (
+        "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
+    )
+    remove_hint = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
+    assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)) == replace_hint
+    assert hint_for(three, hosts_without("n3")).startswith(remove_hint)
     monkeypatch.setattr(lost_certificates, "ca_key_is_lost", lambda session: True)
-    assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)).startswith(off)
+    assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)).startswith(remove_hint)
 
 
 def test_no_removal_hint_for_a_new_cluster_or_a_host_key_error() -> None:
     fresh = {name: HostState(name) for name in ("n1", "n2")}
     assert hint_for(inventory_of("n1", "n2", "n3"), fresh) == "see that the host is up"
-    key = HostKeyRefused("n3: unknown key", "`ssh-keyscan`")
-    assert hint_for(inventory_of("n1", "n2", "n3"), hosts_without("n3"), key) == "`ssh-keyscan`"
+    key_error = HostKeyRefused("n3: unknown key", "`ssh-keyscan`")
+    assert hint_for(inventory_of("n1", "n2", "n3"), hosts_without("n3"), key_error) == "`ssh-keyscan`"
