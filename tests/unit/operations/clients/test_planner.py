@@ -1,4 +1,4 @@
-"""The order of the clients' part: no change in etcd may lock out a client that is still behind."""
+"""The order of changes to etcd's users. None may lock out a client whose host is still behind (has old credentials)."""
 
 from __future__ import annotations
 
@@ -19,84 +19,99 @@ CLUSTER = parse_inventory(
     extra="auth: true\nclients: {pg: {kind: patroni, hosts: [db1]}, app: {prefix: /app/}}\n"
 )
 LOGIN = Login("pg", Secret(b"old"))
-WANT = DesiredClients(CLUSTER, None, True, {"pg": LOGIN}, nodes=("n1",))
+DESIRED = DesiredClients(CLUSTER, None, True, {"pg": LOGIN}, nodes=("n1",))
 PG = Place("pg", "db1")
 APP = Place("app", "laptop")
 
 
-def accounts(want=WANT, *, enabled=True, **more):
-    """What etcd holds once `want` is applied."""
-    users = {each.user: frozenset({MARK, each.role}) for each in want.accounts}
-    roles = {each.role: each.permissions for each in want.accounts} | {MARK: frozenset()}
-    return Accounts(enabled, users | more, roles, frozenset(want.logins.values()))
+def accounts(desired=DESIRED, *, enabled=True, **extra_users):
+    """Return etcd's users and roles once `desired` is applied."""
+    users = {each.user: frozenset({MARK, each.role}) for each in desired.accounts}
+    roles = {each.role: each.permissions for each in desired.accounts} | {MARK: frozenset()}
+    return Accounts(enabled, users | extra_users, roles, frozenset(desired.logins.values()))
 
 
-def seen(has):
-    return ClientState(None, {}, {}, Admin("n1", None, has))
+def state_with(existing):
+    return ClientState(None, {}, {}, Admin("n1", None, existing))
 
 
-def last(want, has, *behind):
-    return [change.title for change in planner.restrictions(want, seen(has), behind)]
+def restriction_titles(desired, existing, *behind):
+    return [change.title for change in planner.restrictions(desired, state_with(existing), behind)]
 
 
 def test_nothing_is_written_that_is_there_already():
-    assert (planner.access(WANT, seen(accounts())), last(WANT, accounts())) == ([], [])
+    assert (planner.access(DESIRED, state_with(accounts())), restriction_titles(DESIRED, accounts())) == (
+        [],
+        [],
+    )
 
 
 def test_only_clients_of_the_gateway_get_a_password():
-    assert list(with_logins(replace(WANT, logins={}), Accounts(), renew=False).logins) == ["pg"]
+    assert list(with_logins(replace(DESIRED, logins={}), Accounts(), renew=False).logins) == ["pg"]
 
 
 def test_auth_waits_for_a_client_that_lacks_its_password():
     off = accounts(enabled=False)
-    assert last(WANT, off, PG) == []
-    assert last(WANT, off, APP) == last(WANT, off) == ["enable etcd's auth"]
+    assert restriction_titles(DESIRED, off, PG) == []
+    assert restriction_titles(DESIRED, off, APP) == restriction_titles(DESIRED, off) == ["enable etcd's auth"]
 
 
 def test_after_a_restore_auth_waits_for_no_client():
-    assert last(replace(WANT, was_on=True), accounts(enabled=False), PG) == ["enable etcd's auth"]
+    assert restriction_titles(replace(DESIRED, was_on=True), accounts(enabled=False), PG) == [
+        "enable etcd's auth"
+    ]
 
 
 def test_the_old_user_stays_until_every_host_has_the_new_password():
-    want = with_logins(WANT, accounts(), renew=True)
-    assert (want.logins["pg"].user, want.logins["pg"].password == LOGIN.password) == ("pg@2", False)
-    both = accounts(want, pg=frozenset({MARK}))
-    assert (last(want, both, PG), last(want, both)) == ([], ["delete the user pg"])
+    desired = with_logins(DESIRED, accounts(), renew=True)
+    assert (desired.logins["pg"].user, desired.logins["pg"].password == LOGIN.password) == ("pg@2", False)
+    both = accounts(desired, pg=frozenset({MARK}))
+    assert (restriction_titles(desired, both, PG), restriction_titles(desired, both)) == (
+        [],
+        ["delete the user pg"],
+    )
 
 
 def test_an_old_store_does_not_bring_an_old_password_back():
-    has = accounts(replace(WANT, logins={"pg": Login("pg@2", Secret(b"new"))}))
-    login = with_logins(WANT, has, renew=False).logins["pg"]
+    existing = accounts(replace(DESIRED, logins={"pg": Login("pg@2", Secret(b"new"))}))
+    login = with_logins(DESIRED, existing, renew=False).logins["pg"]
     assert (login.user, login.password == LOGIN.password) == ("pg@3", False)
 
 
 @pytest.mark.parametrize("auth", [True, False, None])
 def test_users_and_roles_of_others_are_never_deleted(auth):
-    has = accounts(theirs=frozenset({"their-role"}), **{"etcdctl-n9": frozenset({"root"})})
-    has = replace(has, roles={**has.roles, "their-role": frozenset()})
-    titles = last(replace(WANT, auth=auth), has)
+    existing = accounts(theirs=frozenset({"their-role"}), **{"etcdctl-n9": frozenset({"root"})})
+    existing = replace(existing, roles={**existing.roles, "their-role": frozenset()})
+    titles = restriction_titles(replace(DESIRED, auth=auth), existing)
     assert [title for title in titles if "their" in title or "n9" in title] == []
     assert bool(titles) == (auth is False)
 
 
-def test_without_the_key_only_the_users_of_former_nodes_go():
-    has = accounts(**{"etcdctl-n9": frozenset({MARK, "root"}), "gone": frozenset({MARK})})
-    want = replace(WANT, auth=None)
-    assert (planner.access(want, seen(has)), last(want, has)) == ([], ["delete the user etcdctl-n9"])
-
-
-def test_any_task_finishes_a_change_of_passwords_once_no_host_is_behind():
-    want = with_logins(WANT, accounts(), renew=True)
-    both = accounts(want, pg=frozenset({MARK}))
-    later = replace(want, auth=None)
-    assert (last(later, both, PG), last(later, both)) == ([], ["delete the user pg"])
-    assert last(replace(later, logins=WANT.logins), replace(both, logins=frozenset({LOGIN}))) == [], (
-        "an old store"
+def test_without_an_auth_setting_only_the_users_of_former_nodes_are_deleted():
+    existing = accounts(**{"etcdctl-n9": frozenset({MARK, "root"}), "gone": frozenset({MARK})})
+    desired = replace(DESIRED, auth=None)
+    assert (planner.access(desired, state_with(existing)), restriction_titles(desired, existing)) == (
+        [],
+        ["delete the user etcdctl-n9"],
     )
 
 
+def test_any_task_finishes_a_change_of_passwords_once_no_host_is_behind():
+    desired = with_logins(DESIRED, accounts(), renew=True)
+    both = accounts(desired, pg=frozenset({MARK}))
+    later = replace(desired, auth=None)
+    assert (restriction_titles(later, both, PG), restriction_titles(later, both)) == (
+        [],
+        ["delete the user pg"],
+    )
+    assert (
+        restriction_titles(replace(later, logins=DESIRED.logins), replace(both, logins=frozenset({LOGIN})))
+        == []
+    ), "an old store"
+
+
 @pytest.mark.parametrize("clients", ["{app: {prefix: /ap/}}", "{ap: {prefix: /app/}}"])
-def test_a_typo_that_takes_access_away_is_said(clients):
-    want = replace(WANT, cluster=parse_inventory(extra=f"auth: true\nclients: {clients}\n"))
-    assert "the client app LOSES its access to /app/" in list(_lost_access(want, accounts()))
-    assert list(_lost_access(WANT, accounts())) == []
+def test_a_typo_that_takes_access_away_is_reported(clients):
+    desired = replace(DESIRED, cluster=parse_inventory(extra=f"auth: true\nclients: {clients}\n"))
+    assert "the client app LOSES its access to /app/" in list(_lost_access(desired, accounts()))
+    assert list(_lost_access(DESIRED, accounts())) == []
