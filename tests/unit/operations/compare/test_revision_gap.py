@@ -24,37 +24,37 @@ from tests.simulation.fake_hosts import CannedHost, command_result
 STATUS = Endpoint(1, 1, "3.6.18", 1, 2, 9, 9, 1, 1, learner=False, revision=0)
 
 
-def read_at(revision):
+def revision_answer(revision):
     return command_result(json.dumps({"header": {"revision": revision}}))
 
 
-def compare(revisions, second_read, **of_n3):
+def compare(revisions, second_read, **n3_changes):
     """Return the gap, and the nodes that were read again."""
     statuses = {f"n{number}": replace(STATUS, revision=each) for number, each in enumerate(revisions, 1)}
-    statuses["n3"] = replace(statuses["n3"], **of_n3)
+    statuses["n3"] = replace(statuses["n3"], **n3_changes)
     hosts = {name: CannedHost(name, {"read the revision": second_read}) for name in statuses}
     gap = find_gap(Fleet(hosts), statuses, dict.fromkeys(statuses, ("etcdctl",)))
     return gap, [name for name, host in hosts.items() if host.asked]
 
 
 def test_equal_revisions_need_no_request():
-    assert compare((9, 9, 9), read_at(1)) == (None, [])
+    assert compare((9, 9, 9), revision_answer(1)) == (None, [])
 
 
 @pytest.mark.parametrize("revision", [9, 50])
-def test_members_that_have_caught_up_are_sound(revision):
-    assert compare((8, 9, 2), read_at(revision)) == (None, ["n1", "n3"])
+def test_members_that_have_caught_up_show_no_gap(revision):
+    assert compare((8, 9, 2), revision_answer(revision)) == (None, ["n1", "n3"])
 
 
 @pytest.mark.parametrize("revisions", [(9, 9, 5), (5, 5, 9)])
 def test_the_smaller_side_is_named_whether_it_is_lower_or_higher(revisions):
-    gap, _ = compare(revisions, read_at(8))
+    gap, _ = compare(revisions, revision_answer(8))
     assert gap.minority == ("n3",)
 
 
 @pytest.mark.parametrize("other", [{"learner": True}, {"cluster_id": 2}], ids=str)
 def test_a_learner_or_another_cluster_is_not_compared(other):
-    assert compare((9, 9, 1), read_at(1), **other) == (None, [])
+    assert compare((9, 9, 1), revision_answer(1), **other) == (None, [])
 
 
 @pytest.mark.parametrize(
@@ -82,7 +82,7 @@ def test_health_fails_and_status_shows_the_revisions(with_empty_n3):
     assert "(revision 5 on n1, 5 on n2, 1 on n3): run `compare`" in status.advice[0]
 
 
-def test_a_change_fails_afterwards_but_a_repair_only_for_a_member_that_it_started(with_empty_n3):
+def test_a_gap_fails_any_change_but_a_repair_only_if_it_started_that_member(with_empty_n3):
     def restart_one(node, *, repair):
         return with_empty_n3._run(replace(upkeep_policy("restart"), repairs_data=repair), restart, [node])
 
