@@ -14,7 +14,7 @@ from ..desired.inventory.model import KeyType
 from ..errors import Refused, UsageError
 from ..values.secret import Secret
 from . import chain
-from .csr import KeyedCsr, key_usage, named, requested_extensions
+from .csr import KeyedCsr, key_usage, requested_extensions, x509_name
 from .keyring import Sealed
 from .keys import PrivateKey, PublicKey, digest_for, key_pem, load_key, new_key
 from .profiles import Profile
@@ -68,7 +68,7 @@ class Authority:
         """Create a self-signed CA that expires at `end`."""
         key = new_key(key_type)
         serial = x509.random_serial_number()
-        subject = named(f"{name[:_MAX_CA_NAME]} {serial % 16**8:08x}")
+        subject = x509_name(f"{name[:_MAX_CA_NAME]} {serial % 16**8:08x}")
         start = _whole_seconds(now) - BACKDATE
         usage = key_usage(key_cert_sign=True, crl_sign=True)
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
@@ -97,7 +97,7 @@ class Authority:
         start = max(_whole_seconds(now) - BACKDATE, *(ca.not_valid_before_utc for ca in self.chain))
         end = min(_whole_seconds(now) + timedelta(days=profile.days), self.not_after)
         builder = x509.CertificateBuilder(
-            self.parsed.subject, named(profile.common_name), key, serial or x509.random_serial_number()
+            self.parsed.subject, x509_name(profile.common_name), key, serial or x509.random_serial_number()
         )
         builder = builder.not_valid_before(start).not_valid_after(end)
         for extension, critical in self._leaf_extensions(profile, key):
@@ -145,7 +145,7 @@ class Authority:
 
     @cached_property
     def parsed(self) -> x509.Certificate:
-        """The certificate that signs, as an object; ValueError if it is no PEM certificate."""
+        """The signing certificate, parsed; ValueError if it is not a PEM certificate."""
         return self.chain[0]
 
     @cached_property

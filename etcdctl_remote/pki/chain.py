@@ -27,7 +27,7 @@ def pem(certificates: Iterable[x509.Certificate]) -> bytes:
 
 def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
     """Return a certificate's extension of this kind; None if it has none."""
-    return next((each.value for each in certificate.extensions if isinstance(each.value, kind)), None)
+    return next((ext.value for ext in certificate.extensions if isinstance(ext.value, kind)), None)
 
 
 @lru_cache(maxsize=1024)
@@ -61,7 +61,6 @@ def is_root(certificate: x509.Certificate) -> bool:
 
 
 def roots(certificates: Iterable[x509.Certificate]) -> tuple[x509.Certificate, ...]:
-    """Return the self-signed certificates."""
     return tuple(certificate for certificate in certificates if is_root(certificate))
 
 
@@ -69,9 +68,7 @@ def upwards(first: x509.Certificate, pool: Sequence[x509.Certificate]) -> tuple[
     """Return `first` and its issuers from `pool`, in order. The last one is a root if the pool has the whole chain."""
     path = [first]
     while not is_root(path[-1]):
-        issuer = next(
-            (candidate for candidate in pool if candidate not in path and signed(path[-1], candidate)), None
-        )
+        issuer = next((ca for ca in pool if ca not in path and signed(path[-1], ca)), None)
         if issuer is None:
             break
         path.append(issuer)

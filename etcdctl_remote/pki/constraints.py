@@ -12,7 +12,7 @@ from .csr import alternative_names
 from .profiles import Profile
 
 
-def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str]:
+def constraint_errors(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str]:
     """Report the names in `profiles` that a CA forbids, each once."""
     limits = chain.extension(ca, x509.NameConstraints)
     if limits is None:

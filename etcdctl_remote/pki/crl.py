@@ -71,7 +71,6 @@ class Revocations:
 
     @property
     def serials(self) -> frozenset[str]:
-        """The serials of all revoked certificates."""
         return frozenset(entry.serial for entry in self.entries)
 
     def document(self) -> list[dict[str, object]]:
@@ -118,21 +117,19 @@ def revoke(
 
 def _sign_list(signer: Authority, listed: Mapping[str, Revoked], now: datetime) -> bytes:
     start = now.replace(microsecond=0)
+    issuer_key = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(signer.identifier)
     builder = (
         x509.CertificateRevocationListBuilder()
         .issuer_name(signer.parsed.subject)
         .last_update(start)
         .next_update(start + NEXT_UPDATE_AFTER)
         .add_extension(x509.CRLNumber(int(now.timestamp() * 1_000_000)), critical=False)
-        .add_extension(
-            x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(signer.identifier), critical=False
-        )
+        .add_extension(issuer_key, critical=False)
     )
     for serial, entry in listed.items():
-        revoked = x509.RevokedCertificateBuilder().serial_number(int(serial, 16))
-        builder = builder.add_revoked_certificate(
-            revoked.revocation_date(entry.when.replace(microsecond=0)).build()
-        )
+        revoked_at = entry.when.replace(microsecond=0)
+        revoked = x509.RevokedCertificateBuilder().serial_number(int(serial, 16)).revocation_date(revoked_at)
+        builder = builder.add_revoked_certificate(revoked.build())
     der = signer.sign_list(builder).public_bytes(Encoding.DER)
     if parse_serials(der) != frozenset(listed):
         raise ValueError("the signed revocation list does not contain the expected serials")

@@ -33,7 +33,7 @@ class KeyedCsr:
     def make(cls, profile: Profile) -> KeyedCsr:
         """Make a new key, and the request for it."""
         key = new_key(profile.key)
-        builder = x509.CertificateSigningRequestBuilder(named(profile.common_name))
+        builder = x509.CertificateSigningRequestBuilder(x509_name(profile.common_name))
         for extension, critical in requested_extensions(profile, key.public_key()):
             builder = builder.add_extension(extension, critical)
         csr = builder.sign(key, digest_for(key))
@@ -65,13 +65,12 @@ def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.Ex
 
 
 def alternative_names(profile: Profile) -> list[x509.GeneralName]:
-    """The subject alternative names of a leaf."""
     dns = map(x509.DNSName, profile.dns)
     addresses = map(x509.IPAddress, profile.addresses)
     return [*dns, *addresses, *map(x509.UniformResourceIdentifier, profile.uris)]
 
 
-def named(common: str) -> x509.Name:
+def x509_name(common: str) -> x509.Name:
     """Build a name that has only a common name, or is empty."""
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)] if common else [])
 

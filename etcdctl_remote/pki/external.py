@@ -40,7 +40,7 @@ def sign_by_command(
     for request in requests:
         keyed_csr = KeyedCsr.make(request.profile)
         try:
-            answer = formats.parse_certificates(_run(spec, request, keyed_csr, home))
+            answer = formats.parse_certificates(_run_signing_command(spec, request, keyed_csr, home))
             signed[request.label] = accept_answer(keyed_csr, request, answer, now)
         except ValueError as error:
             errors[request.label] = str(error)
@@ -58,7 +58,7 @@ def sign_by_command(
     return signed
 
 
-def _run(spec: ExternalSpec, request: Request, keyed_csr: KeyedCsr, home: Path) -> bytes:
+def _run_signing_command(spec: ExternalSpec, request: Request, keyed_csr: KeyedCsr, home: Path) -> bytes:
     """Run the command with the request on its standard input; return what it wrote.
 
     ValueError if it fails, TimeoutExpired if it does not finish.
@@ -80,7 +80,7 @@ def _run(spec: ExternalSpec, request: Request, keyed_csr: KeyedCsr, home: Path) 
     }
     try:
         with logged(HERE, "the external CA's command") as outcome:
-            result = subprocess.run(  # noqa: S603 (the operator's own command; a list, never a shell)
+            process = subprocess.run(  # noqa: S603 (the operator's own command; a list, never a shell)
                 argv,
                 input=keyed_csr.csr,
                 capture_output=True,
@@ -88,13 +88,13 @@ def _run(spec: ExternalSpec, request: Request, keyed_csr: KeyedCsr, home: Path) 
                 env={**os.environ, **variables},
                 timeout=TIMEOUT,
             )
-            outcome.record_exit(result.returncode)
+            outcome.record_exit(process.returncode)
     except OSError as error:
         raise ValueError(f"{argv[0]} cannot be run: {error.strerror}") from error
-    if result.returncode:
-        stderr = result.stderr.decode("utf-8", "replace").strip() or "no error message"
-        raise ValueError(f"{argv[0]} exited with code {result.returncode}: {stderr}")
-    return result.stdout
+    if process.returncode:
+        stderr = process.stderr.decode("utf-8", "replace").strip() or "no error message"
+        raise ValueError(f"{argv[0]} exited with code {process.returncode}: {stderr}")
+    return process.stdout
 
 
 @dataclass(frozen=True)
@@ -111,12 +111,9 @@ class RequestFolder:
         missing: dict[str, str] = {}
         unanswered: dict[str, KeyedCsr] = {}
         for request in requests:
+            profile = request.profile
             pending = _read_pending(self.store / PENDING / request.label)
-            keyed_csr = (
-                pending
-                if pending and still_fits(pending, request.profile)
-                else KeyedCsr.make(request.profile)
-            )
+            keyed_csr = pending if pending and still_fits(pending, profile) else KeyedCsr.make(profile)
             name = f"{request.label}.crt"
             try:
                 credential = self._read_answer(request, keyed_csr, now)

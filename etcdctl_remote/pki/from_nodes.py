@@ -73,7 +73,7 @@ def minority_cas(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:
     left_out: dict[str, tuple[str, ...]] = {}
     for name in BUNDLES:
         for ca, holders in _holders(nodes, name).items():
-            if not _majority(holders, nodes):
+            if not _is_majority(holders, nodes):
                 left_out[plain_name(ca.subject)] = holders
     return left_out
 
@@ -92,10 +92,7 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         for node, files in nodes.items()
         for kind, credential in _credentials(files).items()
     }
-    leaves = {
-        slot: read_leaf(credential.certificate_pem, credential.key_pem)
-        for slot, credential in credentials.items()
-    }
+    leaves = {slot: read_leaf(pair.certificate_pem, pair.key_pem) for slot, pair in credentials.items()}
     client_bundle, peer_bundle = (_choose_bundle(nodes, name) for name in BUNDLES)
     return Generation(
         token=token,
@@ -107,11 +104,11 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         issued=("what the nodes hold",),
         revocations=_revocations(nodes.values()),
         state_when_read=("-",),
-        shared=_shared(nodes),
+        shared=_shared_secrets(nodes),
     )
 
 
-def _shared(nodes: Mapping[str, Files]) -> dict[str, Secret]:
+def _shared_secrets(nodes: Mapping[str, Files]) -> dict[str, Secret]:
     """Keep the shared secrets that most nodes have."""
     counts = Counter(
         (name, files[name]) for files in nodes.values() for name in shared_secrets.TITLES if name in files
@@ -124,7 +121,7 @@ def _choose_bundle(nodes: Mapping[str, Files], name: str) -> bytes:
 
     During a replacement the bundles differ, but a CA does not sign before all nodes trust it.
     """
-    trusted = [ca for ca, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
+    trusted = [ca for ca, holders in _holders(nodes, name).items() if _is_majority(holders, nodes)]
     if not trusted:
         raise ValueError(f"no CA in {name} is trusted by a majority of these nodes")
     matching_files = (files[name] for files in nodes.values() if set(chain.load(files[name])) == set(trusted))
@@ -140,7 +137,7 @@ def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tu
     return holders
 
 
-def _majority(holders: Sized, nodes: Sized) -> bool:
+def _is_majority(holders: Sized, nodes: Sized) -> bool:
     return 2 * len(holders) > len(nodes)
 
 
@@ -149,14 +146,12 @@ def _authorities(
 ) -> Authorities:
     if cluster.pki.external:
         return Authorities(*external_roots.read(cluster.pki.external))
-    client = authority_of(
-        [leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER], client_bundle
-    )
+    client_leaves = [leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER]
+    client = authority_of(client_leaves, client_bundle)
     if set(chain.load(client_bundle)) == set(chain.load(peer_bundle)):
         return Authorities(client, None)
-    return Authorities(
-        client, authority_of([leaf for (_, kind), leaf in leaves.items() if kind is Kind.PEER], peer_bundle)
-    )
+    peer_leaves = [leaf for (_, kind), leaf in leaves.items() if kind is Kind.PEER]
+    return Authorities(client, authority_of(peer_leaves, peer_bundle))
 
 
 def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:

@@ -39,7 +39,6 @@ class Authorities:
 
     @property
     def peer(self) -> Authority:
-        """The CA that signs peer certificates."""
         return self.own_peer or self.client
 
     @property
@@ -53,7 +52,6 @@ class Authorities:
         return self.by_port if self.own_peer else {"client": self.client}
 
     def signer(self, kind: Kind) -> Authority:
-        """The CA that signs this kind of leaf."""
         return self.peer if kind is Kind.PEER else self.client
 
 
@@ -211,7 +209,7 @@ class Generation:
 
 
 def from_cas(authorities: Authorities) -> Generation:
-    """Start from CAs that exist, with a token and no leaf yet."""
+    """Create a generation from existing CAs, with a new token and no leaves."""
     return Generation(
         token=_new_token(),
         authorities=authorities,

@@ -64,18 +64,19 @@ class StoreHistory:
 
 
 def digest(contents: Iterable[bytes]) -> str:
-    """Hash several contents in their order. All secrets among them are random, so the hash gives none away."""
+    """Hash several contents in their order. All secrets among them are random, so the hash reveals none."""
     return hashlib.sha256(b"".join(hashlib.sha256(content).digest() for content in contents)).hexdigest()[:32]
 
 
 def parts(root: Path, generation: Generation) -> dict[str, str]:
     """Hash each part of a store. Nothing is decrypted."""
     progress = generation.rotation.state if generation.rotation else ""
-    entries = (root / issued.FOLDER / name / issued.META for name in reading.numbered(root / issued.FOLDER))
+    entries = (
+        root / issued.FOLDER / name / issued.META for name in reading.list_numbered(root / issued.FOLDER)
+    )
+    bundles = (generation.ca_bundle, generation.peer_ca_bundle)
     return {
-        CAS: digest(
-            (generation.token.encode(), generation.ca_bundle, generation.peer_ca_bundle, progress.encode())
-        ),
+        CAS: digest((generation.token.encode(), *bundles, progress.encode())),
         NODES: digest(sorted(pair.certificate_pem for pair in generation.credentials.values())),
         REVOCATIONS: digest(sorted(generation.revocations.files.values())),
         SECRETS: digest(sorted(secret.reveal for secret in generation.shared.values())),
@@ -108,7 +109,6 @@ def extend(root: Path, states: Iterable[Stamp] = (), copies: Iterable[str] = ())
             "states": sorted(extended.states),
             "copies": sorted(extended.copies),
         }
-        with disk.explain_write_errors(
-            "the store's history", root, "fix the disk problem, then run the task again"
-        ):
+        hint = "fix the disk problem, then run the task again"
+        with disk.explain_write_errors("the store's history", root, hint):
             disk.put(root / FILE, json.dumps(fields).encode() + b"\n")

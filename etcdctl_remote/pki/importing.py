@@ -21,7 +21,7 @@ from ..errors import UsageError
 from ..values.secret import Secret
 from . import chain, formats
 from .authority import Authority, plain_name
-from .constraints import forbidden
+from .constraints import constraint_errors
 from .inspect import is_ca, key_type
 from .keyring import Ask
 from .keys import PrivateKey, key_pem
@@ -41,10 +41,9 @@ class Candidate:
 
 @dataclass(frozen=True)
 class Use:
-    """What the CA is for."""
+    """What an import needs besides the files: the leaves to sign, the time, and a way to ask for a passphrase."""
 
     profiles: Sequence[Profile]
-    """The leaves that it will sign."""
     now: datetime
     passphrase: Ask
 
@@ -141,7 +140,7 @@ def _chain_errors(
     if unrelated := [plain_name(ca.subject) for ca in in_file if ca not in path]:
         yield f"{', '.join(map(repr, unrelated))} is not part of this chain: remove it from the file"
     for ca in path:
-        yield from (f"{plain_name(ca.subject)!r} {error}" for error in forbidden(ca, use.profiles))
+        yield from (f"{plain_name(ca.subject)!r} {error}" for error in constraint_errors(ca, use.profiles))
 
 
 def _ca_errors(ca: x509.Certificate, depth: int, now: datetime) -> Iterator[str]:
@@ -165,7 +164,7 @@ def _has_long_rsa_key(ca: x509.Certificate) -> bool:
 
 
 def _extension_errors(ca: x509.Certificate, depth: int) -> Iterator[str]:
-    """Report extensions that forbid signing, `depth` CAs below this one, or leaves for both server and client use."""
+    """Report extensions that forbid what we need: signing, `depth` CAs below this one, and server and client use."""
     both = {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
     for extension in ca.extensions:
         match extension.value:

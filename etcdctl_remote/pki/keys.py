@@ -13,7 +13,6 @@ PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519Public
 
 
 def new_key(kind: KeyType) -> PrivateKey:
-    """Generate a private key."""
     if kind == "ecdsa-p256":
         return ec.generate_private_key(ec.SECP256R1())
     if kind == "ecdsa-p384":

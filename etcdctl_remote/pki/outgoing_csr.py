@@ -40,7 +40,6 @@ class Request:
         return f"{self.owner}-{self.kind}"
 
     def __str__(self) -> str:
-        """Say what is to be signed."""
         names = ", ".join((*self.profile.dns, *map(str, self.profile.addresses), *self.profile.uris))
         usages = ", ".join(f"{usage}Auth" for usage in self.profile.usages)
         return f"{describe_subject(self.profile.common_name)}; names {names}; usages {usages}; {self.profile.days} days"

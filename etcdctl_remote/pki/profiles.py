@@ -41,7 +41,7 @@ class Kind(enum.Enum):
 
 @dataclass(frozen=True)
 class Profile:
-    """Everything a leaf says, before it has a key, a date or an issuer."""
+    """The content of a leaf, without its key, its dates and its issuer."""
 
     common_name: str
     """Empty: none."""
@@ -72,7 +72,7 @@ def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
         Kind.CLIENT: _client(cluster, node),
     }
     if cluster.pki.external:
-        # An external CA may choose another common name, which is then no sign of an adopted leaf.
+        # An external CA may choose another common name, so such a name does not mean an adopted leaf.
         return {kind: replace(profile, needs=None) for kind, profile in profiles.items()}
     return profiles
 
@@ -95,13 +95,8 @@ def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     the DNS names, by reverse and forward lookup (etcd's `checkCertSAN`). So extra DNS names never harm, and
     they help a host with several addresses that the resolver knows.
     """
-    return _listener(
-        "etcd-peer",
-        cluster,
-        node,
-        names=(*_names_of(node), *cluster.pki.names),
-        needs=(node.bind, node.advertised),
-    )
+    names = (*_names_of(node), *cluster.pki.names)
+    return _listener("etcd-peer", cluster, node, names=names, needs=(node.bind, node.advertised))
 
 
 def _listener(
@@ -113,15 +108,8 @@ def _listener(
     pki = cluster.pki
     needed_dns, needed_addresses = split_names(needs)
     needed = frozenset(map(str, (*needed_dns, *needed_addresses)))
-    return Profile(
-        common_name(prefix, node.name),
-        dns,
-        addresses,
-        usages=_BOTH,
-        days=pki.leaf_days,
-        key=pki.key,
-        needs=needed,
-    )
+    subject = common_name(prefix, node.name)
+    return Profile(subject, dns, addresses, usages=_BOTH, days=pki.leaf_days, key=pki.key, needs=needed)
 
 
 def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
@@ -178,7 +166,7 @@ def _dns_name(text: str) -> str:
     except UnicodeError:
         name = ""
     name = name.lower().removesuffix(".")
-    if not _well_formed(name.removeprefix("*.")):
+    if not _is_well_formed(name.removeprefix("*.")):
         raise UsageError(
             f"{text!r} cannot be used in a certificate: it is not a host name or an IP address",
             "correct it under `names`, `advertise` or `pki.names` in the inventory",
@@ -188,10 +176,10 @@ def _dns_name(text: str) -> str:
 
 def resolvable(name: str) -> bool:
     """Whether a node's name could be used as a host name."""
-    return name.isascii() and _address(name) is None and _well_formed(name.lower()) and "_" not in name
+    return name.isascii() and _address(name) is None and _is_well_formed(name.lower()) and "_" not in name
 
 
-def _well_formed(name: str) -> bool:
+def _is_well_formed(name: str) -> bool:
     return len(name) <= _MAX_NAME_BYTES and all(_LABEL.fullmatch(label) for label in name.split("."))
 
 

@@ -1,7 +1,7 @@
 """Read a store from disk, and say exactly which file is wrong when it is damaged.
 
 Nothing is written or repaired here. A store may lack its `current` link, because it was copied without it or
-its first save was interrupted. It is still read if only one generation can be meant.
+its first save was interrupted. It is still read if it has only one generation.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def load(root: Path, opener: Opener) -> Generation | None:
     """
     with explain_disk_errors():
         directory = find_current(root)
-        ca_sets = numbered(root / "ca")
+        ca_sets = list_numbered(root / "ca")
         if directory is None and not ca_sets:
             return None
         if directory is None:
@@ -78,7 +78,7 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
     if directory is None:
         return None
     present = _read_generation(root, directory, opener)
-    for name in reversed(numbered(root / "generations")):
+    for name in reversed(list_numbered(root / "generations")):
         if int(name) < int(directory.name):
             earlier = _read_generation(root, root / "generations" / name, opener)
             if _content(earlier) != _content(present):
@@ -88,7 +88,7 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
 
 def generations_with_leaves(root: Path, opener: Opener) -> list[tuple[str, Generation]]:
     """List the generations on disk that have certificates of nodes, by name, newest first."""
-    names = reversed(numbered(root / "generations"))
+    names = reversed(list_numbered(root / "generations"))
     generations = ((name, _read_generation(root, root / "generations" / name, opener)) for name in names)
     return [
         (name, replace(generation, state_when_read=change_marker(root)))
@@ -99,7 +99,7 @@ def generations_with_leaves(root: Path, opener: Opener) -> list[tuple[str, Gener
 
 def former_leaf(root: Path, serial: str) -> tuple[Slot, Credential, Leaf] | None:
     """Find a node's leaf by its serial in the generations on disk. Damaged ones are skipped."""
-    for number in reversed(numbered(root / "generations")):
+    for number in reversed(list_numbered(root / "generations")):
         for kind in Kind:
             for path in sorted((root / "generations" / number).glob(f"*/{kind.stem}.crt")):
                 with suppress(UsageError, OSError):
@@ -122,13 +122,13 @@ def _content(generation: Generation) -> tuple[object, ...]:
 def change_marker(root: Path) -> tuple[str, ...]:
     """Return what a concurrent change would alter: the CA sets and the current generation."""
     directory = find_current(root)
-    return (*numbered(root / "ca"), directory.name if directory else "-")
+    return (*list_numbered(root / "ca"), directory.name if directory else "-")
 
 
 def find_current(root: Path) -> Path | None:
     """Find the current generation; None if there is none yet."""
     link = root / "current"
-    numbers = numbered(root / "generations")
+    numbers = list_numbered(root / "generations")
     if link.is_symlink():
         target = root / link.readlink()
         if target.parent.name != "generations" or target.name not in numbers:
@@ -142,7 +142,7 @@ def find_current(root: Path) -> Path | None:
     return root / "generations" / _require_single(numbers, link)
 
 
-def numbered(folder: Path) -> tuple[str, ...]:
+def list_numbered(folder: Path) -> tuple[str, ...]:
     """List the numbered directories in `folder`, oldest first; nothing if there is no folder."""
     try:
         names = [entry.name for entry in folder.iterdir() if entry.name.isdecimal()]
@@ -242,8 +242,8 @@ def _read_formed(path: Path) -> Formed | None:
     if content is None:
         return None
     try:
-        data = json.loads(content)
-        return Formed(int(data["cluster_id"], 16), datetime.fromisoformat(data["seen"]))
+        fields = json.loads(content)
+        return Formed(int(fields["cluster_id"], 16), datetime.fromisoformat(fields["seen"]))
     except (ValueError, KeyError, TypeError) as error:
         raise UsageError(f"{path} is damaged: {error!r}", RESTORE) from error
 
@@ -305,7 +305,7 @@ def _read_pairs(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]
 
 
 def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
-    """Read a leaf, its key and any request; None without the first two, because then a new leaf can be issued."""
+    """Read a leaf with its key and CSR. None if both leaf and key are missing: a new leaf can then be issued."""
     key_file = path.with_suffix(".key")
     pem = _read(path)
     key = read_private_key(key_file, store=path.parents[3])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
@@ -78,7 +78,6 @@ Change = Renewal | Reversal | str
 
 
 def renewals(changes: Iterable[Change]) -> list[Renewal]:
-    """Pick the new leaves among the changes of a generation."""
     return [change for change in changes if isinstance(change, Renewal)]
 
 
@@ -98,9 +97,7 @@ def why_renew(
         texts[Trigger.EXPIRING] = _describe_expiring(leaf, ca, now, within)
     texts[Trigger.NAMES] = _describe_difference("names", _names_to_compare(leaf.names, names, ca), names)
     if not is_adopted:
-        texts[Trigger.USAGES] = _describe_difference(
-            "usages", frozenset(leaf.usages), frozenset(profile.usages)
-        )
+        texts[Trigger.USAGES] = _describe_difference("usages", set(leaf.usages), set(profile.usages))
     if not signed:
         texts[Trigger.ISSUER] = f"issuer changed: {leaf.issuer} → {ca.common_name}"
     if not is_adopted and leaf.key_type != profile.key:
@@ -117,9 +114,8 @@ def _names_to_compare(present: frozenset[str], desired: frozenset[str], ca: Auth
 
 def _has_complete_chain(leaf: Leaf, ca: Authority) -> bool:
     """Whether the CA signed the leaf, and the leaf includes the intermediates up to the root."""
-    return ca.signed(leaf.certificate, leaf.carried) and (
-        ca.outside or chain.pem(leaf.carried) == ca.intermediates
-    )
+    has_intermediates = ca.outside or chain.pem(leaf.carried) == ca.intermediates
+    return ca.signed(leaf.certificate, leaf.carried) and has_intermediates
 
 
 def _describe_expired(leaf: Leaf, now: datetime) -> str:
@@ -141,7 +137,7 @@ def _describe_expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedel
     return ""
 
 
-def _describe_difference(noun: str, present: frozenset[str], desired: frozenset[str]) -> str:
+def _describe_difference(noun: str, present: Set[str], desired: Set[str]) -> str:
     parts = [f"+{name}" for name in sorted(desired - present)]
     parts += [f"-{name}" for name in sorted(present - desired)]
     return f"{noun} changed: {' '.join(parts)}" if parts else ""

@@ -22,7 +22,7 @@ _ASKED = Reason(Trigger.ASKED, "requested")
 
 
 def first_generation(cluster: ClusterSpec, now: datetime) -> Generation:
-    """Start from nothing: the CAs and a token, and no leaf yet."""
+    """Create the generation of an empty store: new CAs and a token, but no leaves."""
     authorities = new_authorities(cluster, now)
     return replace(
         from_cas(authorities),

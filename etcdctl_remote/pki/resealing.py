@@ -66,7 +66,7 @@ def plain_copy_warnings(store: Store) -> tuple[str, ...]:
 
 def wrongly_protected(store: Store) -> tuple[Path, ...]:
     """Return the CA certificates whose keys are not protected as the inventory says, and likewise the passwords."""
-    folders = [store.root / "ca" / name for name in reading.numbered(store.root / "ca")]
+    folders = [store.root / "ca" / name for name in reading.list_numbered(store.root / "ca")]
     paths = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
     paths.append(store.root / passwords.FILE)
     return tuple(path for path in paths if _protections(path) - {store.keys.spec.protect})

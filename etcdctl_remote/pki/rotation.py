@@ -51,7 +51,6 @@ def require_rotation(generation: Generation) -> Rotation:
 
 
 def ca_state_title(generation: Generation) -> str:
-    """Name the state that a replacement is in."""
     return title(require_rotation(generation).state)
 
 
@@ -67,7 +66,7 @@ def trust_both(
     if "client" in which:
         generation = _with_new_secrets(generation)
     return replace(
-        _trusting(generation, generation.authorities, successors),
+        _with_trust(generation, generation.authorities, successors),
         rotation=Rotation(State.TRUST_BOTH, successors),
         issued=(*generation.issued, *lines),
     )
@@ -78,14 +77,12 @@ def _with_new_secrets(generation: Generation) -> Generation:
 
     This costs no extra restart: every member restarts in the first state anyway.
     """
+    lines = [f"{shared_secrets.TITLES[name]} (replaced)" for name in generation.shared]
     return replace(
         generation,
         shared={name: shared_secrets.new(name, generation.login) for name in generation.shared},
         former_shared=(*generation.former_shared, *generation.shared.items()),
-        issued=(
-            *generation.issued,
-            *(f"{shared_secrets.TITLES[name]} (replaced)" for name in generation.shared),
-        ),
+        issued=(*generation.issued, *lines),
     )
 
 
@@ -101,7 +98,7 @@ def next_ca_state(generation: Generation) -> Generation:
         later = replace(generation, authorities=new, rotation=Rotation(State.NEW_LEAVES, old))
     elif state is State.NEW_LEAVES:
         lines = [f"{_describe(ca)} (no longer trusted)" for ca in _added_cas(new, old)]
-        later = replace(_trusting(generation, new), rotation=Rotation(State.TRUST_NEW, old))
+        later = replace(_with_trust(generation, new), rotation=Rotation(State.TRUST_NEW, old))
     else:
         lines = ["the replacement of the CA is done"]
         later = replace(generation, rotation=None)
@@ -123,7 +120,7 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
         for ca in _added_cas(generation.authorities, successors)
     ]
     return replace(
-        _trusting(generation, successors),
+        _with_trust(generation, successors),
         authorities=successors,
         rotation=Rotation(State.TRUST_NEW, generation.authorities),
         issued=(*generation.issued, *lines),
@@ -174,7 +171,7 @@ def _added_cas(before: Authorities, after: Authorities) -> tuple[Authority, ...]
     return tuple(ca for ca in after.distinct.values() if ca.certificate not in old_certificates)
 
 
-def _trusting(generation: Generation, *trusted: Authorities) -> Generation:
+def _with_trust(generation: Generation, *trusted: Authorities) -> Generation:
     client = dict.fromkeys(ca_set.client.trust for ca_set in trusted)
     peer = dict.fromkeys(ca_set.peer.trust for ca_set in trusted)
     return replace(generation, ca_bundle=b"".join(client), peer_ca_bundle=b"".join(peer))

@@ -20,7 +20,7 @@ USERS = re.compile(rf"{USER}(@[0-9]{{1,9}})?")
 TITLES = {Layout.TOKEN_KEY: "key that signs etcd's tokens", Layout.LOGIN: f"password of the etcd user {USER}"}
 
 
-def needed(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tuple[str, ...]:
+def needed_names(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tuple[str, ...]:
     """Name the secrets that the inventory's `auth` needs.
 
     An adopted certificate must not get the role root, because applications may use the same certificate.
@@ -28,11 +28,11 @@ def needed(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tup
     """
     if not cluster.auth:
         return ()
-    adopted = any(
+    has_adopted_leaf = any(
         kind is Kind.CLIENT and leaf.subject != common_name("etcdctl", node)
         for (node, kind), leaf in leaves.items()
     )
-    if adopted or not cluster.knows_certificates:
+    if has_adopted_leaf or not cluster.knows_certificates:
         return (Layout.TOKEN_KEY, Layout.LOGIN)
     return (Layout.TOKEN_KEY,)
 

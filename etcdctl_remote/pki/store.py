@@ -82,9 +82,9 @@ class Store:
         replacing: bool = False,
         moving: bool = False,
     ) -> Generation:
-        """Work out the next state in memory: that of `prepare_leaves`, with the secrets that `auth` needs."""
+        """Work out the next generation in memory: run `prepare_leaves`, and add the secrets that `auth` needs."""
         prepared = self.prepare_leaves(cluster, now, due, replacing=replacing, moving=moving)
-        return prepared.with_shared(*shared_secrets.needed(cluster, prepared.leaves))
+        return prepared.with_shared(*shared_secrets.needed_names(cluster, prepared.leaves))
 
     def prepare_leaves(
         self,
@@ -103,9 +103,8 @@ class Store:
         """
         current = self.load()
         if current is None:
-            current = replace(
-                first_generation(cluster, now), state_when_read=reading.change_marker(self.root)
-            )
+            first = first_generation(cluster, now)
+            current = replace(first, state_when_read=reading.change_marker(self.root))
         if not replacing:
             refuse_other_signer(current, cluster)
         return renew_leaves(current, cluster, now, due, moving=moving)
@@ -158,12 +157,9 @@ class Store:
 
         Returns the same generation if it has no placeholders. Refused while requests wait in a folder.
         """
-        for_external_ca = {
-            slot: request for slot, request in generation.pending.items() if request.authority.outside
-        }
-        for_own_ca = {
-            slot: request for slot, request in generation.pending.items() if slot not in for_external_ca
-        }
+        pending = generation.pending
+        for_external_ca = {slot: request for slot, request in pending.items() if request.authority.outside}
+        for_own_ca = {slot: request for slot, request in pending.items() if not request.authority.outside}
         credentials = {
             slot: request.authority.issue(request.profile, now) for slot, request in for_own_ca.items()
         }
@@ -326,7 +322,7 @@ class Store:
     def _add_numbered(self, folder: str, files: dict[str, bytes]) -> str:
         """Write `files` as the next numbered directory; return its name."""
         disk.make_directory(self.root / folder)
-        last = max(map(int, reading.numbered(self.root / folder)), default=0)
+        last = max(map(int, reading.list_numbered(self.root / folder)), default=0)
         name = f"{last + 1:04d}"
         disk.write_tree(self.root / folder / name, files)
         return name
@@ -340,7 +336,7 @@ class Store:
                 self._make_current(directory.name)
 
     def _remove_old_generations(self) -> None:
-        for name in reading.numbered(self.root / "generations")[:-KEPT]:
+        for name in reading.list_numbered(self.root / "generations")[:-KEPT]:
             disk.remove(self.root / "generations" / name)
 
     def _remove_leftovers(self) -> None:

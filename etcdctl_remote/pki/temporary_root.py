@@ -9,7 +9,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from .csr import named, requested_extensions
+from .csr import requested_extensions, x509_name
 from .keys import new_key
 from .profiles import Profile
 
@@ -23,14 +23,9 @@ def temporary_root() -> str:
     profile = Profile("root", dns=("localhost",), addresses=(), usages=("server", "client"), days=0)
     start = datetime(1970, 1, 1, tzinfo=UTC)
     end = datetime(9999, 1, 1, tzinfo=UTC)
-    builder = x509.CertificateBuilder(
-        named("root"),
-        named("root"),
-        key.public_key(),
-        serial_number=1,
-        not_valid_before=start,
-        not_valid_after=end,
-    )
+    subject = x509_name("root")
+    builder = x509.CertificateBuilder(subject, subject, key.public_key(), serial_number=1)
+    builder = builder.not_valid_before(start).not_valid_after(end)
     for extension, critical in requested_extensions(profile, key.public_key()):
         builder = builder.add_extension(extension, critical)
     files = (

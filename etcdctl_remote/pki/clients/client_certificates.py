@@ -39,11 +39,11 @@ def due(
     generation: Generation | None,
     present: Mapping[str, Issued],
     now: datetime,
-    asked: Due,
+    criteria: Due,
 ) -> dict[str, str]:
     """Name the clients that need a new certificate, each with the reason."""
 
-    def why(client: ClientSpec) -> str:
+    def renewal_reason(client: ClientSpec) -> str:
         entry = present.get(client.name)
         profile = _application(cluster, client).profile
         if entry is None or generation is None:
@@ -52,10 +52,10 @@ def due(
             return "revoked"
         if entry.leaf.subject != profile.common_name:
             return "its kind changed"
-        reasons = why_renew(entry.leaf, profile, signers(generation).client, now, asked.within)
-        return "; ".join(map(str, reasons)) or ("requested" if asked.force else "")
+        reasons = why_renew(entry.leaf, profile, signers(generation).client, now, criteria.within)
+        return "; ".join(map(str, reasons)) or ("requested" if criteria.force else "")
 
-    return {client.name: reason for client in cluster.clients if (reason := why(client))}
+    return {client.name: reason for client in cluster.clients if (reason := renewal_reason(client))}
 
 
 def issue(
@@ -106,8 +106,7 @@ def _application(cluster: ClusterSpec, client: ClientSpec) -> Application:
 
     The common name is the client's name, also for an API server, because etcd takes it as the user name.
     """
-    default = parse_application(
-        cluster, IssueOptions(client.name, client.kind if client.kind in KINDS else "")
-    )
+    kind = client.kind if client.kind in KINDS else ""
+    default = parse_application(cluster, IssueOptions(client.name, kind))
     common_name = "" if client.uses_gateway else client.name
     return replace(default, profile=replace(default.profile, common_name=common_name))

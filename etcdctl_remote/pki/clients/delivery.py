@@ -82,7 +82,7 @@ def enter(store: Store, new: Delivery) -> None:
 
 def deliveries(root: Path) -> tuple[Delivery, ...]:
     """Read the records, oldest first; UsageError names what is damaged."""
-    return tuple(_read(root / FOLDER / number / META) for number in reading.numbered(root / FOLDER))
+    return tuple(_read(root / FOLDER / number / META) for number in reading.list_numbered(root / FOLDER))
 
 
 def holders(root: Path, generation: Generation, now: datetime) -> tuple[Holder, ...]:
@@ -102,7 +102,7 @@ def holders(root: Path, generation: Generation, now: datetime) -> tuple[Holder, 
         if holder.entry.declared:
             continue
         is_newest = newest[holder.entry.name] is holder
-        if is_newest or (holder.folder_exists and not _superseded(holder, later=candidates[number:])):
+        if is_newest or (holder.folder_exists and not _is_superseded(holder, later=candidates[number:])):
             current.append(holder)
     return tuple(current)
 
@@ -121,7 +121,7 @@ def _all_holders(register: Sequence[Issued], records: Sequence[Delivery]) -> lis
     return [*without_folder, *with_folder.values()]
 
 
-def _superseded(holder: Holder, later: Iterable[Holder]) -> bool:
+def _is_superseded(holder: Holder, later: Iterable[Holder]) -> bool:
     """Whether a holder's folder is no longer writable, and newer files of its name were written to another folder."""
     return holder.unwritable and any(
         other.entry.name == holder.entry.name and other.folder_exists and not other.unwritable

@@ -85,7 +85,7 @@ class Issued:
 def read_register(root: Path) -> tuple[Issued, ...]:
     """Read the register of a store, oldest first; UsageError names what is damaged."""
     try:
-        return tuple(_read_entry(root / FOLDER / number) for number in reading.numbered(root / FOLDER))
+        return tuple(_read_entry(root / FOLDER / number) for number in reading.list_numbered(root / FOLDER))
     except OSError as error:
         raise UsageError(
             f"{error.filename or root} cannot be read: {error.strerror}",
@@ -95,7 +95,7 @@ def read_register(root: Path) -> tuple[Issued, ...]:
 
 def read_entries_except(root: Path, serials: Collection[str]) -> Iterator[Issued]:
     """Read the entries whose serial is not among `serials`, oldest first. Damaged entries are skipped."""
-    for number in reading.numbered(root / FOLDER):
+    for number in reading.list_numbered(root / FOLDER):
         folder = root / FOLDER / number
         with suppress(UsageError, OSError), reading.open_record(folder / META) as fields:
             if fields["serial"] not in serials:
@@ -103,11 +103,10 @@ def read_entries_except(root: Path, serials: Collection[str]) -> Iterator[Issued
 
 
 def entry_files(entry: Issued) -> Mapping[str, bytes]:
-    """The files of an entry, by name."""
     leaf = entry.leaf
     marks = {}
     if entry.declared:
-        # `history` hashes the entries that say `declared`. Carrying one over must not change that hash.
+        # `history` hashes the entries that have `declared`. A carried-over entry must not change that hash.
         marks["was_declared" if entry.carried_over else "declared"] = True
     if entry.carried_over:
         marks["carried_over"] = True
@@ -138,7 +137,7 @@ def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Is
     return tuple(sorted([*newest.values(), *revoked_entries], key=lambda entry: entry.name))
 
 
-def named(register: Iterable[Issued], name: str) -> tuple[Issued, ...]:
+def with_name(register: Iterable[Issued], name: str) -> tuple[Issued, ...]:
     """All certificates that were issued under a name, oldest first."""
     return tuple(entry for entry in register if entry.name == name)
 
