@@ -22,7 +22,7 @@ from ...observed.connectivity.attempt import open_tunnel
 from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.authority import Credential
-from ...pki.clients.issued import named, read_register
+from ...pki.clients.issued import read_register, with_name
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...pki.reading import former_logins
@@ -76,9 +76,8 @@ def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
 
 def connect_http_as_node(session: Session, node: str) -> Gateway:
     """Connect by HTTP, with the certificate of that node's etcdctl."""
-    return cast(
-        Gateway, connect(session, node, _node_caller(require_certificates(session), node), gateway=True)
-    )
+    caller = _node_caller(require_certificates(session), node)
+    return cast(Gateway, connect(session, node, caller, gateway=True))
 
 
 def _node_caller(generation: Generation, node: str, root: Login | None = None) -> Caller:
@@ -92,12 +91,9 @@ def connect(
     cluster = session.observer.running(node)
     generation = require_certificates(session)
     certificate = caller.certificate
-    speaks = tls.HTTP1 if gateway else tls.HTTP2
-    context = (
-        tls.verifying_context(certificate, generation, speaks)
-        if certificate and not cluster.tls.plain_clients
-        else None
-    )
+    protocol = tls.HTTP1 if gateway else tls.HTTP2
+    uses_tls = not cluster.tls.plain_clients
+    context = tls.verifying_context(certificate, generation, protocol) if certificate and uses_tls else None
     address = cluster.node(node).bind
     token = Token(caller.login) if caller.login else None
     with close_on_failure(open_tunnel(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
@@ -106,7 +102,7 @@ def connect(
         return Grpc(tunnel, context, address, wait=SECONDS, token=token, limit=limit)
 
 
-def answering(state: ClusterState) -> list[str]:
+def answering_nodes(state: ClusterState) -> list[str]:
     """Name the nodes whose member serves, or denies access because of etcd's auth."""
     return list(dict.fromkeys((*state.serving, *state.denied)))
 
@@ -121,7 +117,7 @@ def find_root_access(
     if session.certs.load() is None:
         return None
     errors = {}
-    for node in answering(state):
+    for node in answering_nodes(state):
         try:
             return _try_callers(session, node, _callers(session, node, root), logins)
         except NoRootAccess:
@@ -179,7 +175,7 @@ def _root_certificates(session: Session, generation: Generation) -> Iterator[Cre
     """Yield the certificates from `certs.issue --name root`; then sign one that never leaves this process."""
     now = datetime.now(UTC)
     signer = generation.authorities.client
-    for entry in named(read_register(session.certs.store().root), "root"):
+    for entry in with_name(read_register(session.certs.store().root), "root"):
         if entry.credential and entry.accepted(generation, now):
             yield entry.credential
     if signer.key is not None:

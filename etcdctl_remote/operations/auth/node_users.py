@@ -63,7 +63,7 @@ def with_missing_users(
 
 
 def create_before_task(session: Session, consent: Consent) -> None:
-    """Create the users that the members lack, as a small plan of its own: without them nothing can be observed.
+    """Create the members' missing users in a separate plan, because nothing can be observed without them.
 
     If that is impossible, only warn: a task that needs these users refuses later.
     """
