@@ -1,8 +1,8 @@
 """Keep applications connected while a CA is replaced: no state is entered that would cut one off.
 
 Members switch to certificates of the new CA once every application has a CA file with it. They drop the old CA once
-every application has a certificate of the new one. The store's register says who has what. A run stops before
-such a state. The next run has the lockout as a danger of its plan, and `--confirm CLUSTER` accepts all lockouts in
+every application has a certificate of the new one. The store's register lists their files. A run stops before
+a state that would lock one out. The next run shows that as a danger, and `--confirm CLUSTER` accepts all lockouts in
 advance. After `certs.restore --from-hosts` the register is lost, so the operator has to confirm both steps.
 """
 
@@ -54,7 +54,6 @@ class Lockout:
 
     @property
     def dangers(self) -> tuple[Coded, ...]:
-        """A danger for each application."""
         return tuple(Coded("locks-out", f"will be locked out: {name}") for name in self.applications)
 
     def message(self, current: Generation) -> str:
@@ -92,7 +91,7 @@ class Applications:
     """The applications of a `Lockout` that the plan shows. They are not waited for either."""
 
     def accepting(self, lockout: Lockout) -> Applications:
-        """Return these applications for a plan that goes through this lockout, but through no other."""
+        """Return a copy that accepts this lockout, and no other."""
         return replace(self, accepted=lockout.applications)
 
     def route(self, requested: tuple[Generation, ...]) -> Transition:
@@ -125,7 +124,7 @@ class Applications:
         old, new = _old_and_new_client_ca(current)
         registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
         if old.key_lost and not any(old.signed(leaf.certificate, leaf.carried) for leaf in registered):
-            return self._unregistered(current)
+            return self._lockout_without_register(current)
         current_holders = holders(self.store, current, self.now)
         if state is State.TRUST_BOTH:
             affected = [holder for holder in current_holders if not holder.trusts_all(new.trust)]
@@ -184,7 +183,7 @@ class Applications:
             caveat = f". But {NOT_FOR_COLLEAGUE}" if self.colleague_left else ""
             yield f"{renewal}: {', '.join(concerned)}{caveat}"
 
-    def _unregistered(self, current: Generation) -> Lockout:
+    def _lockout_without_register(self, current: Generation) -> Lockout:
         """Describe the lockout when the register is lost: what every application needs."""
         old, new = (ca.common_name for ca in _old_and_new_client_ca(current))
         lost = "the certificate store does not know who uses the old CA, so you must"

@@ -47,14 +47,9 @@ def _ask_auth_enabled(session: Session) -> bool | None:
     cluster = session.cluster
     for name, host in session.fleet.hosts.items():
         credential = credential_to_present(generation, (name, Kind.CLIENT))
-        served, text = request_port(
-            host,
-            cluster.node(name).bind,
-            cluster.ports.client,
-            credential,
-            STATUS,
-            plain=cluster.tls.plain_clients,
-        )
+        address = cluster.node(name).bind
+        plain = cluster.tls.plain_clients
+        served, text = request_port(host, address, cluster.ports.client, credential, STATUS, plain=plain)
         if served.accepted:
             return NO_USER in text
     return None

@@ -55,7 +55,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     if not (consent.dry_run or generation.pending):
         refuse_invalid_leaves(desired, state)
 
-    def run(session: ConfirmedSession) -> None:
+    def install_new_ca(session: ConfirmedSession) -> None:
         nonlocal desired, planned
         if generation.pending:
             desired = apply.sign_certificates(session, desired)
@@ -63,7 +63,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
             refuse_invalid_leaves(desired, state)
         apply.save_and_execute(session, desired, state, planned)
 
-    if not planned or not confirm_and_execute(session, consent, planned, state, run, canary=False):
+    if not planned or not confirm_and_execute(session, consent, planned, state, install_new_ca, canary=False):
         return planned
     if remaining := plan(desired, apply.observe(session, desired)):
         raise Failed(
@@ -75,7 +75,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     return planned
 
 
-def interrupted(desired: DesiredState, state: ClusterState) -> bool:
+def was_interrupted(desired: DesiredState, state: ClusterState) -> bool:
     """Whether the replacement of an expired CA was interrupted.
 
     In that case the store trusts only the new CA, members still run with the old one, and there is no quorum.
@@ -117,19 +117,15 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
         ),
     )
     secrets_note = [SECRETS_STAY] if desired.generation.shared else []
+    left_out_notes = [_left_out_note(name, why) for name, why in state.unreachable.items()]
     return Plan(
         f"replace the expired CA of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (
-            *desired.generation.news,
-            COST,
-            *secrets_note,
-            *(_left_out(name, why) for name, why in state.unreachable.items()),
-        ),
+        (*desired.generation.news, COST, *secrets_note, *left_out_notes),
         left_out=tuple(state.unreachable),
         incomplete=bool(state.unreachable),
     )
 
 
-def _left_out(name: str, why: str) -> str:
+def _left_out_note(name: str, why: str) -> str:
     return f"{name} is left out: {why}; run the task again when it is back"

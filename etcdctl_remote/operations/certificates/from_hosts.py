@@ -44,8 +44,6 @@ UNKNOWN_CERTIFICATES = (
 
 @dataclass(frozen=True)
 class RecoveredStore:
-    """The result of a restore from the hosts."""
-
     summary: str = ""
     """A sentence on what was done; empty if there was nothing to do."""
     notes: tuple[str, ...] = ()
@@ -56,10 +54,8 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
     session.require_a_host()
     cluster = session.cluster
     store = session.certs.store()
-    paths = (
-        cluster.paths.identity,
-        *(f"{cluster.paths.certificates}/{name}" for name in shared_secrets.TITLES),
-    )
+    secret_files = [f"{cluster.paths.certificates}/{name}" for name in shared_secrets.TITLES]
+    paths = (cluster.paths.identity, *secret_files)
     state = session.observe({node.name: paths for node in cluster.nodes})
     hosts = {
         name: host for name, host in state.hosts.items() if has_our_name(cluster, host) and host.installed
@@ -117,12 +113,8 @@ def _restore_shared_secrets(session: Session, state: ClusterState) -> RecoveredS
     generation = lost_certificates.require_certificates(session)
     if not other_secrets(session.cluster, generation, state):
         return RecoveredStore()
-    shared = read_generation(session, state.hosts).shared
-    session.certs.save(
-        replace(
-            generation, shared={**generation.shared, **shared}, issued=("the nodes' secrets for etcd's auth",)
-        )
-    )
+    shared = {**generation.shared, **read_generation(session, state.hosts).shared}
+    session.certs.save(replace(generation, shared=shared, issued=("the nodes' secrets for etcd's auth",)))
     return RecoveredStore(f"{session.certs.store().root} now has the nodes' secrets for etcd's auth")
 
 
@@ -174,7 +166,7 @@ def _signing_store(session: Session, token: str) -> Generation | None:
 def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
     """Return each host's files, and the reason for each host that gave none. Raise if no host gave any."""
 
-    def ask(host: Host) -> Files:
+    def read_files(host: Host) -> Files:
         refuse_logged_output(host)
         config = hosts[host.name].installed
         place = (config.paths if config else Layout(config="")).certificates
@@ -184,7 +176,7 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
         from_nodes.refuse_unreadable(host.name, files)
         return files
 
-    answers = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, ask)
+    answers = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, read_files)
     failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
     files = {name: answer for name, answer in answers.items() if not isinstance(answer, Exception)}
     reasons = {

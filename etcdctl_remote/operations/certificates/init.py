@@ -49,12 +49,11 @@ class InitResult:
     authorities: Authorities
 
     def document(self) -> dict[str, object]:
-        """The result as JSON."""
-        shown = {
+        authorities = {
             name: {"subject": ca.common_name, "not_after": ca.not_after.isoformat()}
             for name, ca in self.authorities.distinct.items()
         }
-        return {"done": list(self.changes), "warnings": list(self.warnings), "authorities": shown}
+        return {"done": list(self.changes), "warnings": list(self.warnings), "authorities": authorities}
 
 
 def refuse_second_ca(session: Session) -> None:
@@ -81,9 +80,8 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     imported, warnings = read_imports(cluster, imports, now)
     if generation := store.load():
         _refuse_different_cas(cluster, generation, imported)
-        return InitResult(
-            tuple(_reseal_keys(cluster, store, dry_run=dry_run)), warnings, generation.authorities
-        )
+        changes = tuple(_reseal_keys(cluster, store, dry_run=dry_run))
+        return InitResult(changes, warnings, generation.authorities)
     created = new_authorities(cluster, now)
     authorities = Authorities(imported.get("client", created.client), imported.get("peer", created.own_peer))
     descriptions = tuple(
@@ -130,9 +128,8 @@ def read_imports(
         for port, paths in files.items()
     }
     problems = [line for candidate in candidates.values() for line in candidate.wrong]
-    keys = [
-        candidate.authority.parsed.public_key() for candidate in candidates.values() if candidate.authority
-    ]
+    imported = {port: candidate.authority for port, candidate in candidates.items() if candidate.authority}
+    keys = [ca.parsed.public_key() for ca in imported.values()]
     if len(keys) == 2 and keys[0] == keys[1]:
         problems.append(
             "both CAs have the same key, so a client certificate could be used as a peer certificate; "
@@ -144,7 +141,6 @@ def read_imports(
             "fix these problems, or leave out --import so that `certs.init` creates a CA",
         )
     warnings = tuple(line for candidate in candidates.values() for line in candidate.warnings)
-    imported = {port: candidate.authority for port, candidate in candidates.items() if candidate.authority}
     return imported, warnings
 
 
@@ -164,9 +160,8 @@ def _refuse_different_cas(
     cluster: ClusterSpec, generation: Generation, imported: Mapping[Port, Authority]
 ) -> None:
     stored = generation.authorities.by_port
-    if differing := [
-        stored[port] for port, ca in imported.items() if stored[port].certificate != ca.certificate
-    ]:
+    differing = [stored[port] for port, ca in imported.items() if stored[port].certificate != ca.certificate]
+    if differing:
         raise Refused(
             f"certs/{cluster.name} already has the CA {differing[0].common_name!r}; nothing was changed",
             "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",

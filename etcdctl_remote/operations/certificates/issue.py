@@ -70,12 +70,8 @@ def issue(
         store.tidy(cluster, [entry.credential])
     file_notes = deliver(store, destination, entry, generation.ca_bundle) if destination else ()
     in_store = store.root / issued.FOLDER / number
-    return Issuance(
-        replace(entry, number=number),
-        in_store,
-        destination,
-        (*_notes(app, entry, generation, now), *file_notes),
-    )
+    notes = (*_notes(app, entry, generation, now), *file_notes)
+    return Issuance(replace(entry, number=number), in_store, destination, notes)
 
 
 def _sign(
@@ -128,11 +124,8 @@ def _entry(app: Application, generation: Generation, signed: Credential | bytes)
 def _notes(app: Application, entry: Issued, generation: Generation, now: datetime) -> tuple[str, ...]:
     notes = []
     signer = generation.authorities.client
-    if (
-        generation.rotation
-        and generation.rotation.state is State.TRUST_BOTH
-        and "client" in rotation.ports_being_replaced(generation)
-    ):
+    in_first_state = generation.rotation is not None and generation.rotation.state is State.TRUST_BOTH
+    if in_first_state and "client" in rotation.ports_being_replaced(generation):
         notes.append(
             f"this certificate is from the CA {signer.common_name!r}, which is being replaced. "
             "Members will refuse it once `rotate-certs --ca` reaches its last state, "

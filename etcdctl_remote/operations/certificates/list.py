@@ -1,4 +1,4 @@
-"""Account for every certificate: on this laptop, on the nodes' disks, as served. Only observes."""
+"""List the certificates on this computer, on the nodes' disks, and those that members serve. Only observes."""
 
 from __future__ import annotations
 
@@ -63,13 +63,10 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
 
 def _report_attached(session: Session, within: timedelta | None) -> CertReport:
     """Report the certificates of an attached cluster, which has no store to compare them with."""
-    nodes, failed = split_answers(
-        session.fleet.spread(session.fleet.hosts, session.observer.certificates_of), "read certificates"
-    )
-    unreachable = {
-        name: message_without_host(name, problem)
-        for name, problem in {**session.unreachable, **failed}.items()
-    }
+    answers = session.fleet.spread(session.fleet.hosts, session.observer.certificates_of)
+    nodes, failed = split_answers(answers, "read certificates")
+    problems = {**session.unreachable, **failed}
+    unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
     survey = Survey(
         session.cluster,
         generation=None,

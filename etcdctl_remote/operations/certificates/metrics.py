@@ -20,7 +20,6 @@ _HELP = {
 
 
 def write(path: Path, report: CertReport) -> None:
-    """Replace the textfile at `path` with the report's metrics."""
     prometheus.write(path, exposition(report))
 
 

@@ -81,7 +81,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     desired = DesiredState(cluster, session.certs.prepare(replacing=True))
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    if expired_ca.interrupted(desired, state):
+    if expired_ca.was_interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, stored)
     _refuse_unready(desired, state)
 
@@ -95,17 +95,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     first = requested[0]
     new_login = first.login != stored.login
     user_plan = node_users.plan_missing(session, state, first, ()) if new_login else Plan("")
-    route = applications.route(requested)
-    plan = _plan_all_states(cluster, route, state)
-    if route.waits and not (plan or user_plan) and (lockout := applications.obstacle(route.states[-1])):
-        # All that is safe has been done, so the only thing left to offer is the lockout.
-        objection = Refused(
-            lockout.message(route.states[-1]), f"{lockout.advice}. Then continue with `rotate-certs --ca`"
-        )
-        applications = applications.accepting(lockout)
-        route = applications.route(requested)
-        plan = _plan_all_states(cluster, route, state).with_objection(objection)
-    plan = replace(plan, stages=(*user_plan.stages, *plan.stages))
+    applications, route, plan = _plan_route(cluster, state, applications, requested, user_plan)
     if first.shared != stored.shared:
         plan = plan.with_notes(
             [LossNote("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")]
@@ -115,7 +105,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         return plan
     reached = stored
 
-    def run(session: ConfirmedSession) -> None:
+    def enter_states(session: ConfirmedSession) -> None:
         nonlocal reached
         if not (stored.rotation or cluster.pki.external):
             session.guards.before_new_ca()
@@ -126,13 +116,32 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
             reached = _enter_state(session, renew_leaves(rotation.next_ca_state(reached), cluster, now))
 
-    confirm_and_execute(session, consent, plan, state, run)
+    confirm_and_execute(session, consent, plan, state, enter_states)
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
     if stored.rotation and rotation.require_rotation(reached).state is State.TRUST_NEW:
         session.ui.warn(ONLY_FINISHED)
     return plan
+
+
+def _plan_route(
+    cluster: ClusterSpec,
+    state: ClusterState,
+    applications: Applications,
+    requested: tuple[Generation, ...],
+    user_plan: Plan,
+) -> tuple[Applications, Transition, Plan]:
+    """Plan `user_plan`, then the states before the first lockout. If all that is done, offer the lockout."""
+    route = applications.route(requested)
+    plan = _plan_all_states(cluster, route, state)
+    if route.waits and not (plan or user_plan) and (lockout := applications.obstacle(route.states[-1])):
+        hint = f"{lockout.advice}. Then continue with `rotate-certs --ca`"
+        objection = Refused(lockout.message(route.states[-1]), hint)
+        applications = applications.accepting(lockout)
+        route = applications.route(requested)
+        plan = _plan_all_states(cluster, route, state).with_objection(objection)
+    return applications, route, replace(plan, stages=(*user_plan.stages, *plan.stages))
 
 
 def _enter_state(session: ConfirmedSession, generation: Generation) -> Generation:
@@ -152,11 +161,11 @@ def _enter_state(session: ConfirmedSession, generation: Generation) -> Generatio
 def _refuse_bad_ca_only(cluster: ClusterSpec, generation: Generation, which: Collection[Which]) -> None:
     """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
     rotation.refuse_ca_only_if_shared(cluster, which)
-    begun = rotation.ports_being_replaced(generation)
-    if begun and set(which) not in (rotation.BOTH, begun):
+    in_progress = rotation.ports_being_replaced(generation)
+    if in_progress and set(which) not in (rotation.BOTH, in_progress):
         raise Refused(
             f"--ca-only {' '.join(sorted(which))}: "
-            f"a replacement of the {' and '.join(sorted(begun))} CA is in progress; "
+            f"a replacement of the {' and '.join(sorted(in_progress))} CA is in progress; "
             "nothing was changed",
             "finish it first with `rotate-certs --ca`",
         )
@@ -220,13 +229,12 @@ def _plan_state(desired: DesiredState, state: ClusterState) -> Plan:
     """Plan one state, with its name in the title of each stage."""
     plan = planner.plan(desired, state)
     name = rotation.ca_state_title(desired.generation).replace("state", "State", 1)
-    return replace(
-        plan, stages=tuple(replace(stage, title=f"{name}: {stage.title}") for stage in plan.stages)
-    )
+    stages = tuple(replace(stage, title=f"{name}: {stage.title}") for stage in plan.stages)
+    return replace(plan, stages=stages)
 
 
 def _plan_all_states(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
-    """Plan all states: the first from what is seen, each further one as if those before were done."""
+    """Plan the first state from the observation, and each later one as if the earlier states were done."""
     stages: list[Stage] = []
     notes = [*cluster.warnings]
     for generation in route.states:
@@ -258,11 +266,11 @@ def _verify(session: Session, desired: DesiredState) -> None:
             name: why for name in state.hosts if (why := switch_certificates.not_shown(desired, state, name))
         }
 
-    if wrong := look_again(not_shown, switch_certificates.describe_not_shown, session.ui.tell):
+    if mismatches := look_again(not_shown, switch_certificates.describe_not_shown, session.ui.tell):
         raise Failed(
             "some members do not serve the expected certificates",
             "check `certs`, then run the task again",
-            wrong,
+            mismatches,
         )
 
 

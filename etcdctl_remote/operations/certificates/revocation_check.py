@@ -28,18 +28,15 @@ def verify_revocation(session: Session, generation: Generation, targets: Sequenc
         target.revoked.serial: _choose_credentials(session, generation, target) for target in targets
     }
 
-    def ask(host: Host) -> list[str]:
+    def test_member(host: Host) -> list[str]:
         failures: list[str] = []
         for target in targets:
             for port, credential in credentials[target.revoked.serial].items():
                 failures += _test_port(session, generation, host, port, credential)
         return failures
 
-    by_node = {
-        name: failures
-        for name, failures in session.fleet.each(ask, doing="connect to every member").items()
-        if failures
-    }
+    answers = session.fleet.each(test_member, doing="connect to every member")
+    by_node = {name: failures for name, failures in answers.items() if failures}
     if by_node:
         raise Failed(
             "the revocation list is on the nodes, but the connection test failed on some members",
@@ -70,12 +67,9 @@ def _test_port(
     failures = []
     for protocol in PROTOCOLS[port]:
         where = f"port {port_number} ({_PROTOCOL_NAMES[protocol]})"
-        with_revoked = _probe_until_sure(
-            session, host, partial(probe, host, node.bind, port_number, revoked, protocol)
-        )
-        with_valid = _probe_until_sure(
-            session, host, partial(probe, host, node.bind, port_number, valid, protocol)
-        )
+        connect = partial(probe, host, node.bind, port_number)
+        with_revoked = _probe_until_sure(session, host, partial(connect, revoked, protocol))
+        with_valid = _probe_until_sure(session, host, partial(connect, valid, protocol))
         if with_revoked.accepted is not False:
             failures.append(f"{where} {_describe_acceptance(with_revoked)}")
         if with_valid.accepted is not True:
@@ -123,6 +117,5 @@ def _sign_with_serial(signer: Authority, serial: str) -> Credential:
     profile = Profile(
         "revoked", dns=(), addresses=(), usages=("client",), days=1, uris=("urn:etcdctl-remote:revoked",)
     )
-    return Credential(
-        signer.certify(profile, key.public_key(), datetime.now(UTC), int(serial, 16)), key_pem(key)
-    )
+    certificate = signer.certify(profile, key.public_key(), datetime.now(UTC), int(serial, 16))
+    return Credential(certificate, key_pem(key))

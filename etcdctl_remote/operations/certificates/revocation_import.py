@@ -53,10 +53,8 @@ def import_lists(
             "replace them first with `rotate-certs --force`",
         )
     files = {crl.FILES[port]: der for port, der in lists.items()}
-    return Revocations(
-        _entries(generation.revocations, targets, ports_by_serial, now),
-        {**generation.revocations.files, **files},
-    )
+    entries = _entries(generation.revocations, targets, ports_by_serial, now)
+    return Revocations(entries, {**generation.revocations.files, **files})
 
 
 def _read_lists(
@@ -81,7 +79,6 @@ def _omissions(
     serials_by_port: Mapping[Port, frozenset[str]],
     now: datetime,
 ) -> Iterator[str]:
-    """Say what the lists lack."""
     for target in targets:
         serial = target.revoked.serial
         lacking = [port for port in target.revoked.ports if serial not in serials_by_port.get(port, ())]

@@ -54,7 +54,7 @@ def find_targets(
     register = issued.read_register(root)
     if options.serial:
         return (_find_by_serial(root, generation, register, options, now),)
-    of_name = issued.named(register, options.name)
+    of_name = issued.with_name(register, options.name)
     if not of_name:
         names = ", ".join(dict.fromkeys(entry.name for entry in register)) or "none"
         raise UsageError(
@@ -100,14 +100,14 @@ def with_listed_ports(
     """Fill in the ports of unknown serials from the lists. A serial in an imported list counts as known."""
     entries = {entry.serial: entry for entry in revocations.entries}
 
-    def completed(target: ToRevoke) -> ToRevoke:
+    def fill_in_ports(target: ToRevoke) -> ToRevoke:
         if target.known:
             return target
         serial = target.revoked.serial
         known = bool(options.crl) or serial in generation.revocations.serials
         return replace(target, revoked=entries[serial], known=known)
 
-    return tuple(map(completed, targets))
+    return tuple(map(fill_in_ports, targets))
 
 
 def _not_yet_revoked(generation: Generation, targets: Sequence[ToRevoke]) -> list[Revoked]:
@@ -162,20 +162,18 @@ def _find_by_serial(
         return ToRevoke(unknown, credential=None, in_register=False, known=False)
     (node, kind), credential, leaf = former
     name = f"the former {kind.value} certificate of {node}"
-    return ToRevoke(
-        Revoked(serial, name, now, leaf.not_after, _ports(kind, generation)), credential, in_register=False
-    )
+    revoked = Revoked(serial, name, now, leaf.not_after, _ports(kind, generation))
+    return ToRevoke(revoked, credential, in_register=False)
 
 
 def _target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke:
     """Describe an entry of the register as a certificate to revoke.
 
-    A certificate without client usage cannot connect, so the test signs another one with the same serial.
+    A certificate without client usage cannot connect, so `verify_revocation` signs another with the same serial.
     """
     credential = entry.credential if "client" in entry.leaf.usages else None
-    revoked = Revoked(
-        entry.leaf.serial, entry.name, now, entry.leaf.not_after, _ports(Kind.CLIENT, generation)
-    )
+    ports = _ports(Kind.CLIENT, generation)
+    revoked = Revoked(entry.leaf.serial, entry.name, now, entry.leaf.not_after, ports)
     return ToRevoke(revoked, credential)
 
 

@@ -54,17 +54,16 @@ DRIFT = "the hosts do not match the inventory, so this plan also includes the ch
 KNOWN_THERE = "every node already has this list: it is only imported into the certificate store"
 
 
-def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
+def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     """Revoke, distribute the list, and verify; return the plan that was carried out (or would be)."""
     cluster = require_addresses(session.cluster)
     before = session.certs.prepare()
     now = datetime.now(UTC)
-    targets = find_targets(session.certs.store().root, before, wanted, now)
-    revocations = build_revocations(before, targets, wanted, now, planned=True)
-    targets = with_listed_ports(before, targets, revocations, wanted)
-    after = replace(
-        before, revocations=revocations, issued=(*before.issued, *_describe_revocations(before, revocations))
-    )
+    targets = find_targets(session.certs.store().root, before, options, now)
+    revocations = build_revocations(before, targets, options, now, planned=True)
+    targets = with_listed_ports(before, targets, revocations, options)
+    changes = _describe_revocations(before, revocations)
+    after = replace(before, revocations=revocations, issued=(*before.issued, *changes))
     desired = DesiredState(cluster, after)
     state = apply.observe(session, desired, DesiredState(cluster, before))
     apply.refuse(desired, state)
@@ -73,17 +72,17 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     planned = with_unsigned(plan(desired, state, before, targets), desired)
     signers = before.authorities.by_port.values()
-    needs_sealed_key = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in signers)
+    needs_sealed_key = not options.crl and any(isinstance(ca.key, Sealed) for ca in signers)
     if planned and needs_sealed_key:
         planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, SEALED))))
-    coverage = [_coverage(session, wanted.name, targets)] if wanted.name else []
+    coverage = [_coverage(session, options.name, targets)] if options.name else []
     if consent.dry_run:
         return planned.with_notes(coverage)
 
-    def run(session: ConfirmedSession) -> None:
+    def install_lists(session: ConfirmedSession) -> None:
         nonlocal desired, planned
         if needs_sealed_key:  # a placeholder CA has signed the planned list
-            signed = build_revocations(before, targets, wanted, now)
+            signed = build_revocations(before, targets, options, now)
             desired = replace(desired, generation=replace(after, revocations=signed))
         if needs_sealed_key or after.pending:
             desired = apply.sign_certificates(session, desired)
@@ -93,8 +92,8 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
 
     if planned:
         apply.check(session, desired, state, planned)
-        confirm_and_execute(session, consent, planned, state, run)
-    elif wanted.crl:
+        confirm_and_execute(session, consent, planned, state, install_lists)
+    elif options.crl:
         session.certs.save(after)
     verify_revocation(session, session.certs.load() or after, targets)
     if planned and coverage:  # the notes of an empty plan are shown with its result
@@ -120,7 +119,7 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
         raise lost_quorum(desired, state)
     drift = planner.plan(replace(desired, generation=before), state)
     unregistered = [target.revoked.serial for target in targets if not target.in_register]
-    if drift and any(_newly_refused(desired, state, serial) for serial in unregistered):
+    if drift and any(_is_newly_refused(desired, state, serial) for serial in unregistered):
         switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)
         raise Refused(
             "the nodes do not match the inventory and may still use the certificate, "
@@ -165,7 +164,7 @@ def _unknown_serial_dangers(
     return (Coded("unknown-serial", UNKNOWN),) if unknown else ()
 
 
-def _newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> bool:
+def _is_newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> bool:
     """Whether some node still accepts the serial on a port that will refuse it."""
     files = [
         file for file, der in desired.generation.revocations.files.items() if serial in crl.parse_serials(der)

@@ -39,19 +39,18 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     desired = DesiredState(cluster, session.certs.store().require_former())
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    if expired_ca.interrupted(desired, state):
+    if expired_ca.was_interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, current)
 
     needs_restarts = bool(running_with_other_cas(desired, state))
-    plan = with_unsigned(
-        planner.plan(desired, state) if needs_restarts else rotate.plan(desired, state, now), desired
-    )
+    plan = planner.plan(desired, state) if needs_restarts else rotate.plan(desired, state, now)
+    plan = with_unsigned(plan, desired)
     title = f"roll back to the previous certificates of {cluster.name}"
     plan = replace(plan, title=title, notes=(*plan.notes, *_trust_changes(current, desired.generation)))
     if not consent.dry_run:
         refuse_rejected_leaves(session, desired, state, tuple(plan.hosts))
 
-    def run(session: ConfirmedSession) -> None:
+    def install_former(session: ConfirmedSession) -> None:
         apply.save_and_execute(session, desired, state, plan)
         if needs_restarts:
             apply.verify(session, desired)
@@ -59,7 +58,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
             rotate.verify(session, desired, now)
 
     if plan:
-        confirm_and_execute(session, consent, plan, state, run)
+        confirm_and_execute(session, consent, plan, state, install_former)
     return plan
 
 

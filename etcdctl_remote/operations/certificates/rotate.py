@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - A wrong leaf shows only at the next handshake, maybe weeks later: each is tried against the running members before
   it is installed, and both ports get a new connection before the next member is touched.
-- A wrong clock on this computer finds everything expired, or dates leaves that no member accepts: refused.
+- With a wrong clock on this computer, all leaves look expired, or new ones get dates that no member accepts: refused.
 - An older copy of the store brings back other CAs, or certificates that were revoked: refused.
 - A member is unhealthy for another reason, so one more failure may cost the quorum: no other member is touched.
 
@@ -59,7 +59,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     desired = DesiredState(cluster, session.certs.prepare_leaves(due))
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    if expired_ca.interrupted(desired, state):
+    if expired_ca.was_interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, stored)
 
     planned = with_unsigned(plan(desired, state, now), desired)
@@ -68,7 +68,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
         sudo_log_check.result()
 
-    def run(session: ConfirmedSession) -> None:
+    def install_leaves(session: ConfirmedSession) -> None:
         nonlocal desired, planned
         if desired.generation.pending:  # the real leaves exist only after consent, so test them now
             desired = apply.sign_certificates(session, desired)
@@ -78,13 +78,12 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         verify(session, desired, now)
 
     if planned:
-        confirm_and_execute(session, consent, planned, state, run)
+        confirm_and_execute(session, consent, planned, state, install_leaves)
     elif not (planned.incomplete or planned.notes):
         first_to_expire = min(stored.leaves.values(), key=lambda leaf: leaf.not_after)
         text = f"no node's certificate is due; the first expires on {first_to_expire.not_after:%Y-%m-%d}"
-        planned = planned.with_notes(
-            [Fact(f"{text}, and is due in the last third of its life. --force renews them now")]
-        )
+        note = Fact(f"{text}, and is due in the last third of its life. --force renews them now")
+        planned = planned.with_notes([note])
     return planned
 
 
@@ -99,11 +98,11 @@ def plan(desired: DesiredState, state: ClusterState, now: datetime) -> Plan:
     reachable = [node.name for node in desired.cluster.nodes if node.name in state.hosts]
     serving = [name for name in reachable if state.hosts[name].health.ok]
     unhealthy_to_update = [name for name in writes if name not in serving]
-    awaited = [*serving, *(name for name in unhealthy_to_update if not _stopped(state.hosts[name]))]
+    awaited = [*serving, *(name for name in unhealthy_to_update if not _stays_stopped(state.hosts[name]))]
     not_awaited = [name for name in reachable if name not in awaited]
     _refuse_unrelated_failure(desired, state, not_awaited, writes)
 
-    crashed = _crashed(state, writes)
+    crashed = _crashed_members(state, writes)
     to_repair = unhealthy_to_update if state.has_quorum else [*unhealthy_to_update, *crashed]
     leader_last = sorted(serving, key=lambda name: (name == state.leader, name))
     stages = list(_repair_stages(desired, state, {name: writes.get(name, ()) for name in to_repair}))
@@ -175,7 +174,7 @@ def _repair_stages(
     desired: DesiredState, state: ClusterState, writes: Mapping[str, tuple[WriteFiles, ...]]
 ) -> tuple[Stage, ...]:
     """Give unhealthy members their certificates, and start those that crashed."""
-    awaited = [name for name in writes if not _stopped(state.hosts[name])]
+    awaited = [name for name in writes if not _stays_stopped(state.hosts[name])]
     down = [name for name in awaited if _needs_start(state.hosts[name])]
     ready = conditions.all_gates(
         *(switch_certificates.shows(desired, name) for name in awaited), conditions.all_serve(awaited)
@@ -198,21 +197,21 @@ def _repair_stages(
 
 
 def _needs_start(host: HostState) -> bool:
-    """Whether a member is down, or may be seen in the short moment of a crash loop in which it runs."""
+    """Whether a member is down, or has just started and does not answer, as in a crash loop."""
     is_young = host.unit.age is not None and host.unit.age < YOUNG
     return not host.unit.running or (is_young and host.endpoint is None)
 
 
-def _crashed(state: ClusterState, to_update: Collection[str]) -> tuple[str, ...]:
+def _crashed_members(state: ClusterState, to_update: Collection[str]) -> tuple[str, ...]:
     """Name the crashed members whose certificates are correct, as after a run that was killed before it started them."""
     return tuple(
         name
         for name, host in state.hosts.items()
-        if not (host.unit.running or _stopped(host) or name in to_update)
+        if not (host.unit.running or _stays_stopped(host) or name in to_update)
     )
 
 
-def _stopped(host: HostState) -> bool:
+def _stays_stopped(host: HostState) -> bool:
     """Whether this member was stopped on purpose, or has lost its data. It gets its certificates but is not started."""
     on_purpose = host.unit.active == "inactive" and host.unit.result in ("", "success")
     lost_data = host.marker is not None and host.data is not Data.MEMBER
@@ -237,7 +236,7 @@ def _notes(desired: DesiredState, state: ClusterState, unhealthy: list[str], now
         verbs = "is unhealthy and gets its" if len(unhealthy) == 1 else "are unhealthy and get their"
         yield f"{', '.join(unhealthy)} {verbs} certificates first, before the other members"
     for name in unhealthy:
-        if _stopped(state.hosts[name]):
+        if _stays_stopped(state.hosts[name]):
             yield f"{name} was stopped: it gets its certificates, but is not started"
     for name, why in state.unreachable.items():
         yield f"{name} is left out: {why}"
@@ -276,10 +275,10 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
         session.ui.tell,
     )
     remaining = plan(replace(desired, generation=session.certs.prepare_leaves()), state, now)
-    wrong = not_shown(state)
-    if remaining or wrong:
+    mismatches = not_shown(state)
+    if remaining or mismatches:
         raise Failed(
             "the certificates were renewed, but the final check found differences",
             "run the task again; it continues from here",
-            remaining.by_host | wrong,
+            remaining.by_host | mismatches,
         )
