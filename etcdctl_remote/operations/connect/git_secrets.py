@@ -80,21 +80,13 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
 
 def _application_folders(root: Path) -> Iterator[SecretFolder]:
     deliveries = delivery.deliveries(root)
-    register = {
-        certificate.leaf.serial: certificate
-        for certificate in (read_register(root) if deliveries else ())
-        if certificate.key_pem
-    }
-    for folder in dict.fromkeys(entry.folder for entry in deliveries):
-        in_folder = [
-            register[entry.serial]
-            for entry in deliveries
-            if entry.folder == folder and entry.serial in register
-        ]
-        keys = sorted({f"{stem(certificate.name, certificate.kind)}.key" for certificate in in_folder})
-        revoke = " and ".join(
-            sorted({f"`certs.revoke --name {certificate.name}`" for certificate in in_folder})
-        )
+    register = read_register(root) if deliveries else ()
+    with_key = {entry.leaf.serial: entry for entry in register if entry.key_pem}
+    for folder in dict.fromkeys(record.folder for record in deliveries):
+        serials = [record.serial for record in deliveries if record.folder == folder]
+        in_folder = [with_key[serial] for serial in serials if serial in with_key]
+        keys = sorted({f"{stem(entry.name, entry.kind)}.key" for entry in in_folder})
+        revoke = " and ".join(sorted({f"`certs.revoke --name {entry.name}`" for entry in in_folder}))
         if any(os.path.lexists(f"{folder}/{key}") for key in keys):
             yield SecretFolder(Path(folder), ("*.key",), keys, f"run {revoke}, then issue new certificates")
 
@@ -103,17 +95,8 @@ def _tracked(folder: SecretFolder) -> list[str]:
     with suppress(OSError, subprocess.TimeoutExpired):
         place = folder.path.resolve(strict=True)
         if any((above / ".git").exists() for above in (place, *place.parents)):
-            argv = [
-                "git",
-                "-C",
-                str(place),
-                "-c",
-                "core.fsmonitor=",
-                "ls-files",
-                "-z",
-                "--",
-                *folder.secrets,
-            ]
-            result = subprocess.run(argv, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)
-            return os.fsdecode(result.stdout).split("\0")[:-1]
+            git = ["git", "-C", str(place), "-c", "core.fsmonitor="]
+            argv = [*git, "ls-files", "-z", "--", *folder.secrets]
+            process = subprocess.run(argv, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)
+            return os.fsdecode(process.stdout).split("\0")[:-1]
     return []

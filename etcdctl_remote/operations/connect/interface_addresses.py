@@ -20,8 +20,8 @@ DOING = "read interface addresses"
 
 def read(cluster: ClusterSpec, fleet: Fleet) -> tuple[dict[str, str], dict[str, Problem]]:
     """Return the addresses that the connected hosts report, and a problem for each host without one."""
-    asked = {name: host for name, host in fleet.hosts.items() if cluster.node(name).interface}
-    return split_answers(fleet.spread(asked, partial(_read_address, cluster)), DOING)
+    hosts = {name: host for name, host in fleet.hosts.items() if cluster.node(name).interface}
+    return split_answers(fleet.spread(hosts, partial(_read_address, cluster)), DOING)
 
 
 def _read_address(cluster: ClusterSpec, host: Host) -> str:
@@ -30,7 +30,7 @@ def _read_address(cluster: ClusterSpec, host: Host) -> str:
     command = Command(scripts.load("observe/addresses"), (interface,), about=about, writes=False, root=False)
     addresses = candidates(host.run(command).text)
     if len(addresses) != 1:
-        raise _undecided(host.name, interface, addresses)
+        raise _no_single_address(host.name, interface, addresses)
     return addresses[0]
 
 
@@ -63,16 +63,15 @@ def candidates(output: str) -> list[str]:
         fields = line.partition("\\")[0].split()
         if len(fields) > 3 and fields[2] in by_family and not _TRANSIENT & set(fields):
             text, _, prefix = fields[3].partition("/")
+            has_network = prefix not in ("", "32", "128")
             with suppress(ValueError):
-                by_family[fields[2]].append(
-                    (value_checks.check_address(text), prefix not in ("", "32", "128"))
-                )
+                by_family[fields[2]].append((value_checks.check_address(text), has_network))
     family = by_family["inet"] or by_family["inet6"]
-    networked = [address for address, network in family if network]
+    networked = [address for address, has_network in family if has_network]
     return networked or [address for address, _ in family]
 
 
-def _undecided(node: str, interface: str, addresses: list[str]) -> UsageError:
+def _no_single_address(node: str, interface: str, addresses: list[str]) -> UsageError:
     if addresses:
         return UsageError(
             f"{node}: the interface {interface} has several addresses: {', '.join(addresses)}",

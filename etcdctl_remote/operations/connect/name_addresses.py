@@ -1,4 +1,4 @@
-"""The addresses of nodes that the inventory gives only by a DNS name: etcd binds the one that is the host's own.
+"""Find the address of a node that has only a DNS name: etcd binds the resolved address that its host has.
 
 Debian maps a host's own name to 127.0.1.1, where no peer could connect. Then the address is taken from DNS, or else
 from what the other hosts resolve.
@@ -36,10 +36,9 @@ def certified_addresses(session: Session) -> dict[str, str]:
 
 def read(session: Session, former: Mapping[str, str]) -> tuple[dict[str, str], dict[str, Problem]]:
     """Return the addresses that the connected hosts report, and a problem for each host without one."""
-    asked = {name: host for name, host in session.fleet.hosts.items() if session.cluster.node(name).dns_name}
-    return split_answers(
-        session.fleet.spread(asked, partial(_find_address, session, former)), "resolve the nodes' names"
-    )
+    hosts = {name: host for name, host in session.fleet.hosts.items() if session.cluster.node(name).dns_name}
+    answers = session.fleet.spread(hosts, partial(_find_address, session, former))
+    return split_answers(answers, "resolve the nodes' names")
 
 
 def _find_address(session: Session, former: Mapping[str, str], host: Host) -> str:
@@ -59,7 +58,7 @@ def _find_address(session: Session, former: Mapping[str, str], host: Host) -> st
     usable = [address for address in usable if ":" not in address] or usable
     if len(usable) == 1:
         return usable[0]
-    problem = _undecided(host.name, name, resolved, on_host)
+    problem = _no_single_address(host.name, name, resolved, on_host)
     if usable or former_address not in on_host:
         raise problem
     session.ui.tell(f"{problem.message}; using {former_address}, the address in its certificate")
@@ -77,11 +76,11 @@ def _resolved_by_others(session: Session, host: Host, name: str) -> set[str]:
 
 
 def _parse_addresses(lines: Iterable[str]) -> set[str]:
-    """Read the addresses with which lines begin."""
+    """Read the address at the start of each line."""
     return set(map(str, addresses(line.partition(" ")[0] for line in lines)))
 
 
-def _undecided(node: str, name: str, resolved: set[str], on_host: set[str]) -> UsageError:
+def _no_single_address(node: str, name: str, resolved: set[str], on_host: set[str]) -> UsageError:
     example = min(
         resolved & on_host or on_host, key=lambda address: (":" in address, address), default="ADDRESS"
     )

@@ -95,7 +95,7 @@ def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, t
 def _refuse_open_adoption(
     cluster: ClusterSpec, policy: TaskPolicy, hosts: Mapping[str, HostState], *, has_other_installation: bool
 ) -> None:
-    """Refuse a task that cannot run at the point that an adoption of these hosts has reached."""
+    """Refuse a task that cannot run at this stage of an unfinished adoption."""
     # A half-prepared host without its data looks blank, but a rebuild would leave its old unit enabled beside ours.
     half_prepared = any(Layout.OLD_UNIT_NAME in host.paths and not host.installed for host in hosts.values())
     if policy.during_adoption and (has_other_installation or half_prepared):
@@ -125,14 +125,10 @@ def _advise(
 def _observe_hosts(session: Session, timeout: float) -> Mapping[str, HostState]:
     """Look at every host that answers in time."""
 
-    def look(host: Host) -> HostState:
-        node = session.cluster.node(host.name)
-        question = Question(
-            node,
-            (session.cluster.paths.identity, Layout.OLD_UNIT_NAME, *trace_paths(session.cluster)),
-            etcdctl=False,
-        )
+    def observe(host: Host) -> HostState:
+        paths = (session.cluster.paths.identity, Layout.OLD_UNIT_NAME, *trace_paths(session.cluster))
+        question = Question(session.cluster.node(host.name), paths, etcdctl=False)
         return parse(host.name, host.run(replace(command(session.cluster, question), timeout=timeout)).text)
 
-    hosts, _ = split_answers(session.fleet.spread(session.fleet.hosts, look), "observe")
+    hosts, _ = split_answers(session.fleet.spread(session.fleet.hosts, observe), "observe")
     return hosts

@@ -15,7 +15,7 @@ from ...errors import split_answers
 from ...remote.host import Command, Host
 
 SECONDS = 10.0
-"""Seconds for a host to report its cluster. A slower host is left to the task, which may be there to fix it."""
+"""Seconds for a host to report its cluster. A slower host is not refused, because the task may be meant to fix it."""
 
 
 def refuse_foreign_hosts(session: Session, policy: TaskPolicy) -> Session:
@@ -28,7 +28,7 @@ def refuse_foreign_hosts(session: Session, policy: TaskPolicy) -> Session:
     token = generation.token if generation and not by_name else None
     if token and _all_ours(session, token):
         return session.with_proven_store()
-    from .other_owners import keep_own_hosts  # noqa: PLC0415 (only a doubt needs a whole observation)
+    from .other_owners import keep_own_hosts  # noqa: PLC0415 (needed only if the quick check fails)
 
     return keep_own_hosts(session, policy, token, timeout=SECONDS)
 
@@ -40,14 +40,14 @@ def _all_ours(session: Session, token: str) -> bool:
     """
     cluster = session.cluster
     traces = (Layout.PENDING_CHANGE, cluster.paths.restore_note, Layout.release(cluster.version))
-    words = (*cluster.paths.arguments, *traces)
-    ask = Command(scripts.load("observe/owner"), words, "observe", writes=False, timeout=SECONDS)
+    arguments = (*cluster.paths.arguments, *traces)
+    command = Command(scripts.load("observe/owner"), arguments, "observe", writes=False, timeout=SECONDS)
 
-    def ours(host: Host) -> bool:
-        return shows_owner(host.run(ask).text, cluster.name, token)
+    def is_ours(host: Host) -> bool:
+        return shows_owner(host.run(command).text, cluster.name, token)
 
-    is_ours, _ = split_answers(session.fleet.spread(session.fleet.hosts, ours), "observe")
-    return bool(is_ours) and all(is_ours.values())
+    verdicts, _ = split_answers(session.fleet.spread(session.fleet.hosts, is_ours), "observe")
+    return bool(verdicts) and all(verdicts.values())
 
 
 def shows_owner(output: str, cluster: str, token: str) -> bool:

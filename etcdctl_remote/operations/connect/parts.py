@@ -70,5 +70,5 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
 
 
 def _without_record(session: Session) -> Session:
-    """Return a session for work that applies nothing of the inventory: the task's own plan may still be declined."""
+    """Return a session that records no change on the hosts, because the task's own plan may still be declined."""
     return replace(session, guards=replace(session.guards, record_change=lambda: None))

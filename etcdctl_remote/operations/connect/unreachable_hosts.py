@@ -17,14 +17,14 @@ from ...observed.state import ClusterState
 
 def explain_unreachable(session: Session) -> Problem:
     """Say why hosts are unreachable, and which task works without them. The other hosts give the member list."""
-    gathered = gather(session.unreachable, "connect")
+    problem = gather(session.unreachable, "connect")
     silent = [name for name, error in session.unreachable.items() if _no_answer(error)]
     if silent and session.fleet.hosts:
         with suppress(Problem):
             fixes = "; ".join(_hints(session, observe_stable(session, within=SHORT_SETTLE), silent))
-            gathered = copy(gathered)
-            gathered.hint = "; ".join(filter(None, (gathered.hint, fixes)))
-    return gathered
+            problem = copy(problem)
+            problem.hint = "; ".join(filter(None, (problem.hint, fixes)))
+    return problem
 
 
 def _no_answer(error: Problem) -> bool:
