@@ -1,4 +1,4 @@
-"""Compare the certificate store with a host's public files, where no record says which of them is newer."""
+"""Compare the certificate store with a host's public files, for a host that has no record of the last change."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def newer_parts(stored: Generation, node: str, files: Files) -> set[str]:
 
 
 def proves_renewal(stored: Generation, node: str, files: Files) -> bool:
-    """Whether the host has a later certificate for this node from a CA that the store trusts. It cannot forge that."""
+    """Whether the host has a later certificate for this node from a CA that the store trusts. A host cannot forge one."""
     return any(
         on_host.not_before > in_store.not_before
         and (on_host.subject, on_host.names) == (in_store.subject, in_store.names)

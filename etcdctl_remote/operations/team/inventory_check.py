@@ -1,4 +1,4 @@
-"""Find what another folder has applied from its inventory, and this folder's inventory would revert.
+"""Find the changes that another folder has applied, and that this folder's inventory would revert.
 
 A differing value is a deliberate rollback if this folder once had the applied value. Otherwise the inventory is an old
 copy. The journal decides: it has the ids of this folder's runs, and of other runs whose values this inventory has matched.

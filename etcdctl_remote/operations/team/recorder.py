@@ -3,7 +3,7 @@
 The store's history is written first, then the shared location, then the hosts. So after a kill at any point, this
 folder knows the hosts' state, and the hosts name no file that is missing.
 
-A record that was written after the steps would be missing when a killed run has changed one host. A failure to write it
+The record comes first, because a killed run that has changed one host would otherwise leave none. A failure to write it
 is only a warning, because a full disk must not hold up its own repair.
 """
 
@@ -34,7 +34,7 @@ from .shared_store import content_of, is_shared, not_shared, publish
 from .store_check import token_of
 
 SECONDS = 15.0
-PLAUSIBLE = 10**9
+MAX_STATE_NUMBER = 10**9
 """A higher state number counts as forged. One near the record's limit would make the next record invalid."""
 
 
@@ -47,7 +47,7 @@ class Recorder:
         self._journal = journal
         self._author = Author(journal.run, operator(), policy.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
         self._blank_record = Record(session.cluster.name, self._author)
-        self._record = _inherited(session, self._blank_record)
+        self._record = _starting_record(session, self._blank_record)
         self._written: dict[str, Record] = {}
         self._failed_hosts: set[str] = set()
         self._shares = session.cluster.pki.shared is not None and policy.installs
@@ -97,9 +97,8 @@ class Recorder:
         if self._started or self._record != before:
             self._write(self._session.fleet.hosts)
         if self._started or last:
-            self._journal.record_included_runs(
-                inventory_check.matched_runs(self._summary, self._record.inventory)
-            )
+            runs = inventory_check.matched_runs(self._summary, self._record.inventory)
+            self._journal.record_included_runs(runs)
         generation = self._session.certs.readable()
         newly_exposed = last is not None and last.exposed != self._record.exposed
         if newly_exposed and generation and exposed_cas.trusts_exposed_ca(generation, self._record):
@@ -116,12 +115,12 @@ class Recorder:
         generation = self._session.certs.readable()
         if generation is None or is_shared(self._session, self._record):
             return
-        authorities = exposed_cas.hashes(exposed_cas.trusted(generation))
-        if authorities != self._checked_cas and ca_keys.has_new_key(
-            self._session, self._policy, generation, self._record
-        ):
+        cas = exposed_cas.hashes(exposed_cas.trusted(generation))
+        if cas == self._checked_cas:
+            return
+        if ca_keys.has_new_key(self._session, self._policy, generation, self._record):
             raise ca_keys.unshared_refusal(self._policy, self._share_failure)
-        self._checked_cas = authorities
+        self._checked_cas = cas
 
     def _report_unshared(self) -> Plan:
         """Report what the shared location lacks at the end of the run."""
@@ -149,9 +148,8 @@ class Recorder:
         self._record = replace(self._record, inventory=self._inventory_entries())
         if self._first_generation and former_recipients - self._record.recipients:
             # A recipient was removed, and still has the CAs from before this run.
-            self._record = replace(
-                self._record, exposed=exposed_cas.hashes(exposed_cas.trusted(self._first_generation))
-            )
+            exposed = exposed_cas.hashes(exposed_cas.trusted(self._first_generation))
+            self._record = replace(self._record, exposed=exposed)
         if not (self._policy.installs and (self._started or self._shares)):
             return
         if generation := self._session.certs.readable():
@@ -220,7 +218,7 @@ class Recorder:
         return self._record.shared
 
     def _record_for(self, name: str) -> Record:
-        """Return a host's new record. A task that installs nothing may have an old store, and changes only the author."""
+        """Return a host's new record. A task that installs nothing changes only the author: its store may be outdated."""
         if self._policy.installs:
             return self._record
         host = self._session.records.hosts.get(name)
@@ -245,20 +243,19 @@ class Recorder:
             for name in names
             if name not in self._failed_hosts and self._written.get(name) != self._record_for(name)
         ]
-        written, failed = split_answers(
-            fleet.spread({name: fleet.hosts[name] for name in due}, write), "record"
-        )
+        answers = fleet.spread({name: fleet.hosts[name] for name in due}, write)
+        written, failed = split_answers(answers, "record")
         self._written |= written
         self._failed_hosts |= failed.keys()
         for problem in failed.values():
             self._session.ui.warn(problem.what)
 
 
-def _inherited(session: Session, blank: Record) -> Record:
+def _starting_record(session: Session, blank: Record) -> Record:
     """Return the record that this run starts from: the hosts' last one, or else `blank`.
 
     The run writes it to all hosts, so the parts that a single host could have forged are dropped.
     """
     last = session.records.last or blank
-    plausible = last.store and last.store.number < PLAUSIBLE
+    plausible = last.store and last.store.number < MAX_STATE_NUMBER
     return replace(last, by=blank.by, store=last.store if plausible else None, shared=session.records.shared)

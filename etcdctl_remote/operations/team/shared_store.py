@@ -112,7 +112,7 @@ def _is_request(name: str) -> bool:
 
 
 def content_of(root: Path) -> str:
-    """Hash all of a store that is shared, except its history."""
+    """Hash the shared files of a store, except its history."""
     files = _files(root).items()
     return history.digest(repr((name, content)).encode() for name, content in files if name != history.FILE)
 
@@ -134,7 +134,7 @@ def catch_up(session: Session, policy: TaskPolicy, records: Records) -> None:
 def restore_from_shared(session: Session, policy: TaskPolicy) -> str:
     """Take the store that the hosts vouch for, whatever this one has. Return what was done."""
     session.require_a_host()
-    records = read_records(session, policy)  # the session has only those that fit this store
+    records = read_records(session, policy)  # `session.records` has only the records that fit this store
     copy = _trusted_copy(policy, records)
     if copy is None:
         raise _unvouched_refusal(session, records)
@@ -194,9 +194,8 @@ def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bo
     with staged(store) as newer:
         if not replacing and not _is_needed(session, records, copy):
             return "another run was faster"
-        archive.write(
-            replace(fetched, tree={**fetched.tree, **_files(store.root, requests=True)}), newer.root
-        )
+        requests = _files(store.root, requests=True)
+        archive.write(replace(fetched, tree={**fetched.tree, **requests}), newer.root)
         if not replacing and (only_here := ", ".join(_missing_from_newer(store, newer))):
             raise Refused(
                 f"this folder and another have both changed, and only {store.root} has {only_here}",
@@ -236,11 +235,8 @@ def _missing_from_newer(store: Store, newer: Store) -> Iterator[str]:
     # After a destroy, a store has a state of its own, but no host depends on that.
     if generation.leaves and our_content not in {state.content for state in history.read(newer.root).states}:
         yield "its present certificates and passwords"
-    if (
-        newer_generation
-        and newer_generation.authorities.client.key_lost
-        and not generation.authorities.client.key_lost
-    ):
+    newer_lacks_key = newer_generation is not None and newer_generation.authorities.client.key_lost
+    if newer_lacks_key and not generation.authorities.client.key_lost:
         yield "a CA's key"
 
 

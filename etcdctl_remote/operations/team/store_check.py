@@ -3,7 +3,7 @@
 Dangers, and what is done about them:
 
 - An old store brings back revoked certificates, dropped CAs and leaked keys. A task that would install it is refused.
-- A host may lie. It is outvoted by a majority, unless the signature of the store's CA proves it right.
+- A host may lie. A majority outvotes it, unless it has a newer certificate that the store's CA has signed.
 - A host that missed the last change makes an old store look current. So a host that cannot be asked counts as a
   vote that the store is outdated.
 """
@@ -59,7 +59,7 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
     if generation is None or (policy.store is StoreUse.REPLACES and not session.access.proven):
         return session
     try:
-        session = replace(session, records=_of_this_cluster(session, policy, generation))
+        session = replace(session, records=_records_of_cluster(session, policy, generation))
         behind = _find_outdated_parts(session, generation, session.records)
         session = replace(session, access=replace(session.access, behind=behind))
     except UsageError as damage:
@@ -70,7 +70,7 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
     if _forbids(policy, session.access.behind) and not policy.outdated:
         raise mark_unchanged(Refused(describe(session), advise(session, policy)))
     if session.access.behind and policy.store is StoreUse.OPTIONAL:
-        still_connects = _connects(session.access.behind)
+        still_connects = _can_connect(session.access.behind)
         access = replace(session.access, ignored=True, still_connects=still_connects)
         contact = session.contact if still_connects else replace(session.contact, connections=None)
         return replace(session, access=access, contact=contact)
@@ -90,11 +90,11 @@ def _forbids(policy: TaskPolicy, behind: Behind) -> bool:
     if policy.store is StoreUse.IMPORTS_REVOCATIONS:
         return bool(behind.keys() - {REVOCATIONS})
     if policy.store is StoreUse.CONNECTS:
-        return not _connects(behind)
+        return not _can_connect(behind)
     return policy.installs and bool(behind)
 
 
-def _connects(behind: Behind) -> bool:
+def _can_connect(behind: Behind) -> bool:
     """Whether the members accept a store that is behind in these parts."""
     return behind.keys().isdisjoint({CAS, SECRETS})
 
@@ -104,7 +104,7 @@ def token_of(generation: Generation) -> str:
     return history.digest([generation.token.encode()])
 
 
-def _of_this_cluster(session: Session, policy: TaskPolicy, generation: Generation) -> Records:
+def _records_of_cluster(session: Session, policy: TaskPolicy, generation: Generation) -> Records:
     """Drop the records that a destroyed cluster of the same name has left.
 
     A record stays if its state is in this store's history. A task that has the flag `--outdated` also keeps a
@@ -115,21 +115,18 @@ def _of_this_cluster(session: Session, policy: TaskPolicy, generation: Generatio
     revives = policy.outdated is not None and generation.formed is not None
 
     def belongs_here(record: Record | None) -> bool:
-        state = record.store if record else None
-        if state and (
-            state.stamp in store_history.states or (revives and state.number > store_history.number)
-        ):
-            return True
+        if record and record.store:
+            is_later = record.store.number > store_history.number
+            if record.store.stamp in store_history.states or (revives and is_later):
+                return True
         return record is not None and record.token in ("", token_of(generation))
 
-    return replace(
-        records,
-        hosts={
-            name: host if belongs_here(host.record) else replace(host, record=None)
-            for name, host in records.hosts.items()
-        },
-        backup={name: host for name, host in records.backup.items() if belongs_here(host.record)},
-    )
+    hosts = {
+        name: host if belongs_here(host.record) else replace(host, record=None)
+        for name, host in records.hosts.items()
+    }
+    backup = {name: host for name, host in records.backup.items() if belongs_here(host.record)}
+    return replace(records, hosts=hosts, backup=backup)
 
 
 def _find_outdated_parts(session: Session, generation: Generation, records: Records) -> Behind:

@@ -1,4 +1,4 @@
-"""The part of a change that warns of what its plan takes back: another folder's changes, or a newer store."""
+"""The part of a change that warns if its plan would revert another folder's changes, or a newer store."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .inventory_check import Revert
 
 
 class WarningsPart(Part):
-    """Notes and dangers without steps. Making this part refuses a revert that needs `--outdated`."""
+    """Notes and dangers without steps. The constructor refuses a revert that needs `--outdated`."""
 
     def __init__(self, session: Session, policy: TaskPolicy, reverts: Sequence[Revert]) -> None:
         self._session = session
