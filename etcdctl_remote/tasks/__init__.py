@@ -11,7 +11,7 @@ from .collection import all_tasks
 
 
 def __getattr__(name: str) -> Collection:
-    """Offer all tasks as `namespace`, which users import in their `tasks.py`. Their lines are judged like ours."""
+    """Offer all tasks as `namespace`, which users import in their `tasks.py`. Their command lines are checked too."""
     if name == "namespace":
         from .whole_line.executor import use_under_invoke
 

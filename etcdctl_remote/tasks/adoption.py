@@ -78,7 +78,7 @@ def attach(
     )
     choice = MemberChoice(_check_flag("--endpoint", attached.check_endpoint, endpoint), place)
     path = Path(inventory or DEFAULT).expanduser()
-    with naming(str(path)):  # no variable chooses the file to write
+    with naming(str(path)):  # the environment does not choose the file to write
         out = screen(output)
     ui = user_interface(out)
     password = passphrase_from(root_password, ui.password, "--root-password")
@@ -165,7 +165,7 @@ def _look(flags: ChangeFlags, request: LookRequest) -> None:
 
     path = Path(flags.inventory or DEFAULT).expanduser()
     written = not flags.dry_run
-    with naming(str(path)):  # no variable chooses the file to write
+    with naming(str(path)):  # the environment does not choose the file to write
         out = screen(flags.output)
     survey = write_from_hosts(path, request, user_interface(out), dry_run=flags.dry_run)
     out.result(survey_table(survey, written=written), survey_document(survey, written=written))
@@ -184,9 +184,9 @@ def _look_attached(flags: ChangeFlags, cluster: ClusterSpec, password: Passphras
 def _take_over(flags: ChangeFlags, imports: Imports, password: Passphrase) -> None:
     from ..operations.adoption.take_over import take_over
 
-    run = functools.partial(take_over, imports=imports, root_password=password, backup=_take_backup)
+    operation = functools.partial(take_over, imports=imports, root_password=password, backup=_take_backup)
     journal_flags = {"import": bool(imports.client or imports.peer)}
-    run_and_report(ADOPT, run, flags, "every member runs from our unit", journal_flags=journal_flags)
+    run_and_report(ADOPT, operation, flags, "every member runs from our unit", journal_flags=journal_flags)
 
 
 def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
@@ -195,9 +195,8 @@ def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
 
     policy = replace(ADOPT, writes_units=False)
     if undo:
-        run_and_report(
-            policy, give_back, flags, "every member runs from its old unit", journal_flags={"undo": True}
-        )
+        on_success = "every member runs from its old unit"
+        run_and_report(policy, give_back, flags, on_success, journal_flags={"undo": True})
     else:
         run_and_report(policy, finish, flags, "done", journal_flags={"finish": True})
 
@@ -210,9 +209,8 @@ def _take_backup(session: Session) -> None:
 
     refuse_locked_out(session.cluster)
     with work_folder() as folder:
-        result = backup(
-            session, open_backup_stores(session.cluster, session.ui.password), folder, BackupRequest()
-        )
+        stores = open_backup_stores(session.cluster, session.ui.password)
+        result = backup(session, stores, folder, BackupRequest())
     session.ui.tell(saved_text(result))
     if result.problems:
         raise Failed(

@@ -103,12 +103,10 @@ def backup_verify(
     journal_flags = {"name": name, "all": all_}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        with open_session(
-            path, read_policy("backup.verify", "command"), ui=ui, arguments=journal_flags
-        ) as session:
-            verification = operation(
-                session, open_backup_stores(session.cluster, ui.password), folder, name, everything=all_
-            )
+        policy = read_policy("backup.verify", "command")
+        with open_session(path, policy, ui=ui, arguments=journal_flags) as session:
+            stores = open_backup_stores(session.cluster, ui.password)
+            verification = operation(session, stores, folder, name, everything=all_)
             if not verification.ok and session.journal:
                 session.journal.exit = 1
     for warning in verification.silent:
@@ -145,9 +143,8 @@ def backup_list(
     if metrics_file:
         require_writable(metrics_file)
     cluster = load(choose_inventory(inventory))
-    report = read_listings(
-        cluster, open_backup_stores(cluster, user_interface(out).password), datetime.now(UTC)
-    )
+    stores = open_backup_stores(cluster, user_interface(out).password)
+    report = read_listings(cluster, stores, datetime.now(UTC))
     out.result(BackupsView(report), document(report))
     if metrics_file:
         write_metrics(metrics_file, report)

@@ -197,9 +197,8 @@ def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None
     from ..operations.team.shared_store import restore_from_shared
     from .runner.open_session import open_session
 
-    with open_session(
-        choose_inventory(inventory), RESTORE, ui=ui, arguments={"from_shared": True}
-    ) as session:
+    path = choose_inventory(inventory)
+    with open_session(path, RESTORE, ui=ui, arguments={"from_shared": True}) as session:
         outcome = restore_from_shared(session, RESTORE)
     out.result(outcome, {"restored": True, "what": outcome})
 

@@ -190,9 +190,8 @@ def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: U
     from ..operations.certificates.auth_state import with_auth_state
     from .runner.open_session import open_session
 
-    return with_auth_state(
-        cluster, issuance, lambda: open_session(path, read_policy("read auth state"), ui=ui)
-    )
+    policy = read_policy("read auth state")
+    return with_auth_state(cluster, issuance, lambda: open_session(path, policy, ui=ui))
 
 
 @changing
@@ -220,21 +219,17 @@ def certs_revoke(
     from ..operations.certificates.revoke import revoke as operation
     from .runner.open_session import catch_up
 
-    refuse_attached(load(choose_inventory(flags.inventory)), "certs.revoke")
+    path = choose_inventory(flags.inventory)
+    refuse_attached(load(path), "certs.revoke")
     options = RevokeOptions(name, serial, crl)
-    catch_up(choose_inventory(flags.inventory), user_interface(screen(flags.output)))
-    refuse_bad_input(choose_inventory(flags.inventory), options)
-    run = functools.partial(operation, wanted=options)
+    catch_up(path, user_interface(screen(flags.output)))
+    refuse_bad_input(path, options)
+    revoke = functools.partial(operation, options=options)
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}
     on_success = "on new connections, every member rejects the revoked certificate and accepts a valid one"
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
-    run_and_report(
-        TaskPolicy("certs.revoke", store=store, clients=None),
-        run,
-        flags,
-        on_success,
-        journal_flags=journal_flags,
-    )
+    policy = TaskPolicy("certs.revoke", store=store, clients=None)
+    run_and_report(policy, revoke, flags, on_success, journal_flags=journal_flags)
 
 
 namespace = Collection("certs")

@@ -60,10 +60,8 @@ def _check_hosts(inventory: str, output: str) -> bool:
 
     table = (findings_grid if out.width else findings_table)(findings)
     if needs:
-        out.result(
-            replace(table, followed_by=NeedsText(needs)),
-            document(findings) | {"clients": needs_document(needs)},
-        )
+        clients = {"clients": needs_document(needs)}
+        out.result(replace(table, followed_by=NeedsText(needs)), document(findings) | clients)
     else:
         out.result(table, document(findings))
     return fails

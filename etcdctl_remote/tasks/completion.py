@@ -61,14 +61,14 @@ def candidates(words: Sequence[str]) -> list[str]:
     """Complete the last word. The words before it have passed through `command_line.rewriting`."""
     *before, last = words
     with suppress(Problem, OSError):
-        choices = list(_following(before, last))
+        choices = list(_next_words(before, last))
         if choices == [FILES]:
             return choices
         return [choice for choice in choices if choice.startswith(last)]
     return []
 
 
-def _following(before: Sequence[str], last: str) -> Iterable[str]:
+def _next_words(before: Sequence[str], last: str) -> Iterable[str]:
     """Return the words that may follow `before`: tasks, flags, or the values of a flag."""
     contexts = {
         name: context

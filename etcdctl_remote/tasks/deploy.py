@@ -34,6 +34,7 @@ _ALL_MEMBERS = dataclasses.replace(
     upkeep_policy("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True
 )
 START = dataclasses.replace(_ALL_MEMBERS, during_adoption=True, ends_rebuild=True)
+_STOP = dataclasses.replace(_ALL_MEMBERS, task="stop", needs_all_hosts=True)
 
 
 @command
@@ -77,7 +78,7 @@ def init(
     path = operation.init(
         inventory, cluster=cluster, nodes=node, version=version, login=SshFlags(user, key, ssh, known_hosts)
     )
-    with naming(str(path)):  # no variable chooses the file to write
+    with naming(str(path)):  # the environment does not choose the file to write
         out = screen(output)
     for line in load(path).warnings:
         out.warn(line)
@@ -180,12 +181,7 @@ def stop(
     from ..operations.deploy.start_stop import stop as operation
 
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
-    run_and_report(
-        dataclasses.replace(_ALL_MEMBERS, task="stop", needs_all_hosts=True),
-        operation,
-        flags,
-        "every member is stopped. Next: `start`",
-    )
+    run_and_report(_STOP, operation, flags, "every member is stopped. Next: `start`")
 
 
 @changing
@@ -212,16 +208,15 @@ def restart(
     from ..desired.inventory.reader import load, refuse_unknown
 
     @Deferred
-    def run() -> Operation:
+    def operation() -> Operation:
         from ..operations.deploy.restart import restart
 
         return functools.partial(restart, nodes=node)
 
     refuse_unknown(node, load(choose_inventory(flags.inventory)))
     on_success = "every restarted member is healthy"
-    run_and_report(
-        upkeep_policy("restart"), run, flags, on_success, journal_flags={"node": node, "again": again}
-    )
+    journal_flags = {"node": node, "again": again}
+    run_and_report(upkeep_policy("restart"), operation, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -289,41 +284,38 @@ def destroy(
 
     Example: `etcdctl-remote destroy`
     """
-    from ..operations.deploy.destroy import destroy as operation
-    from ..operations.deploy.undo_destroy import undo_destroy
-
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
-    policy = dataclasses.replace(
-        rebuild_policy("destroy", outdated=outdated),
-        keeps_schedule=False,
-        unshared=True,
-        during_adoption=False,
-        ends_rebuild=False,
-    )
     if undo:
-        on_success = (
-            "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
-        )
-        run_and_report(
-            policy,
-            functools.partial(undo_destroy, date=date),
-            flags,
-            on_success,
-            journal_flags={"undo": True},
-        )
-        return
-    on_success = (
-        f"the cluster is removed from its hosts{'' if delete_data else '; `destroy --undo` brings it back'}"
-    )
-    run = functools.partial(operation, delete_data=delete_data, outdated=outdated)
-    run_and_report(
-        dataclasses.replace(policy, writes_units=False, clients=None),
-        run,
-        flags,
-        on_success,
-        journal_flags={"delete_data": delete_data},
+        _undo_destroy(flags, date, outdated=outdated)
+    else:
+        _remove_cluster(flags, delete_data=delete_data, outdated=outdated)
+
+
+def _remove_cluster(flags: ChangeFlags, *, delete_data: bool, outdated: bool) -> None:
+    from ..operations.deploy.destroy import destroy
+
+    policy = dataclasses.replace(_destroy_policy(outdated=outdated), writes_units=False, clients=None)
+    operation = functools.partial(destroy, delete_data=delete_data, outdated=outdated)
+    undo_hint = "" if delete_data else "; `destroy --undo` brings it back"
+    on_success = f"the cluster is removed from its hosts{undo_hint}"
+    run_and_report(policy, operation, flags, on_success, journal_flags={"delete_data": delete_data})
+
+
+def _undo_destroy(flags: ChangeFlags, date: str, *, outdated: bool) -> None:
+    from ..operations.deploy.undo_destroy import undo_destroy
+
+    policy = _destroy_policy(outdated=outdated)
+    operation = functools.partial(undo_destroy, date=date)
+    on_success = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
+    run_and_report(policy, operation, flags, on_success, journal_flags={"undo": True})
+
+
+def _destroy_policy(*, outdated: bool) -> TaskPolicy:
+    rebuild = rebuild_policy("destroy", outdated=outdated)
+    return dataclasses.replace(
+        rebuild, keeps_schedule=False, unshared=True, during_adoption=False, ends_rebuild=False
     )
 
 

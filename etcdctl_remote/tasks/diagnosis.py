@@ -94,7 +94,7 @@ def usage(
 
 
 def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> FetchedBackup:
-    """Fetch a backup of any cluster. A plain file needs no inventory, and only a host's copy a connection."""
+    """Fetch a backup of any cluster. A plain file needs no inventory. Only a copy on a host needs a connection."""
     from ..console.run.progress import progress
     from ..console.run.transfer_progress import transfer_progress
     from ..operations.backups.fetch import fetch_plain_file, is_plain_file
@@ -153,9 +153,8 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     from .runner.open_session import open_session
 
     out = screen(output)
-    with open_session(
-        choose_inventory(inventory), read_policy("compare", "command"), ui=user_interface(out)
-    ) as session:
+    policy = read_policy("compare", "command")
+    with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
         session.require_a_host()
         comparison = operation(session, observe_stable(session))
         if not comparison.ok and session.journal:

@@ -78,7 +78,7 @@ def print_tasks(program: str) -> None:
     for title, names in GROUPS.items():
         print(f"\n{title}:")
         for name in names:
-            print(_filled(f"  {name:<17}", str(inspect.getdoc(all_tasks()[name])).splitlines()[0], 80))
+            print(_wrap(f"  {name:<17}", str(inspect.getdoc(all_tasks()[name])).splitlines()[0], 80))
     print(FIRST_STEPS.format(program=program))
 
 
@@ -87,14 +87,14 @@ def print_task(program: str, name: str) -> None:
 
     task = all_tasks()[name]
     width = min(100, shutil.get_terminal_size().columns)
-    flags = {_spelled(name, flag): flag.help or "" for flag in task.get_arguments()}
+    flags = {_format_flag(name, flag): flag.help or "" for flag in task.get_arguments()}
     column = max(map(len, flags)) + 2
     print(f"Usage: {program} {name} [FLAGS]\n\n{inspect.getdoc(task)}\n\nFlags:")
     for flag, text in sorted(flags.items(), key=lambda pair: pair[0].rpartition("--")[2]):
-        print(_filled(f"  {flag:<{column}}", text, width))
+        print(_wrap(f"  {flag:<{column}}", text, width))
 
 
-def _spelled(task: str, flag: Argument) -> str:
+def _format_flag(task: str, flag: Argument) -> str:
     """Write a flag as the help lists it: `-i, --inventory FILE`."""
     long, *short = (name.strip("_").replace("_", "-") for name in flag.names)
     prefix = "".join(f"-{letter}, " for letter in short)
@@ -119,7 +119,7 @@ def _value_name(task: str, flag: Argument, long: str) -> str:
     return long.upper()
 
 
-def _filled(head: str, text: str, width: int) -> str:
+def _wrap(head: str, text: str, width: int) -> str:
     indent = " " * len(head)
     return textwrap.fill(
         text,
@@ -162,15 +162,15 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
     since moved or gone, so the other pages come next, and then the whole page. The glossary is the last resort.
     """
     pages = {name: path.read_text("utf-8") for name, path in topics().items()}
-    if (wanted := _anchor(" ".join(words))) in pages:
-        return wanted, pages[wanted]
+    if (query := _anchor(" ".join(words))) in pages:
+        return query, pages[query]
     if words[0] in pages:
-        wanted = _anchor(" ".join(words[1:]))
+        query = _anchor(" ".join(words[1:]))
     matches = [
         _Section(name, anchor, text)
         for name, page in pages.items()
         for anchor, text in sections(page)
-        if wanted and f"-{wanted}-" in f"-{anchor}-"
+        if query and f"-{query}-" in f"-{anchor}-"
     ]
     matches = [section for section in matches if section.page == words[0]] or matches
     if not matches and words[0] in pages:
@@ -182,14 +182,14 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
     # The architecture is for contributors, so it comes last.
     best, *others = sorted(matches, key=lambda section: (section.page == "architecture", len(section.anchor)))
     places = (f"{section.page} {section.anchor}" for section in others)
-    more = "".join(f"- `help {place}`\n" for place in places)
-    return best.page, f"{best.text.rstrip()}\n\nSee also:\n\n- `help {best.page}`, the whole page\n{more}"
+    links = "".join(f"- `help {place}`\n" for place in places)
+    return best.page, f"{best.text.rstrip()}\n\nSee also:\n\n- `help {best.page}`, the whole page\n{links}"
 
 
 def print_topics() -> None:
     """Print the name and the title of each page."""
     for name, path in topics().items():
-        print(_filled(f"{name:<16} ", path.read_text("utf-8").partition("\n")[0].lstrip("# "), 80))
+        print(_wrap(f"{name:<16} ", path.read_text("utf-8").partition("\n")[0].lstrip("# "), 80))
     print("\nName a page, as in `help backups`, or a word of a heading, as in `help auth`.")
 
 

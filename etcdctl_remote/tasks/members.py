@@ -56,10 +56,10 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
     from ..operations.members.move_leader import move_leader as operation
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), to)
-    run = functools.partial(operation, to=to)
+    transfer = functools.partial(operation, to=to)
     on_success = f"{to or 'another member'} is the leader"
     policy = replace(upkeep_policy("move-leader"), repairs_data=True)
-    run_and_report(policy, run, flags, on_success, journal_flags={"to": to})
+    run_and_report(policy, transfer, flags, on_success, journal_flags={"to": to})
 
 
 @changing
@@ -81,9 +81,9 @@ def add_node(
     from ..operations.members.add import add_node as operation
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), *name)
-    run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
+    add_members = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     on_success = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
-    run_and_report(_member_change("add-node"), run, flags, on_success, journal_flags={"name": name})
+    run_and_report(_member_change("add-node"), add_members, flags, on_success, journal_flags={"name": name})
 
 
 @changing
@@ -101,9 +101,9 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
     from ..operations.members.promote import promote as operation
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), name)
-    run = functools.partial(operation, name=name)
+    promote_learner = functools.partial(operation, name=name)
     policy = replace(_member_change("promote"), writes_units=False)
-    run_and_report(policy, run, flags, "the member is a voter", journal_flags={"name": name})
+    run_and_report(policy, promote_learner, flags, "the member is a voter", journal_flags={"name": name})
 
 
 @changing
@@ -122,11 +122,11 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     from ..operations.members.remove import remove_node as operation
 
     arguments.remove_node(choose_inventory(flags.inventory), name)
-    run = functools.partial(operation, name=name)
+    remove_member = functools.partial(operation, name=name)
     journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
     policy = replace(_member_change("remove-node", leaving=name), writes_units=False, repairs_data=True)
-    run_and_report(policy, run, flags, on_success, journal_flags=journal_flags)
+    run_and_report(policy, remove_member, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -148,14 +148,14 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     from ..operations.members.replace import replace_node as operation
 
     arguments.replace_node(choose_inventory(flags.inventory), name, with_)
-    run = functools.partial(operation, old=name, new=with_ or name)
+    replace_member = functools.partial(operation, old=name, new=with_ or name)
     journal_flags = {"name": name, "with": with_}
     on_success = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""
     policy = replace(
         _member_change("replace-node", leaving=leaving), during_adoption=not leaving, repairs_data=True
     )
-    run_and_report(policy, run, flags, on_success, journal_flags=journal_flags)
+    run_and_report(policy, replace_member, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -178,7 +178,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
 
     arguments.readdress(choose_inventory(flags.inventory), name, address)
 
-    def run(session: Session, consent: Consent) -> Plan:
+    def move_members(session: Session, consent: Consent) -> Plan:
         from ..operations.members.readdress import readdress
 
         return readdress(session, consent, name, address)
@@ -188,10 +188,9 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
         "every moved member is healthy at its new address and connected to the others. "
         "Next: give the new endpoints to applications that are not under `clients`"
     )
+    policy = TaskPolicy("readdress", ends_rebuild=True)
     with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
-        run_and_report(
-            TaskPolicy("readdress", ends_rebuild=True), run, flags, on_success, journal_flags=journal_flags
-        )
+        run_and_report(policy, move_members, flags, on_success, journal_flags=journal_flags)
 
 
 TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

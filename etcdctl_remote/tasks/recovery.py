@@ -63,13 +63,12 @@ def restore(
 
     Example: `etcdctl-remote restore --from latest --prefix /app/`
     """
-    if prefix or key or namespace or revision or overwrite:
+    selects_keys = bool(prefix or key or namespace)
+    if selects_keys or revision or overwrite:
         mistakes = {
             "--undo cannot be used with --prefix, --key, --namespace, --revision or --overwrite": undo,
             "--outdated cannot be used with --prefix, --key, --namespace, --revision or --overwrite": outdated,
-            "--revision and --overwrite need --prefix, --key or --namespace": not (
-                prefix or key or namespace
-            ),
+            "--revision and --overwrite need --prefix, --key or --namespace": not selects_keys,
             "--prefix and --key cannot be empty": "" in (*prefix, *key),
             "--namespace cannot be used with --prefix or --key": namespace and (prefix or key),
             "give one --namespace at a time": len(namespace) > 1,
@@ -83,8 +82,8 @@ def restore(
         for mistake, applies in mistakes.items():
             if applies:
                 raise UsageError(mistake, f"for example {example}")
-        wanted = _namespace_keys(namespace[0]) if namespace else _selection(prefix, key)
-        _restore_keys(flags, from_ or revision, wanted, foreign=foreign, overwrite=overwrite)
+        keys = _namespace_keys(namespace[0]) if namespace else _selection(prefix, key)
+        _restore_keys(flags, from_ or revision, keys, foreign=foreign, overwrite=overwrite)
         return
     if undo and (from_ or foreign):
         raise UsageError(
@@ -110,17 +109,15 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
     with work_folder() as folder:
         chosen = _choose_and_accept(flags, source, folder, foreign=foreign)
 
-        def run(session: Session, consent: Consent) -> Plan:
+        def restore_cluster(session: Session, consent: Consent) -> Plan:
             return operation(session, consent, at_hand(session, chosen, dry_run=consent.dry_run), folder)
 
-        policy = replace(
-            rebuild_policy("restore", outdated=outdated, backup=chosen.record), unshared=unshared
-        )
+        policy = rebuild_policy("restore", outdated=outdated, backup=chosen.record)
+        policy = replace(policy, unshared=unshared)
         on_success = "every member is healthy and serves the restored data. Next: `health`, `backup`"
+        journal_flags = {"from": chosen.name, "foreign": foreign}
         with hint_on_lost_host("restore", choose_inventory(flags.inventory)):
-            run_and_report(
-                policy, run, flags, on_success, journal_flags={"from": chosen.name, "foreign": foreign}
-            )
+            run_and_report(policy, restore_cluster, flags, on_success, journal_flags=journal_flags)
 
 
 def _selection(prefixes: list[str], keys: list[str]) -> Selection:
@@ -144,7 +141,7 @@ def _namespace_keys(name: str) -> NamespaceKeys:
 def _restore_keys(
     flags: ChangeFlags,
     source: str | int,
-    wanted: Selection | NamespaceKeys,
+    keys: Selection | NamespaceKeys,
     *,
     foreign: bool,
     overwrite: bool,
@@ -161,20 +158,21 @@ def _restore_keys(
         else:
             chosen = choose_backup(flags.inventory, screen(flags.output), source, folder, foreign=foreign)
 
-        def run(session: Session, consent: Consent) -> Plan:
+        def put_back(session: Session, consent: Consent) -> Plan:
             origin = chosen if isinstance(chosen, int) else at_hand(session, chosen, dry_run=consent.dry_run)
-            return restore_keys(session, consent, KeyRequest(wanted, origin, overwrite))
+            return restore_keys(session, consent, KeyRequest(keys, origin, overwrite))
 
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
         journal_flags = {"from": name, "overwrite": overwrite}
-        on_success = functools.partial(describe_success, wanted)
-        run_and_report(upkeep_policy("restore keys"), run, flags, on_success, journal_flags=journal_flags)
+        on_success = functools.partial(describe_success, keys)
+        policy = upkeep_policy("restore keys")
+        run_and_report(policy, put_back, flags, on_success, journal_flags=journal_flags)
 
 
 def choose_backup(
     inventory: str, out: Output, source: str, folder: Path, *, foreign: bool, with_pki: bool = False
 ) -> ChosenBackup:
-    """Find what `--from` names. Contacts no node: any backup but a host's copy is fetched into `folder` and checked."""
+    """Find the backup that `--from` names. Unless it is a host's copy, fetch and check it in `folder`. Contacts no node."""
     from ..console.run.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
     from ..operations.backups.fetch import Fetcher, locate_backup
@@ -221,14 +219,9 @@ def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
     from ..operations.recovery.undo import undo as operation
 
     with work_folder() as folder, hint_on_lost_host("restore --undo", choose_inventory(flags.inventory)):
-        run = functools.partial(operation, folder=folder)
-        run_and_report(
-            rebuild_policy("restore", outdated=outdated),
-            run,
-            flags,
-            describe_success,
-            journal_flags={"undo": True},
-        )
+        policy = rebuild_policy("restore", outdated=outdated)
+        undo_restore = functools.partial(operation, folder=folder)
+        run_and_report(policy, undo_restore, flags, describe_success, journal_flags={"undo": True})
 
 
 @changing
@@ -265,16 +258,11 @@ def recover(
     path = choose_inventory(flags.inventory)
     arguments.refuse_unknown_names(path, node)
     with work_folder() as folder, hint_on_lost_host("recover", path):
-        run = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)
+        rebuild = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)
         policy = replace(rebuild_policy("recover", outdated=outdated), needs_all_hosts=not flags.dry_run)
         on_success = "every member is healthy. Next: `health`, `backup`"
-        run_and_report(
-            policy,
-            run,
-            flags,
-            on_success,
-            journal_flags={"node": node, "salvage": salvage, "partial": partial},
-        )
+        journal_flags = {"node": node, "salvage": salvage, "partial": partial}
+        run_and_report(policy, rebuild, flags, on_success, journal_flags=journal_flags)
 
 
 TASKS = (restore, recover)

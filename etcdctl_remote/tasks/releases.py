@@ -72,10 +72,9 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
         )
     target = parse_upgrade_target(to)
     load(choose_inventory(flags.inventory))  # refuses an invalid inventory
-    run = functools.partial(operation, request=UpgradeRequest(target, pause))
-    run_and_report(
-        TaskPolicy("upgrade", clients=None), run, flags, "done", journal_flags={"to": to, "pause": pause}
-    )
+    upgrade_members = functools.partial(operation, request=UpgradeRequest(target, pause))
+    policy = TaskPolicy("upgrade", clients=None)
+    run_and_report(policy, upgrade_members, flags, "done", journal_flags={"to": to, "pause": pause})
 
 
 @changing
@@ -97,14 +96,13 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
     names_patch = to.count(".") == 2
     target = parse_upgrade_target(to) if names_patch else parse_downgrade_target(to)
 
-    def run(session: Session, consent: Consent) -> Plan:
+    def downgrade_members(session: Session, consent: Consent) -> Plan:
         from ..operations.releases.downgrade import downgrade as operation
 
         return operation(session, consent, target, exact=names_patch)
 
-    run_and_report(
-        TaskPolicy("downgrade", clients=None), run, flags, "done. Next: `backup`", journal_flags={"to": to}
-    )
+    policy = TaskPolicy("downgrade", clients=None)
+    run_and_report(policy, downgrade_members, flags, "done. Next: `backup`", journal_flags={"to": to})
 
 
 TASKS = (versions, upgrade, downgrade)

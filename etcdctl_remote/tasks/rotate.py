@@ -80,7 +80,7 @@ def rotate_certs(
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
     ca_flags = {"--ca": replaces_ca, **pauses}
     mistakes = [*_conflicts(leaf_flags, ca_flags), *_wrong_values(only, within, ca_only)]
-    if passwords and (others := _given(leaf_flags | ca_flags)):
+    if passwords and (others := _typed_flags(leaf_flags | ca_flags)):
         mistakes.append(
             UsageError(f"--passwords cannot be used with {' '.join(others)}", "run them one after the other")
         )
@@ -88,42 +88,35 @@ def rotate_certs(
         mistakes.append(UsageError("--fresh needs --ca", "add --ca"))
     refuse_mistakes([*mistakes, *_unknown_values(flags.inventory, node, ca_only)])
     if passwords:
-        from ..operations.clients.part import change_passwords
+        _change_passwords(flags, unshared=unshared)
+    elif replaces_ca:
+        request = _ca_request(ca_only, before_leaves=pause_before_leaves, before_drop=pause_before_drop)
+        _replace_cas(flags, replace(request, fresh=fresh), ca_only, unshared=unshared)
+    else:
+        due = _due(only, node, within, force=force)
+        includes_clients = not node and (not only or "client" in _split_kinds(only))
+        clients = ClientUpdate(due=due if includes_clients and not back else None)
+        policy = replace(RENEWAL, unshared=unshared, writes_units=back, clients=clients)
+        operation = Deferred(lambda: _renewal(due, back=back))
+        journal_flags = {"only": only, "node": node, "within": within, "force": force, "back": back}
+        run_and_report(policy, operation, flags, "done", journal_flags=journal_flags, quiet=if_needed)
 
-        policy = replace(RENEWAL, unshared=unshared, clients=ClientUpdate(sets_auth=True, new_passwords=True))
-        run_and_report(policy, change_passwords, flags, "done", journal_flags={"passwords": True})
-        return
-    if replaces_ca:
-        from ..operations.certificates.replace_ca import replace_ca
 
-        request = _ca_request(
-            ca_only, pause_before_leaves=pause_before_leaves, pause_before_drop=pause_before_drop
-        )
-        run = functools.partial(replace_ca, task=replace(request, fresh=fresh))
-        policy = TaskPolicy(
-            "rotate-certs", clients=ClientUpdate(new_ca="client" in request.which), unshared=unshared
-        )
-        run_and_report(
-            policy, run, flags, "done", journal_flags={"ca": ca_only or "all", "pause": request.pause}
-        )
-        return
-    journal_flags = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    due = _due(only, node, within, force=force)
-    includes_clients = not node and (not only or "client" in _split_kinds(only))
-    policy = replace(
-        RENEWAL,
-        unshared=unshared,
-        writes_units=back,
-        clients=ClientUpdate(due=due if includes_clients and not back else None),
-    )
-    run_and_report(
-        policy,
-        Deferred(lambda: _renewal(due, back=back)),
-        flags,
-        "done",
-        journal_flags=journal_flags,
-        quiet=if_needed,
-    )
+def _change_passwords(flags: ChangeFlags, *, unshared: bool) -> None:
+    from ..operations.clients.part import change_passwords
+
+    policy = replace(RENEWAL, unshared=unshared, clients=ClientUpdate(sets_auth=True, new_passwords=True))
+    run_and_report(policy, change_passwords, flags, "done", journal_flags={"passwords": True})
+
+
+def _replace_cas(flags: ChangeFlags, request: CaRequest, ca_only: str, *, unshared: bool) -> None:
+    from ..operations.certificates.replace_ca import replace_ca
+
+    clients = ClientUpdate(new_ca="client" in request.which)
+    policy = TaskPolicy("rotate-certs", clients=clients, unshared=unshared)
+    operation = functools.partial(replace_ca, task=request)
+    journal_flags = {"ca": ca_only or "all", "pause": request.pause}
+    run_and_report(policy, operation, flags, "done", journal_flags=journal_flags)
 
 
 def _renewal(due: Due, *, back: bool) -> Operation:
@@ -144,15 +137,14 @@ def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due
     return Due(window, kinds, nodes or None, force)
 
 
-def _ca_request(ca_only: str, *, pause_before_leaves: bool, pause_before_drop: bool) -> CaRequest:
-    """Return which CAs to replace, and where to pause."""
+def _ca_request(ca_only: str, *, before_leaves: bool, before_drop: bool) -> CaRequest:
     from ..operations.certificates.replace_ca import CaRequest, Pause
     from ..pki.rotation import BOTH
 
     pause: Pause = ""
-    if pause_before_leaves:
+    if before_leaves:
         pause = "before-leaves"
-    elif pause_before_drop:
+    elif before_drop:
         pause = "before-drop"
     return CaRequest(frozenset(which for which in BOTH if ca_only in ("", which)), pause)
 
@@ -194,14 +186,13 @@ def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[Usag
     return mistakes
 
 
-def _given(values_by_flag: Mapping[str, object]) -> list[str]:
+def _typed_flags(values_by_flag: Mapping[str, object]) -> list[str]:
     return [flag for flag, value in values_by_flag.items() if value]
 
 
 def _conflicts(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
-    """Yield an error for each combination of flags that does not work."""
-    leaf_flags = _given(leaves)
-    ca_flags = _given(authorities)
+    leaf_flags = _typed_flags(leaves)
+    ca_flags = _typed_flags(authorities)
     others = [flag for flag in leaf_flags if flag != "--back"]
     if leaf_flags and ca_flags:
         yield UsageError(

@@ -53,16 +53,16 @@ def backup_schedule(
     from ..desired.inventory.reader import load
     from ..operations.backups import schedule as operation
 
-    wanted = operation.parse_schedule_flags(every, keep, days, max_size)
-    operation.refuse_mixed(wanted, show=show, remove=remove)
+    request = operation.parse_schedule_flags(every, keep, days, max_size)
+    operation.refuse_mixed(request, show=show, remove=remove)
     if show:
         _show(inventory, output)
         return
 
-    def run(session: Session, consent: Consent) -> Plan:
+    def set_timers(session: Session, consent: Consent) -> Plan:
         if remove:
             return operation.remove(session, consent)
-        return operation.backup_schedule(session, consent, wanted)
+        return operation.backup_schedule(session, consent, request)
 
     on_success = (
         "the timers are removed; existing backups stay"
@@ -71,7 +71,9 @@ def backup_schedule(
     )
     journal_flags = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
     flags = ChangeFlags(inventory, output, yes, dry_run)
-    run_and_report(upkeep_policy("backup.schedule"), run, flags, on_success, journal_flags=journal_flags)
+    run_and_report(
+        upkeep_policy("backup.schedule"), set_timers, flags, on_success, journal_flags=journal_flags
+    )
     if not remove:
         cron_line = operation.cron(load(choose_inventory(inventory)), _program())
         screen(output).note(

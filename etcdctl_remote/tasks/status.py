@@ -156,12 +156,8 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     arguments = {"node": node, "command": verb(command)}
     has_no_input = sys.stdin is None or sys.stdin.isatty()
     stdin = None if has_no_input else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
-    with open_session(
-        path,
-        read_policy("etcdctl", "command", StoreUse.UNCHECKED),
-        ui=user_interface(out),
-        arguments=arguments,
-    ) as session:
+    policy = read_policy("etcdctl", "command", StoreUse.UNCHECKED)
+    with open_session(path, policy, ui=user_interface(out), arguments=arguments) as session:
         code = operation(
             session, words, node, stdin=stdin, out=passthrough(sys.stdout), err=passthrough(sys.stderr)
         )
@@ -214,9 +210,8 @@ def logs(
     elif not lines:
         lines = SEARCHED_LINES if since else 100
     log_filter = LogFilter(lines, follow, level, seconds)
-    with open_session(
-        choose_inventory(inventory), read_policy("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
-    ) as session:
+    policy = read_policy("logs", store=StoreUse.UNCHECKED)
+    with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
         from ..console.views import logs as view
 
         journals = {

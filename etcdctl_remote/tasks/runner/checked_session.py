@@ -94,9 +94,8 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
             from ...operations.connect.takeover import with_ending
             from ...operations.team.recorder import Recorder
 
-            recorder = Recorder(
-                session, with_ending(session, policy, note_at_login(session)), session.journal
-            )
+            full_policy = with_ending(session, policy, note_at_login(session))
+            recorder = Recorder(session, full_policy, session.journal)
             yield recorder.guarded()
             recorder.finish()
         else:
@@ -171,10 +170,10 @@ def _hold_lock(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     fleet = session.fleet
     tell = session.ui.tell
     if policy.needs_all_hosts:
-        holding = hold(fleet, operator(), policy.task, tell=tell)
+        locking = hold(fleet, operator(), policy.task, tell=tell)
     else:
-        holding = hold_most(fleet, session.unreachable, operator(), policy.task, tell=tell)
-    with holding as lock:
+        locking = hold_most(fleet, session.unreachable, operator(), policy.task, tell=tell)
+    with locking as lock:
         unreachable = {**session.unreachable, **lock.left_out}
         guards = replace(
             session.guards,

@@ -62,7 +62,7 @@ class IntArgument(Argument):
         return cls(names=flag.names, kind=int, default=flag.default, help=flag.help)
 
     def set_value(self, value: Any, cast: bool = True) -> None:
-        """Store a number from 1 up; store any other value as `NoNumber`."""
+        """Store a positive number; store any other value as `NoNumber`."""
         is_valid = not cast or (str(value).isdecimal() and int(value) > 0)
         super().set_value(value if is_valid else NoNumber(value), cast and is_valid)
 
@@ -137,7 +137,6 @@ def refuse_flags(arguments: dict[str, object]) -> None:
 
 
 def choose_output(output: str) -> str:
-    """Check --output."""
     if output not in ("text", "json"):
         raise UsageError(f"--output {output}: unknown format", "use text or json")
     return output
@@ -160,7 +159,7 @@ def command(body: Body) -> ShortFlagTask:
     """Make a function a task: its problems become messages and exit codes."""
 
     @functools.wraps(body)
-    def run(context: Context, **arguments: Any) -> None:
+    def guarded_body(context: Context, **arguments: Any) -> None:
         # Invoke turns bytecode caching off, so every run would compile everything again.
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
         from ...console.terminal.output import SIGN_OF_LIFE
@@ -185,4 +184,4 @@ def command(body: Body) -> ShortFlagTask:
                 arguments["dry_run"] = True
             body(context, **arguments)
 
-    return ShortFlagTask(run, auto_shortflags=False)
+    return ShortFlagTask(guarded_body, auto_shortflags=False)

@@ -12,21 +12,20 @@ from ...errors import UsageError
 ENVIRONMENT = "ETCDCTLREMOTE_INVENTORY"
 FORMER_ENVIRONMENT = "ETCDCTL_REMOTE_INVENTORY"
 """The older name. etcdctl reads every `ETCDCTL_…` variable, and warns that it does not know this one."""
+_VARIABLES = (ENVIRONMENT, FORMER_ENVIRONMENT)
 DEFAULT = "inventory.yaml"
 INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 
-def choose_inventory(given: str) -> Path:
+def choose_inventory(flag_value: str) -> Path:
     """Return the inventory to use. Raise UsageError if it is not a file, or is an example."""
-    from_environment = {
-        os.environ[name] for name in (ENVIRONMENT, FORMER_ENVIRONMENT) if os.environ.get(name)
-    }
-    if not given and len(from_environment) > 1:
+    from_environment = {os.environ[name] for name in _VARIABLES if os.environ.get(name)}
+    if not flag_value and len(from_environment) > 1:
         raise UsageError(
             f"${ENVIRONMENT} and ${FORMER_ENVIRONMENT} name different inventories: {' and '.join(sorted(from_environment))}",
             f"choose the inventory with -i, or unset one of them: `unset {FORMER_ENVIRONMENT}`",
         )
-    chosen = given or next(iter(from_environment), "")
+    chosen = flag_value or next(iter(from_environment), "")
     try:
         path = Path(chosen or DEFAULT).expanduser()
         mode = path.stat().st_mode
@@ -34,7 +33,7 @@ def choose_inventory(given: str) -> Path:
         raise UsageError(
             f"{path}: no such file",
             "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
-            f"`{INIT}{inventory_flag(given)}`",
+            f"`{INIT}{inventory_flag(flag_value)}`",
         ) from None
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
@@ -52,15 +51,13 @@ def default_inventory() -> str:
     return os.environ.get(ENVIRONMENT) or os.environ.get(FORMER_ENVIRONMENT) or DEFAULT
 
 
-def inventory_flag(given: str) -> str:
+def inventory_flag(flag_value: str) -> str:
     """Return the ` -i PATH` that a printed command needs to use the chosen inventory; "" for the default one.
 
-    A variable may have been set for one command only, so its inventory is named too.
+    An inventory from the environment is named too, because the variable may be set for one command only.
     """
-    from_environment = [
-        os.environ[name] for name in (ENVIRONMENT, FORMER_ENVIRONMENT) if os.environ.get(name)
-    ]
-    named = [given, *from_environment] if given else from_environment
+    from_environment = [os.environ[name] for name in _VARIABLES if os.environ.get(name)]
+    named = [flag_value, *from_environment] if flag_value else from_environment
     if all(os.path.realpath(path) == os.path.realpath(DEFAULT) for path in named):
         return ""
     return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)

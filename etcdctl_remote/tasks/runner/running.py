@@ -71,7 +71,7 @@ def changing(body: Callable[..., None]) -> ShortFlagTask:
     """Make a function a task with `FLAGS` added to its own flags. It receives them as `flags`."""
 
     @wraps(body)
-    def run(context: Context, **arguments: Any) -> None:
+    def pass_flags(context: Context, **arguments: Any) -> None:
         values: dict[str, Any] = {name: arguments.pop(name, default) for name, default in FLAGS.items()}
         canary = not values.pop("no_canary")
         body(context, ChangeFlags(**values, canary=canary), **arguments)
@@ -80,25 +80,25 @@ def changing(body: Callable[..., None]) -> ShortFlagTask:
         Parameter(name, Parameter.KEYWORD_ONLY, default=default) for name, default in FLAGS.items()
     ]
     own_flags = [parameter for name, parameter in signature(body).parameters.items() if name != "flags"]
-    run.__dict__["__signature__"] = Signature([*own_flags, *shared_flags])
-    return command(run)
+    pass_flags.__dict__["__signature__"] = Signature([*own_flags, *shared_flags])
+    return command(pass_flags)
 
 
 def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
     """Make a function a task that changes something without asking. It accepts --yes, which scripts pass."""
 
     @wraps(body)
-    def run(context: Context, **arguments: Any) -> None:
+    def ignore_yes(context: Context, **arguments: Any) -> None:
         arguments.pop("yes", None)
         body(context, **arguments)
 
     yes = Parameter("yes", Parameter.KEYWORD_ONLY, default=False)
-    run.__dict__["__signature__"] = Signature([*signature(body).parameters.values(), yes])
-    run.__dict__["help"] = {
+    ignore_yes.__dict__["__signature__"] = Signature([*signature(body).parameters.values(), yes])
+    ignore_yes.__dict__["help"] = {
         **vars(body).get("help", {}),
         "yes": "has no effect: this task needs no confirmation",
     }
-    return command(run)
+    return command(ignore_yes)
 
 
 @Deferred
@@ -126,9 +126,8 @@ def look(
     from .open_session import open_session
 
     ui = user_interface(screen(output))
-    with open_session(
-        choose_inventory(inventory), read_policy(task, store=store), ui=ui, needs=[operation]
-    ) as session:
+    policy = read_policy(task, store=store)
+    with open_session(choose_inventory(inventory), policy, ui=ui, needs=[operation]) as session:
         return operation(session)
 
 
@@ -164,7 +163,7 @@ def run_and_report(
         with open_session(
             path, policy, ui=ui, arguments=arguments, needs=[operation, _run_with_parts]
         ) as session:
-            followers = [numbers.follow, lambda shown: shown_notes.update(shown.notes)]
+            followers = [numbers.follow, lambda plan: shown_notes.update(plan.notes)]
             if session.journal:
                 followers.append(session.journal.plan)
             consent = replace(

@@ -23,7 +23,7 @@ _READ_ONLY_FLAGS = ("-n", "--show", "--schema")
 
 @dataclass(frozen=True)
 class TaskFacts:
-    """A task's flags, and whether it can change anything. Of a task in the user's own `tasks.py`, only the name is known."""
+    """A task's flags, and whether it can change anything. A task from the user's own `tasks.py` has only a name."""
 
     name: str
     summary: str = ""
@@ -40,7 +40,6 @@ class Call:
 
     @property
     def changes(self) -> bool:
-        """Whether running this can change something."""
         return self.task.writes and not any(flag in self.flags for flag in _READ_ONLY_FLAGS)
 
     @property

@@ -1,6 +1,6 @@
 """Judge a whole command line: would it do something other than what its author meant?
 
-Invoke gives each flag to one task, and takes any task's name for a further task. Each rule here finds one such
+Invoke gives each flag to one task, and reads any task name as the start of another task. Each rule here finds one such
 misreading and corrects the line, and the next rule judges the corrected line. All of this is pure.
 
 A doubtful line is never corrected silently. Scripts rely on what a chain of tasks means to Invoke, so only a person is

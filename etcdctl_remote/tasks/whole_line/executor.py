@@ -19,7 +19,7 @@ from ..runner.inventory_choice import default_inventory
 from .calls import Call, TaskFacts, call_of, task_of
 from .doubts import Line, Surroundings, judge
 
-_EXECUTE = Program.execute
+_INVOKE_EXECUTE = Program.execute
 
 
 class WholeLineExecutor(Executor):
@@ -90,10 +90,10 @@ def refuse_remainder(core: ParseResult, line: Line) -> None:
 
 def use_under_invoke() -> None:
     """Make `invoke` use this executor, unless it has one of the user's. Lines without our tasks run as before."""
-    Program.execute = _execute  # type: ignore[method-assign,assignment]
+    Program.execute = _run_whole_line  # type: ignore[method-assign,assignment]
 
 
-def _execute(program: Program) -> None:
+def _run_whole_line(program: Program) -> None:
     if program.executor_class is Executor:
         program.executor_class = WholeLineExecutor
     has_our_task = any(isinstance(program.collection[task.name], ShortFlagTask) for task in program.tasks)
@@ -101,7 +101,7 @@ def _execute(program: Program) -> None:
         from ..runner.debug import show_debug_log
 
         show_debug_log(program.tasks)
-    _EXECUTE(program)
+    _INVOKE_EXECUTE(program)
 
 
 def _output_format(line: Line) -> str:
