@@ -51,11 +51,11 @@ def build_generation(
     imported, _ = read_imports(cluster, imports, now)
     if not all(host.token for host in state.hosts.values()):
         stored = current.authorities.by_port if current else {}
-        return _build_from_installations(session, running, known={**stored, **imported}, imported=imported)
+        return _build_from_installations(session, running, {**stored, **imported}, imported)
     if current is None or any(host.token != current.token for host in state.hosts.values()):
         current = from_hosts.read_generation(session, state.hosts)
     cas = {
-        port: _add_key(port, ca, known=imported, imported=imported)
+        port: _add_key(port, ca, local_cas=imported, imported=imported)
         for port, ca in current.authorities.distinct.items()
     }
     if cas == current.authorities.distinct:
@@ -68,12 +68,12 @@ def build_generation(
 def _build_from_installations(
     session: Session,
     running: RunningMembers,
-    known: Mapping[Port, Authority],
+    local_cas: Mapping[Port, Authority],
     imported: Mapping[Port, Authority],
 ) -> Generation:
     """Build the store from the certificates of the old installations.
 
-    `known` are the CAs whose keys may be on this computer: those of an earlier run, and those `imported` with --import.
+    `local_cas` may have their keys on this computer: the CAs of an earlier run, and those `imported` with --import.
     """
     cluster = session.cluster
     now = datetime.now(UTC)
@@ -102,7 +102,7 @@ def _build_from_installations(
                     if leaf_kind is kind or cluster.pki.peer_ca == "same"
                 ]
                 cas[port] = _add_key(
-                    port, from_nodes.authority_of(signed_leaves, trusted[port]), known, imported
+                    port, from_nodes.authority_of(signed_leaves, trusted[port]), local_cas, imported
                 )
             else:
                 name = f"{cluster.name} etcd peer CA" if port == "peer" else f"{cluster.name} etcd CA"
@@ -123,7 +123,6 @@ def _build_from_installations(
 
 
 def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
-    """Read the keys of a member's own certificates."""
     files = etcd.certificates.leaves
     if files:
         from_hosts.refuse_logged_output(host)
@@ -137,11 +136,11 @@ def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
 
 
 def _add_key(
-    port: Port, ca: Authority, known: Mapping[Port, Authority], imported: Mapping[Port, Authority]
+    port: Port, ca: Authority, local_cas: Mapping[Port, Authority], imported: Mapping[Port, Authority]
 ) -> Authority:
-    """Add the CA's key if it is known. UsageError if another CA was given to be imported."""
-    if port in known and known[port].parsed == ca.parsed:
-        return replace(ca, key=known[port].key)
+    """Add the CA's key if this computer has it. UsageError if `--import` named another CA."""
+    if port in local_cas and local_cas[port].parsed == ca.parsed:
+        return replace(ca, key=local_cas[port].key)
     if port in imported:
         raise UsageError(
             f"{imported[port].common_name!r} did not sign the members' {port} certificates; nothing was changed",

@@ -1,4 +1,4 @@
-"""Describe what was found as an inventory, so that our unit runs each member exactly as it runs now. Pure.
+"""Describe the running members as an inventory, so that our unit runs each member exactly as it runs now. Pure.
 
 Listeners that an inventory cannot express raise ValueError, with one sentence. Other obstacles are not checked here.
 """
@@ -28,7 +28,7 @@ Data = dict[str, Any]
 """Plain data, as in an inventory."""
 
 LOCAL = ("localhost", "127.0.0.1", "::1")
-_EVERYWHERE = tuple(each.strip("[]") for each in value_checks.EVERYWHERE)
+_EVERYWHERE = tuple(address.strip("[]") for address in value_checks.EVERYWHERE)
 
 
 def describe(etcd: RunningEtcd) -> Data:
@@ -126,7 +126,7 @@ def _listen(etcd: RunningEtcd, address: str, client: SplitResult, peer: SplitRes
 
 
 def _entry(url: SplitResult, address: str, main: SplitResult | None) -> str:
-    """Write one listener as in `listen`, without a scheme or port that the advertised URL `main` has too."""
+    """Format one entry of `listen`. Omit the scheme and the port where they equal those of the advertised URL `main`."""
     host = url.hostname or ""
     is_own_address = host == address or (host, address) == ("localhost", "127.0.0.1")
     scheme = "" if main and url.scheme == main.scheme else f"{url.scheme}://"
@@ -152,11 +152,8 @@ def _service(etcd: RunningEtcd) -> Data:
     options: Data = {}
     if etcd.open_files > int(service.DEFAULTS["LimitNOFILE"][0]):
         options["LimitNOFILE"] = etcd.open_files
-    if variables := [
-        variable
-        for variable in etcd.runtime
-        if not (etcd.counts_processors and variable.startswith("GOMAXPROCS="))
-    ]:
+    left_out = ("GOMAXPROCS=",) if etcd.counts_processors else ()
+    if variables := [variable for variable in etcd.runtime if not variable.startswith(left_out)]:
         options["Environment"] = variables
     if any(path.startswith(("/home/", "/root/")) for path in (etcd.flags["data-dir"], etcd.wal or "")):
         options["ProtectHome"] = False

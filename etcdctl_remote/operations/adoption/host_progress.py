@@ -71,7 +71,7 @@ def unit_digest(host: HostState, path: str) -> str:
 
 
 def log_linked(host: HostState, paths: Layout) -> bool:
-    """Whether our unit reaches the log in the old `wal-dir`."""
+    """Whether the link exists through which our unit finds the log in the old `wal-dir`."""
     return paths.log in host.paths and host.paths[paths.log].target == "."
 
 
@@ -82,7 +82,7 @@ def taken_over(host: HostState) -> bool:
 
 @dataclass(frozen=True)
 class OldFiles:
-    """What has become of the files that only the old unit needs."""
+    """The present state of the files that only the old unit needs."""
 
     missing: tuple[str, ...]
     unowned: tuple[str, ...]
@@ -92,7 +92,6 @@ class OldFiles:
 
 
 def observe_old_files(host: Host, host_state: HostState) -> OldFiles:
-    """Look at the files in a host's record."""
     paths = [
         line for line in file_text(host_state, Layout.OBSOLETE).splitlines() if REMOTE_PATH.fullmatch(line)
     ]

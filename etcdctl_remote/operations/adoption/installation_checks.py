@@ -53,7 +53,7 @@ REISSUE = "issue new certificates with the tool that installed the cluster"
 def refuse(
     cluster: ClusterSpec,
     fleet: Fleet,
-    surveyed: HostSurvey,
+    survey: HostSurvey,
     other_obstacles: Iterable[str],
     begun: Collection[str] = (),
 ) -> None:
@@ -63,24 +63,24 @@ def refuse(
     """
 
     def on_host(host: Host) -> list[str]:
-        etcd = surveyed.running[host.name]
-        lines = list(member_obstacles(cluster, _with_member_list(etcd, surveyed.running)))
+        etcd = survey.running[host.name]
+        lines = list(member_obstacles(cluster, _with_member_list(etcd, survey.running)))
         if host.name not in begun:
             lines += _host_obstacles(cluster, host, etcd)
         return lines
 
-    lines_by_host = fleet.each(on_host, tuple(surveyed.running), doing="look for obstacles")
+    lines_by_host = fleet.each(on_host, tuple(survey.running), doing="look for obstacles")
     hosts = {
-        **surveyed.unfit,
+        **survey.unfit,
         **{name: "\n    ".join(lines) for name, lines in lines_by_host.items() if lines},
     }
-    common = [*other_obstacles, *obstacles_between_members(surveyed.running)]
+    common = [*other_obstacles, *obstacles_between_members(survey.running)]
     if common or hosts:
         message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
-        if _is_broken_without_keys(surveyed):
+        if _is_broken_without_keys(survey):
             hint = advise_both_ways(cluster)
-        log_directories = [member.wal for member in surveyed.running.values() if member.wal]
+        log_directories = [member.wal for member in survey.running.values() if member.wal]
         if any(path in line for path in log_directories for line in (*common, *hosts.values())):
             hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"
         refusal = Refused(Coded("not-adoptable", message), hint, hosts)
@@ -88,16 +88,16 @@ def refuse(
         raise refusal
 
 
-def _is_broken_without_keys(surveyed: HostSurvey) -> bool:
+def _is_broken_without_keys(survey: HostSurvey) -> bool:
     """Whether this looks like a first installation that has failed: members are down or apart, and none shows keys."""
-    members = [etcd.member for etcd in surveyed.running.values() if not etcd.unasked]
-    is_whole = not surveyed.unfit and all(member.health.ok for member in members)
-    is_one = len({member.cluster_id for member in members}) <= 1
-    return not (is_whole and is_one) and not any(member.shows_keys for member in members)
+    members = [etcd.member for etcd in survey.running.values() if not etcd.unasked]
+    all_serve = not survey.unfit and all(member.health.ok for member in members)
+    is_one_cluster = len({member.cluster_id for member in members}) <= 1
+    return not (all_serve and is_one_cluster) and not any(member.shows_keys for member in members)
 
 
 def _with_member_list(etcd: RunningEtcd, running: RunningMembers) -> RunningEtcd:
-    """If a member could not be asked, take its URLs from the list of another."""
+    """If a member could not be asked, take its URLs from another member's member list."""
     if not etcd.unasked:
         return etcd
     for other in running.values():
@@ -109,7 +109,7 @@ def _with_member_list(etcd: RunningEtcd, running: RunningMembers) -> RunningEtcd
     return etcd
 
 
-def unhealthy(state: ClusterState) -> Iterator[str]:
+def health_obstacles(state: ClusterState) -> Iterator[str]:
     """Find two clusters, learners, alarms, and members that do not serve. Hosts that were not named are not judged."""
     repair = "To find and repair the fault, see `help attached`"
     if len(state.cluster_ids) > 1:

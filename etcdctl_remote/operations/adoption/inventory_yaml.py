@@ -1,4 +1,4 @@
-"""Write what was found as the text of an inventory, and read that back. Pure."""
+"""Format the description of a cluster as an inventory, and parse that text again. Pure."""
 
 from __future__ import annotations
 
@@ -27,7 +27,6 @@ def inventory_text(name: str, data: Data, login: SshFlags) -> str:
 
 
 def ssh_section(login: SshFlags) -> dict[str, str]:
-    """Return the inventory's `ssh` for these flags."""
     values = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
     return {key: value for key, value in values.items() if value}
 

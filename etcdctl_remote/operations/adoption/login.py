@@ -28,7 +28,7 @@ def create(session: ConfirmedSession, state: ClusterState, our_login: Login, roo
     session.allowing(ChangeAuth).execute(Plan("adopt", access.stages("Create our user in etcd", changes)))
 
 
-def deletion(session: Session, state: ClusterState) -> tuple[Stage, ...]:
+def deletion_stages(session: Session, state: ClusterState) -> tuple[Stage, ...]:
     """Plan to delete our user in etcd. The role that marks the user goes first, because our access ends with the user."""
     our_login = session.certs.login()
     try:

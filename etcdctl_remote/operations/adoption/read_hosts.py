@@ -22,8 +22,6 @@ RunningMembers = Mapping[str, RunningEtcd]
 
 @dataclass(frozen=True)
 class HostSurvey:
-    """What was found on the hosts."""
-
     running: RunningMembers
     unfit: Mapping[str, str]
     """For each other host, why it has no etcd that could be examined."""
@@ -49,8 +47,8 @@ def _survey(
     fleet: Fleet, names: Collection[str], root: Login | None, tell: Callable[[str], None]
 ) -> HostSurvey:
     def ask(host: Host) -> RunningEtcd:
-        def doubt(found: RunningEtcd) -> str:
-            return f"etcd runs on {host.name}, but does not serve yet" if found.member.health.stalled else ""
+        def doubt(etcd: RunningEtcd) -> str:
+            return f"etcd runs on {host.name}, but does not serve yet" if etcd.member.health.stalled else ""
 
         return look_again(lambda: read_running_etcd(host, root), doubt, tell)
 

@@ -91,7 +91,7 @@ class RunningEtcd:
         return None if path == Layout(data=self.flags["data-dir"]).log else path
 
     def setup_as(self, node: NodeSpec) -> MemberSetup:
-        """Describe it for the test of the connections."""
+        """Describe this member for the connection test."""
         return MemberSetup(
             node.name,
             self.flags,
@@ -132,7 +132,6 @@ class RunningEtcd:
         return [value for value in self.systemd.get(name, []) if value]
 
     def environment_files(self) -> list[str]:
-        """List the files from which the unit takes variables."""
         return [value.partition(" (")[0] for value in self.shown("EnvironmentFiles")]
 
     def files(self) -> list[str]:
@@ -265,13 +264,13 @@ def _unit_properties(text: str) -> dict[str, list[str]]:
 
     Raises ValueError unless the unit exists to run etcd, because the unit of a supervisor must never be stopped.
     """
-    shown: dict[str, list[str]] = {}
+    properties: dict[str, list[str]] = {}
     for name, _, value in (line.partition("=") for line in text.split("\n")):
-        shown.setdefault(name, []).append(untrusted.clean(value))
-    transient = "".join(shown.get("FragmentPath", ())).startswith("/run/")
-    if transient or "etcd" not in "".join(shown.get("ExecStart", ())):
+        properties.setdefault(name, []).append(untrusted.clean(value))
+    transient = "".join(properties.get("FragmentPath", ())).startswith("/run/")
+    if transient or "etcd" not in "".join(properties.get("ExecStart", ())):
         raise ValueError(_NO_UNIT)
-    return shown
+    return properties
 
 
 def _tools(version: Version, lines: str) -> dict[str, str]:

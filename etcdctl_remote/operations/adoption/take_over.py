@@ -90,19 +90,20 @@ def take_over(
         return _save_certificates(session, consent, generation) if generation.issued else adoption
     adoption = with_package_warnings(adoption, cluster, session.fleet)
 
-    def run(session: ConfirmedSession) -> None:
+    def adopt_members(session: ConfirmedSession) -> None:
         certificates.save(session, generation)
         session.certs.remember(generation, state)
         if auth and generation.login:  # before the canary starts, which logs in as that user
             login.create(session.without_canary(), state, generation.login, root_login(root_password))
         session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
         backup(session)
-        refuse_unstartable(session, desired, observe_adoption(session, desired), _pending(desired, state))
-        for name, current in observe_in_turn(session, _pending(desired, state), desired):
+        pending = _pending_nodes(desired, state)
+        refuse_unstartable(session, desired, observe_adoption(session, desired), pending)
+        for name, current in observe_in_turn(session, pending, desired):
             _take_member(session, desired, current, name)
         apply.verify(session, desired)
 
-    if confirm_and_execute(session, consent, adoption, state, run):
+    if confirm_and_execute(session, consent, adoption, state, adopt_members):
         for line in (WARNING, *notes.next_steps(cluster, generation)):
             session.ui.tell(f"→ {line}")
     return adoption
@@ -120,7 +121,7 @@ def _observe_adoptable(session: Session, root_password: Passphrase) -> tuple[Clu
     state = _with_old_members(session, state, surveyed.running)
     refuse_forced_start(session.fleet, state, surveyed.running)
     # Once all hosts have our files, the gate judges the members' health instead.
-    unhealthy = installation_checks.unhealthy(state) if len(begun) < len(state.hosts) else ()
+    unhealthy = installation_checks.health_obstacles(state) if len(begun) < len(state.hosts) else ()
     installation_checks.refuse(session.cluster, session.fleet, surveyed, unhealthy, begun)
     inventory_checks.refuse(session.cluster, state, surveyed.running)
     return state, surveyed.running
@@ -138,7 +139,7 @@ def _save_certificates(session: Session, consent: Consent, generation: Generatio
 def plan(desired: DesiredState, state: ClusterState, running: RunningMembers) -> Plan:
     """Plan the whole adoption. It is a forecast: each member's turn is planned again."""
     cluster = desired.cluster
-    names = order(_pending(desired, state), state)
+    names = order(_pending_nodes(desired, state), state)
     turns = (
         take_over_stage(
             _spec(desired, state.hosts[name]),
@@ -157,15 +158,11 @@ def plan(desired: DesiredState, state: ClusterState, running: RunningMembers) ->
 
 
 def _runs_old(host: HostState) -> bool:
-    return (
-        bool(host.old_unit)
-        and host.unit.running
-        and host.unit.digest is None
-        and not unit_digest(host, Layout.UNIT)
-    )
+    has_old_process = host.unit.running and host.unit.digest is None
+    return bool(host.old_unit) and has_old_process and not unit_digest(host, Layout.UNIT)
 
 
-def _pending(desired: DesiredState, state: ClusterState) -> list[str]:
+def _pending_nodes(desired: DesiredState, state: ClusterState) -> list[str]:
     """Name the members that do not run from our unit yet. Changes after a takeover are left to `deploy`.
 
     Once systemd has seen a member ready, it is adopted, however slowly it answers now.
@@ -189,7 +186,7 @@ def _spec(desired: DesiredState, host: HostState) -> HostSpec:
 
 
 def _with_old_members(session: Session, state: ClusterState, running: RunningMembers) -> ClusterState:
-    """Complete the hosts that have none of our files yet with their running member, and with the unit that they will get."""
+    """Fill in the state of each host that has none of our files yet: its running member, and its future unit."""
     paths = session.cluster.paths
     hosts = dict(state.hosts)
     for name, etcd in running.items():
@@ -283,7 +280,7 @@ def _obsolete_files(etcd: RunningEtcd, our_programs: tuple[str, ...]) -> tuple[s
 
 def _take_member(session: ConfirmedSession, desired: DesiredState, state: ClusterState, name: str) -> None:
     """Take over one member. If it does not come back, give it back and raise."""
-    if name not in _pending(desired, state):  # a start that an interrupted run began has succeeded
+    if name not in _pending_nodes(desired, state):  # a start that an interrupted run began has succeeded
         return
     host = state.hosts[name]
     stages = (

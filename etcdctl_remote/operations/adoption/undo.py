@@ -56,21 +56,21 @@ def undo(session: Session, consent: Consent) -> Plan:
     removal = tuple(
         step for _, host in sorted(state.hosts.items()) if old_unit(host) for step in _removal(cluster, host)
     )
-    cleanup_stages = (*login.deletion(session, state), Stage("Remove our files", removal)) if removal else ()
-    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleanup_stages)).then(
+    cleanup = (*login.deletion_stages(session, state), Stage("Remove our files", removal)) if removal else ()
+    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleanup)).then(
         _left_stopped(cluster, state)
     )
 
-    def run(session: ConfirmedSession) -> None:
+    def give_members_back(session: ConfirmedSession) -> None:
         for name, current in observe_in_turn(session, Plan("", turns).hosts):
             if refusal := _empty_start_refusal(current):
                 raise refusal
             turn = tuple(stage for stage in _turns(current) if name in stage.hosts)
             session.execute(Plan(plan.title, turn), current)
-        session.execute(Plan(plan.title, cleanup_stages))
+        session.execute(Plan(plan.title, cleanup))
 
     if plan:
-        confirm_and_execute(session, consent, plan, state, run)
+        confirm_and_execute(session, consent, plan, state, give_members_back)
     return plan
 
 

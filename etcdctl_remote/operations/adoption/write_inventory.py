@@ -32,7 +32,7 @@ from .read_hosts import RunningMembers, survey
 
 @dataclass(frozen=True)
 class FoundCluster:
-    """What was found, and the inventory that was written."""
+    """The running members, and the inventory that was written for them."""
 
     cluster: ClusterSpec
     members: RunningMembers
@@ -57,9 +57,9 @@ class LookRequest:
 
 def write_from_hosts(path: Path, request: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
     """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
-    named = parse_named_hosts("adopt", path, request)
+    named_hosts = parse_named_hosts("adopt", path, request)
     refuse_existing(path)
-    discovered = _look_at(named, request, ui)
+    discovered = _look_at(named_hosts, request, ui)
     if not dry_run:
         write_new(path, discovered.text)
     return discovered
@@ -71,8 +71,8 @@ def rewrite_attached(
     """Turn an inventory with `managed: false` into that of an adoption. A copy of the old file stays beside it."""
     path = attached.source
     nodes = tuple(replace(node, name=SshTarget.of(node).endpoint) for node in attached.nodes)
-    named = replace(attached, nodes=nodes)
-    discovered = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
+    named_hosts = replace(attached, nodes=nodes)
+    discovered = _look_at(named_hosts, LookRequest(attached.name, (), SshFlags(), root), ui)
     ids = {etcd.member.cluster_id for etcd in discovered.members.values()}
     if attached.cluster_id is not None and ids != {attached.cluster_id}:
         raise Refused(
@@ -104,10 +104,10 @@ def _with_login(entry: Data | str, ssh: Mapping[str, object]) -> Data | str:
     return node if len(node) > 1 else str(node["address"])
 
 
-def _look_at(named: ClusterSpec, request: LookRequest, ui: UserInterface) -> FoundCluster:
-    hosts = [node.name for node in named.nodes]
-    path = named.source
-    fleet, _ = Fleet.connect(named, read_only=True, password=ui.password, tell=ui.tell)
+def _look_at(named_hosts: ClusterSpec, request: LookRequest, ui: UserInterface) -> FoundCluster:
+    hosts = [node.name for node in named_hosts.nodes]
+    path = named_hosts.source
+    fleet, _ = Fleet.connect(named_hosts, read_only=True, password=ui.password, tell=ui.tell)
     with closing(fleet):
         surveyed = survey(fleet, hosts, request.root_password, ui.tell)
         running = surveyed.running
@@ -119,8 +119,9 @@ def _look_at(named: ClusterSpec, request: LookRequest, ui: UserInterface) -> Fou
             if len(state.serving) == len(hosts)
             else ()
         )
-        installation_checks.refuse(named, fleet, surveyed, (*installation_checks.unhealthy(state), *unnamed))
-    targets = request.targets or {node.name: SshTarget.of(node) for node in named.nodes}
+        obstacles = (*installation_checks.health_obstacles(state), *unnamed)
+        installation_checks.refuse(named_hosts, fleet, surveyed, obstacles)
+    targets = request.targets or {node.name: SshTarget.of(node) for node in named_hosts.nodes}
     described = merged({targets[host]: etcd for host, etcd in running.items()})
     text = inventory_text(request.name, described, anchored(request.login, path))
     members = {own_entry(member_etcd).name: member_etcd for member_etcd in running.values()}
