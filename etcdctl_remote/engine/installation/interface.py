@@ -34,7 +34,7 @@ class MemberSettings:
 
 @dataclass(frozen=True, kw_only=True)
 class EndOfSwitch(Stage):
-    """The stage after which a rebuild owes only its ending."""
+    """The stage after which a rebuild's data is in place, and only its final steps remain."""
 
     note: RestoreNote
 
@@ -64,11 +64,11 @@ class Installation(ABC):
 
     @abstractmethod
     def tool_steps(self, state: ClusterState, node: str) -> Iterable[Step]:
-        """Plan what a host lacks to restore a snapshot. These steps disturb no member."""
+        """Plan to install what a host needs to restore a snapshot. These steps disturb no member."""
 
     @abstractmethod
     def etcdctl_command(self, node: str, *words: str) -> str:
-        """Spell a command with which a person on this node's host asks its member."""
+        """Build an etcdctl command that an operator can run on this node's host."""
 
     @property
     def temporary_tools(self) -> tuple[str, ...]:
@@ -108,7 +108,7 @@ class Installation(ABC):
         """Refuse hosts whose data must not be replaced, or whose member would not start again."""
 
     def trial_stages(self, nodes: Collection[str]) -> Iterable[Stage]:
-        """Plan to try the settings that these members would start with, where an observation cannot judge them."""
+        """Plan trial starts for those of these members whose settings cannot be checked by an observation."""
         return ()
 
     def setup_steps(self, state: ClusterState, node: str, identity: bytes) -> Iterable[Step]:

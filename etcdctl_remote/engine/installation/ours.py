@@ -89,9 +89,8 @@ class OurInstallation(Installation):
         refuse_unrestorable(self.desired, state)
 
     def setup_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
-        return [
-            step for step in self._install_steps(state, node, identity) if not isinstance(step, _HARMLESS)
-        ]
+        steps = self._install_steps(state, node, identity)
+        return [step for step in steps if not isinstance(step, _HARMLESS)]
 
     def with_certificates(self) -> Self:
         generation = self.session.certs.issue(self.desired.generation)
@@ -120,10 +119,8 @@ class OurInstallation(Installation):
         elif not note.switching:
             subject = "that the task has finished" if note.done else "that the data is in place"
         file = FileSpec(path, note.encode())
-        return Stage(
-            title,
-            tuple(WriteFiles(node, f"record in {path} {subject}", (file,)) for node in note.hosts),
-        )
+        steps = tuple(WriteFiles(node, f"record in {path} {subject}", (file,)) for node in note.hosts)
+        return Stage(title, steps)
 
     def end_note(self, note: RestoreNote, title: str) -> Stage:
         return Stage(title, tuple(self._ending_step(node, HostNote.ended(note.stamp)) for node in note.hosts))
@@ -147,7 +144,7 @@ class OurInstallation(Installation):
 
 
 def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]:
-    """Warn of a new CA, and of a move to hosts that the certificates do not know."""
+    """Warn of a new CA, and of a move to hosts that the certificates do not name."""
     name = desired.cluster.name
     stored = session.certs.load()
     if desired.generation.new_authorities:

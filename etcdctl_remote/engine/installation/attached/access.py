@@ -1,4 +1,4 @@
-"""Borrow a certificate on a member's host, with which to ask the member.
+"""Borrow a client certificate from a member's host, to connect to that member.
 
 The borrowed key stays in memory. The key of a CA is never read.
 """
@@ -25,7 +25,7 @@ from ....remote.host import Host
 from ....values.secret import Secret
 from ..discovery.locate import Located
 
-_CLIENTS = ("healthcheck-client", "server-client")
+_CLIENT_FILE_STEMS = ("healthcheck-client", "server-client")
 """The client certificates that kubeadm, and k3s and RKE2, put beside the CA."""
 _RESTRICTIONS = ("client-cert-allowed-hostname", "client-crl-file")
 """The settings by which a member may reject a certificate of its own CA."""
@@ -70,8 +70,8 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     pairs = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
     reader = ROOT if attach.cert else member.etcd.reader
     files = _read(host, reader, [server_path, ca_path, *pairs])
-    if attach.cert and (unseen := [path for path in (server_path, ca_path) if path and not files[path].pem]):
-        files |= _read(host, member.etcd.reader, unseen)  # its unit may mount them
+    if attach.cert and (unread := [path for path in (server_path, ca_path) if path and not files[path].pem]):
+        files |= _read(host, member.etcd.reader, unread)  # its unit may mount them
     ca = files[ca_path]
     server = files[server_path].pem + ca.pem
     if not server or (ca_path and not ca.pem):
@@ -88,7 +88,7 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     if is_understood and flags.keys().isdisjoint(_RESTRICTIONS):
         chosen = next(accesses, None)
     else:
-        chosen = _first_admitted(host, member, accesses)
+        chosen = _first_accepted(host, member, accesses)
     return chosen or Access(lacking=_describe_lack(member, attach))
 
 
@@ -100,7 +100,7 @@ def _read(host: Host, reader: Reader, paths: Sequence[str]) -> dict[str, Certifi
 def key_paths(flags: Mapping[str, str]) -> dict[str, str]:
     """Map the path of each certificate that may be borrowed to that of its key. Client certificates come first."""
     folder = posixpath.dirname(flags.get("trusted-ca-file", ""))
-    clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENTS}
+    clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENT_FILE_STEMS}
     from_flags = (
         (flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-")
     )
@@ -108,7 +108,7 @@ def key_paths(flags: Mapping[str, str]) -> dict[str, str]:
 
 
 def is_for_clients(file: Sequence[Leaf], trusted: Sequence[Leaf]) -> bool:
-    """Whether a client may show this chain. If the trusted CAs are unknown, any may have signed it."""
+    """Whether a client may present this chain. If the trusted CAs are unknown, any signer is accepted."""
     leaf = file[0]
     if is_ca(leaf.certificate) or leaf.usages == ("server",):
         return False
@@ -116,10 +116,10 @@ def is_for_clients(file: Sequence[Leaf], trusted: Sequence[Leaf]) -> bool:
 
 
 def _may_fit(file: CertificateFile, ca: CertificateFile) -> bool:
-    """Leave out what certainly does not fit: a rejected connection would leave a warning in etcd's log."""
+    """Whether the member may accept a certificate. Others are not tried: a rejection leaves a warning in etcd's log."""
     if any(leaf.not_after <= datetime.now(UTC) for leaf in file.dated[:1]):
         return False
-    if file.is_unknown:  # one that has signed itself may be a CA
+    if file.is_unknown:  # a self-signed certificate may be a CA
         return all(leaf.subject != leaf.issuer for leaf in file.dated[:1])
     return bool(file.leaves) and is_for_clients(file.leaves, ca.leaves)
 
@@ -127,7 +127,7 @@ def _may_fit(file: CertificateFile, ca: CertificateFile) -> bool:
 def _with_keys(
     host: Host, reader: Reader, access: Access, candidates: Mapping[BorrowedFiles, CertificateFile]
 ) -> Iterator[Access]:
-    """Complete the access with one candidate after the other. A key is read only when its turn comes."""
+    """Yield the access with each candidate's certificate and key. A key is read only when it is needed."""
     for paths, file in candidates.items():
         content = read_files(host, reader, "whole", [paths.key], secret=True).get(paths.key, b"")
         key = read_key(Secret(content))
@@ -135,8 +135,8 @@ def _with_keys(
             yield replace(access, client=file.with_key(key), client_files=paths)
 
 
-def _first_admitted(host: Host, member: Located, accesses: Iterator[Access]) -> Access | None:
-    """Let the member choose where our reading cannot. If it takes none, the first one will show its reason."""
+def _first_accepted(host: Host, member: Located, accesses: Iterator[Access]) -> Access | None:
+    """Return the first access that the member accepts. If it accepts none, return the first, whose error will say why."""
     first = None
     for access in accesses:
         first = first or access
@@ -148,9 +148,8 @@ def _first_admitted(host: Host, member: Located, accesses: Iterator[Access]) -> 
 
 def _describe_lack(member: Located, attach: AttachSpec) -> str:
     if attach.cert:
-        return (
-            f"{attach.cert} is no valid client certificate with the key {attach.key}: correct `attach.cert`"
-        )
+        fix = "correct `attach.cert`"
+        return f"{attach.cert} is no valid client certificate with the key {attach.key}: {fix}"
     ca = member.etcd.flags.get("trusted-ca-file")
     of_ca = f" of the CA in {ca}" if ca else ""
     where = "name one as `attach.cert` and `attach.key` in the inventory"

@@ -64,9 +64,8 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
     def describe(role: str, path: str) -> OwnersCertificate:
         file = read_certificate_file(files.get(path))
         is_authority = role in (CLIENT_CA, PEER_CA)
-        leaf = max(
-            file.dated if is_authority else file.dated[:1], key=lambda each: each.not_after, default=None
-        )
+        candidates = file.dated if is_authority else file.dated[:1]
+        leaf = max(candidates, key=lambda candidate: candidate.not_after, default=None)
         side = Port.PEER if role in ("peer", PEER_CA) else Port.CLIENT
         is_used = uses_tls_files(etcd.flags, side)
         plain = OwnersCertificate(
@@ -75,12 +74,12 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         return plain if is_authority or not file.leaves else with_commands(plain, file.leaves)
 
     def with_commands(file: OwnersCertificate, leaves: tuple[Leaf, ...]) -> OwnersCertificate:
-        issuer = next((ca for ca in cas if _issued_alone(leaves, parse_bundle(files.get(ca)))), "")
+        issuer = next((ca for ca in cas if _is_directly_issued(leaves, parse_bundle(files.get(ca)))), "")
         signing_key = next((name for name in key_names([issuer]) if name in keys), "")
         signing = _Signing(file.path, key_paths(etcd.flags).get(file.path, ""), issuer, signing_key)
         lacks = _uncertified_addresses(etcd, file.path, leaves[0])
-        extend = signing.adding(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
-        renew = f"sudo kubeadm certs renew {_KUBEADM[file.role]}" if kubeadm else signing.renewing()
+        extend = signing.extend_command(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
+        renew = f"sudo kubeadm certs renew {_KUBEADM[file.role]}" if kubeadm else signing.renew_command()
         if etcd.platform and etcd.platform.renew:
             renew = etcd.platform.fill_in(etcd.platform.renew, etcd.data)
         return replace(file, renew=renew, lacks=lacks, extend=extend)
@@ -104,11 +103,8 @@ def read_other_clients(
         writes=False,
     )
     try:
-        paths = [
-            path
-            for path in host.run(listing).text.splitlines()
-            if path.isprintable() and path not in member_paths
-        ]
+        listed = host.run(listing).text.splitlines()
+        paths = [path for path in listed if path.isprintable() and path not in member_paths]
         files = read_files(host, reader, "certificates", [authority, *paths]) if paths else {}
     except Failed:  # the member's own certificates must still be judged
         return ()
@@ -120,13 +116,13 @@ def read_other_clients(
     )
 
 
-def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
+def _is_directly_issued(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
     """Whether `file` holds a single certificate, signed by the first CA in `ca`. Signing it again then loses no chain."""
     return len(file) == 1 and chain.leads_to(file[0].certificate, [], [each.certificate for each in ca[:1]])
 
 
 def _uncertified_addresses(etcd: FoundEtcd, path: str, leaf: Leaf) -> tuple[str, ...]:
-    """List the addresses at which the member serves this file, although it is not valid there."""
+    """List the addresses at which the member serves this certificate, but which the certificate does not name."""
     settings = [urls for flag, urls in _SERVED_AT.items() if etcd.flags.get(flag) == path]
     addresses = {
         address for urls in settings for address in etcd.addresses.missing_from_certificate(urls, leaf.names)
@@ -143,10 +139,10 @@ class _Signing:
     ca: str
     ca_key: str
 
-    def renewing(self) -> str:
+    def renew_command(self) -> str:
         return self._command("-days 365")
 
-    def adding(self, addresses: Sequence[str], leaf: Leaf) -> str:
+    def extend_command(self, addresses: Sequence[str], leaf: Leaf) -> str:
         """Return the command that adds addresses. The certificate keeps its other names, and does not expire sooner."""
         present = chain.extension(leaf.certificate, x509.SubjectAlternativeName) or ()
         names = [f"{_NAME_KINDS.get(type(name), '')}:{name.value}" for name in present]

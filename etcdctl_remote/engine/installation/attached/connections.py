@@ -67,7 +67,7 @@ class AttachedConnections(MemberConnections):
     def connect(
         self, host: Host, address: str, port: int, wait: float = WAIT, *, may_relay: bool = True
     ) -> MemberApi:
-        """Connect to the endpoint that was found on the host, instead of `address` and `port`. It may always relay."""
+        """Connect to the endpoint that was found on the host. `address`, `port` and `may_relay` are ignored."""
         return self.open(host, wait)
 
     def metrics(self, host: Host, address: str, port: int) -> str | None:

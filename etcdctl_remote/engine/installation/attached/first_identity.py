@@ -16,11 +16,11 @@ from .connections import AttachedConnections, AttachedMember
 
 
 class KeepsFirstIdentity(NotOurs):
-    """A host's etcd is still the cluster of one that it first started as. The advice is added once the members are known."""
+    """A host's etcd first started as a single-member cluster, and still is one. Advice is added once members are known."""
 
-    def __init__(self, found: FirstIdentity, hint: str) -> None:
-        super().__init__(found.symptom, f"{CAUSE}; {hint}")
-        self.found = found
+    def __init__(self, identity: FirstIdentity, hint: str) -> None:
+        super().__init__(identity.symptom, f"{CAUSE}; {hint}")
+        self.identity = identity
 
 
 def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None:
@@ -35,7 +35,7 @@ def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None
 
 
 def first_identity(host: Host, member: AttachedMember, v3_keys: int | None) -> FirstIdentity:
-    """Look for use of the v2 API in the files, because that API may have been turned off since."""
+    """Describe a member's first identity. Its files are searched for v2 use, because the v2 API may be off by now."""
     flags = member.etcd.flags
     wal = flags.get("wal-dir", "")
     unexamined = FirstIdentity(host.name, flags["name"], member.etcd.runner, member.data, wal)

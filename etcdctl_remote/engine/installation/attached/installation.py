@@ -138,7 +138,7 @@ class AttachedInstallation(Installation):
         return RestartByRunner(node, runner=require_runner(host), pid=host.unit.pid, copy=copy_for(host))
 
     def trial_stages(self, nodes: Collection[str]) -> Iterator[Stage]:
-        """Try only plain units. kubelet applies a changed manifest at once, and a container keeps its settings."""
+        """Plan trials only for plain units. kubelet applies a new manifest at once, and a container keeps its settings."""
         hosts = self.session.fleet.hosts
         under_units = [name for name in nodes if isinstance(self.members[name].etcd.runner, Unit)]
         if steps := tuple(next_start.plan_trial(hosts[name], self.members[name]) for name in under_units):
@@ -155,9 +155,8 @@ class AttachedInstallation(Installation):
     def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
         if auth:
             yield "this data has etcd's auth on, with the passwords of its time: tasks then need that root password"
-        if self._api_servers or any(
-            isinstance(member.etcd.runner, StaticPod) for member in self.members.values()
-        ):
+        has_static_pod = any(isinstance(member.etcd.runner, StaticPod) for member in self.members.values())
+        if self._api_servers or has_static_pod:
             yield "first stop API servers on other hosts, and pause whatever replaces failed machines, such as Cluster API"
         yield from self.restart_notes()
 
@@ -180,13 +179,11 @@ class AttachedInstallation(Installation):
         run = replace(self._restores.followed_by(self.cluster, note), peer_urls=peer_urls)
         if note.done:
             return Stage(title, tuple(self._closing_steps(note.hosts, run)))
-        return Stage(
-            title,
-            tuple(record.write_step(name, self._record_path(name, "unfinished"), run) for name in note.hosts),
-        )
+        steps = (record.write_step(name, self._record_path(name, "unfinished"), run) for name in note.hosts)
+        return Stage(title, tuple(steps))
 
     def end_note(self, note: RestoreNote, title: str) -> Stage:
-        """Close an unfinished run. If it has left the data as it found it, the previous restore can still be undone."""
+        """Close an unfinished run. If that run changed no data, the previous restore can still be undone."""
         last = self._restores.last
         run = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
         if last and last.stamp != note.stamp and not note.undone:
@@ -203,11 +200,10 @@ class AttachedInstallation(Installation):
         moved = {}
         for name, old in self.observer.data_in(note.aside).items():
             if old.data is not Data.ABSENT and name in state.hosts:
-                present = state.hosts[name].marker
+                marker = state.hosts[name].marker
                 between_renames = old.data is Data.MEMBER and prepared[name].data is Data.MEMBER
-                started_empty = (
-                    between_renames and present is not None and present.cluster_id not in restored_ids
-                )
+                has_unknown_id = marker is not None and marker.cluster_id not in restored_ids
+                started_empty = between_renames and has_unknown_id
                 had_data = old.data is Data.MEMBER or (old.data is Data.NO_LOG and note.source == SALVAGED)
                 moved[name] = MovedAside(had_data, old.marker.cluster_id if old.marker else 0, started_empty)
         return moved
@@ -223,9 +219,8 @@ class AttachedInstallation(Installation):
 
     def _record_path(self, node: str, kind: record.Kind) -> str:
         has_own_port = isinstance(self.members[node].etcd.runner, Unit | StaticPod)
-        return record.path_of(
-            self.cluster, kind, "" if has_own_port else record.remembered_data(self.cluster, node)
-        )
+        volume = "" if has_own_port else record.remembered_data(self.cluster, node)
+        return record.path_of(self.cluster, kind, volume)
 
     def _closing_steps(self, hosts: Collection[str], last: RestoreRun) -> Iterator[Step]:
         for name in hosts:

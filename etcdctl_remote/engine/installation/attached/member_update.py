@@ -1,4 +1,4 @@
-"""Spell the requests with which the owner of a cluster changes a member, such as its stored peer URLs."""
+"""Build the commands with which the owner of a cluster changes a member, such as its stored peer URLs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .connections import AttachedConnections, AttachedMember
 
 
 def update_command(host: Host, connections: AttachedConnections, member_id: int, urls: Sequence[str]) -> str:
-    """Spell the command for this host. If it has no etcdctl, as under kubeadm, curl asks etcd's JSON gateway."""
+    """Build the command that sets a member's peer URLs. Without etcdctl, as under kubeadm, curl calls the JSON gateway."""
     member = connections.members[host.name]
     etcdctl = find_etcdctl(host, member)
     if etcdctl or connections.logs_in or not _has_gateway(member):
@@ -25,13 +25,12 @@ def update_command(host: Host, connections: AttachedConnections, member_id: int,
         return as_user(client_user(member), [etcdctl or "etcdctl", *options, *request])
     body = json.dumps({"ID": str(member_id), "peerURLs": urls}, separators=(",", ":"))
     url = f"{_endpoint(member)}/v3/cluster/member/update"
-    return as_user(
-        client_user(member), ["curl", "-fsS", *_tls_options(member, url, "--insecure"), "-d", body, url]
-    )
+    curl = ["curl", "-fsS", *_tls_options(member, url, "--insecure"), "-d", body, url]
+    return as_user(client_user(member), curl)
 
 
 def etcdctl_command(host: Host, connections: AttachedConnections, words: Sequence[str]) -> str:
-    """Spell a request to this host's member. A host without etcdctl can run the one in the member's container."""
+    """Build an etcdctl command for this host's member. A host without etcdctl can run the one in the member's container."""
     member = connections.members[host.name]
     in_container = f"/proc/{member.etcd.pid}/root/usr/local/bin"
     etcdctl = find_etcdctl(host, member) or _etcdctl_in(host, in_container) or "etcdctl"
@@ -52,12 +51,12 @@ def find_etcdctl(host: Host, member: AttachedMember) -> str:
 
 
 def _etcdctl_in(host: Host, folder: str) -> str:
-    look = Command(scripts.load("attach/find_etcdctl"), (folder,), "look for etcdctl", writes=False)
-    return untrusted.line(host.run(look).text.strip())
+    command = Command(scripts.load("attach/find_etcdctl"), (folder,), "look for etcdctl", writes=False)
+    return untrusted.line(host.run(command).text.strip())
 
 
 def _has_gateway(member: AttachedMember) -> bool:
-    """Whether etcd's JSON gateway is on. With a config file, some versions have it only on request."""
+    """Whether etcd's JSON gateway is on. With a config file, it is off by default in some versions."""
     default = "false" if member.etcd.config_file else "true"
     return member.etcd.flags.get("enable-grpc-gateway", default) == "true"
 
@@ -92,7 +91,6 @@ def client_user(member: AttachedMember) -> str:
 
 
 def as_user(user: str, words: Sequence[str]) -> str:
-    """Prefix the command with sudo."""
     if user in ("0", "root"):
         return shlex.join(["sudo", *words])
     return shlex.join(["sudo", "-u", f"#{user}" if user.isdecimal() else user, *words])

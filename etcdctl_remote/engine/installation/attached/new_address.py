@@ -1,4 +1,4 @@
-"""Find what still has a host's former address, in a cluster that we do not manage. Only reads."""
+"""Find where a host's former address is still used, in a cluster that we do not manage. Only reads."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class AddressCheck:
         former = self._former_addresses(host, etcd)
         still_set = former & etcd.addresses.in_settings(CLIENT_URLS, PEER_URLS)
         if still_set:
-            return [_in_settings(host, etcd, address) for address in sorted(still_set)]
+            return [_fault_in_settings(host, etcd, address) for address in sorted(still_set)]
         return [
             *self._in_certificates(host.name, etcd),
             *self._in_member_list(host.name, etcd, former),
@@ -62,7 +62,7 @@ class AddressCheck:
         member = self._listed(host.name)
         known_by = {node.advertised, *addresses_in(member.peer_urls if member else ())}
         doubtful = etcd.addresses.doubtful(known_by) - {node.host}
-        # Some NAT passes no connection from the host itself.
+        # Test from another host: some NAT devices do not forward a host's connection to itself.
         source = next((other for other in self.hosts.values() if other is not host), host)
         return {address for address in doubtful if _is_silent(source, address, self.cluster.ports.peer)}
 
@@ -76,16 +76,15 @@ class AddressCheck:
 
     def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
         member = self._listed(name)
-        wanted = etcd.addresses.urls(PEER_URLS)
-        if not (member and wanted and former & addresses_in(member.peer_urls)):
+        new_urls = etcd.addresses.urls(PEER_URLS)
+        if not (member and new_urls and former & addresses_in(member.peer_urls)):
             return
         message = (
             f"{name}: the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can "
             f"reach it. etcd reads {PEER_URLS} only at its first start"
         )
-        yield AddressFault(
-            name, Coded("new-address", f"{message}: {self._advise_update(name, member, wanted)}")
-        )
+        fix = self._advise_update(name, member, new_urls)
+        yield AddressFault(name, Coded("new-address", f"{message}: {fix}"))
 
     def _advise_update(self, name: str, member: Member, urls: list[str]) -> str:
         if member.learner:  # an update would make it a voter, in older versions
@@ -113,7 +112,7 @@ def _client_url(etcd: FoundEtcd, addresses: Collection[str]) -> str:
     return next((url for url in urls if addresses_in([url]).intersection(addresses)), "")
 
 
-def _in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
+def _fault_in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
     files = _files_of_settings(host, etcd)
     by_file: dict[str, list[str]] = {}
     for flag in etcd.addresses.settings_with(old):
@@ -147,7 +146,7 @@ def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:
 
 
 def _replace_command(etcd: FoundEtcd, old: str, files: Collection[str]) -> str:
-    """Spell the command that corrects the settings; empty if the new address or a file is uncertain."""
+    """Build the command that corrects the settings; empty if the new address or a file is uncertain."""
     new = etcd.addresses.successor(old)
     would_repeat = set(etcd.addresses.settings_with(old)) & set(etcd.addresses.settings_with(new))
     if not new or would_repeat or any(shlex.quote(file) != file for file in files):

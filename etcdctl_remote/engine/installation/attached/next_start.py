@@ -1,4 +1,4 @@
-"""What an attached member would get at its next start: judge what an observation shows, and plan a trial of the rest."""
+"""Check an attached member's next start: find the obstacles that can be observed, and plan a trial start for the rest."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def plan_trial(host: Host, member: Located) -> TryNextStart:
 
 
 def one_setting_a_line(config: bytes) -> str:
-    """Rewrite a config file so that a script can add to it; empty if it is no map. Values keep their spelling."""
+    """Rewrite a config file so that a script can append to it; empty if it is not a map. Values keep their spelling."""
     root = None
     with suppress(yaml.YAMLError, RecursionError):
         root = yaml.compose(config, yaml.SafeLoader)

@@ -47,9 +47,9 @@ from .next_start import bad_certificates, overrides
 from .owners_only import owners_only
 
 _NOT_ASKED = (Problem, SSLError, EOFError, Closing, ConnectionResetError)
-"""The errors of our connection. The others are etcd's answer."""
+"""The errors of our own connection. Any other error is an answer from etcd."""
 Opened = tuple[HostState, MemberApi | None]
-"""A host, with a connection to its member if that has answered."""
+"""A host's state, and a connection to its member if the member has answered."""
 
 
 @dataclass(frozen=True)
@@ -64,9 +64,9 @@ class Outsider:
 class OtherCluster(NotOurs):
     """A host's etcd has another cluster's data. A mistake at its first start may be the cause."""
 
-    def __init__(self, problem: NotOurs, found: Outsider) -> None:
+    def __init__(self, problem: NotOurs, outsider: Outsider) -> None:
         super().__init__(problem.message, problem.hint)
-        self.found = found
+        self.outsider = outsider
 
 
 @dataclass(frozen=True)
@@ -80,9 +80,8 @@ class AttachedObserver(Observer):
     ) -> ClusterState:
         """Read all hosts and connect first, and then ask the members, so that a slow host makes no answer stale."""
         with ExitStack() as stack:
-            opened, failed = split_answers(
-                self.fleet.spread(self.fleet.hosts, partial(self._open, stack)), "observe"
-            )
+            attempts = self.fleet.spread(self.fleet.hosts, partial(self._open, stack))
+            opened, failed = split_answers(attempts, "observe")
             began = clock()
             hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
         self.contact.listening.update(hosts)
@@ -90,25 +89,25 @@ class AttachedObserver(Observer):
         hosts = {name: host for name, host in hosts.items() if name not in problems}
         unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
-        theirs = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
-        state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, theirs))
+        not_ours = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
+        state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, not_ours))
         return self._test_links(None, without_split(state))
 
     def _alone_without_v3_keys(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
         """Find the members without v3 keys that keep the identity of their first start.
 
-        If the inventory has a cluster ID, that ID has shown them already.
+        If the inventory has a cluster ID, the comparison with that ID has found them already.
         """
         if self.cluster.cluster_id is not None:
             return {}
-        found = (
+        identities = (
             first_identity(self.fleet.hosts[name], self.connections.members[name], v3_keys=0)
             for name, host in hosts.items()
             if host.endpoint and started_alone(host) and not host.shows_keys
         )
-        return {each.node: KeepsFirstIdentity(each, "") for each in found}
+        return {identity.node: KeepsFirstIdentity(identity, "") for identity in identities}
 
-    def refresh(self, seen: ClusterState) -> ClusterState | None:
+    def refresh(self, earlier: ClusterState) -> ClusterState | None:
         """Return None, so that the hosts are read again: the owner's tools do not respect our lock."""
         return None
 
@@ -164,13 +163,12 @@ class AttachedObserver(Observer):
         return replace(setup, client=member.access.client, client_cas=member.access.trusted)
 
     def outsiders(self) -> list[Subject]:
-        return [
-            Subject(
-                problem.found.host, _setup(self.cluster, node, problem.found.etcd), problem.found.observed
-            )
-            for node, problem in self.unreachable.items()
-            if isinstance(problem, OtherCluster)
-        ]
+        subjects = []
+        for node, problem in self.unreachable.items():
+            if isinstance(problem, OtherCluster):
+                other = problem.outsider
+                subjects.append(Subject(other.host, _setup(self.cluster, node, other.etcd), other.observed))
+        return subjects
 
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]
@@ -179,7 +177,7 @@ class AttachedObserver(Observer):
     def running(self, node: str) -> ClusterSpec:
         address, port = self.connections.members[node].place
         nodes = tuple(
-            replace(each, address=address) if each.name == node else each for each in self.cluster.nodes
+            replace(spec, address=address) if spec.name == node else spec for spec in self.cluster.nodes
         )
         return replace(self.cluster, nodes=nodes, ports=replace(self.cluster.ports, client=port))
 
@@ -200,19 +198,19 @@ class AttachedObserver(Observer):
             etcd = member.etcd
             text = etcd.program
             if isinstance(etcd.runner, Unit) and etcd.program:
-                ask = Command(
+                command = Command(
                     scripts.load("attach/version"),
                     (etcd.reader.account, etcd.program),
                     "read etcd's version",
                     writes=False,
                 )
-                text = self.fleet.hosts[name].run(ask, check=False).text
+                text = self.fleet.hosts[name].run(command, check=False).text
             if version := re.search(r": ?v?(3\.[0-9]{1,2}\.[0-9]{1,3})", text):
                 return Version.parse(version[1])
         return None
 
     def data_in(self, folder: str) -> dict[str, HostState]:
-        """Read the hosts as if this folder in the data directory held their member's data, of whichever cluster."""
+        """Read the hosts as if their member's data were in this subfolder of the data directory. Accept any cluster ID."""
         any_cluster = replace(self.cluster, cluster_id=None)
 
         def read(host: Host) -> HostState:
@@ -244,16 +242,14 @@ class AttachedObserver(Observer):
             unasked = isinstance(error, _NOT_ASKED)
             return replace(observed, endpoint_error=error_text(host.name, error), unasked=unasked), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
-        if (
-            member.etcd.config_file
-        ):  # the file may have been edited since the start, so etcd is asked for its quota
-            observed = quota.with_reported_quota(
-                observed, self.connections.metrics(host, *member.place) or ""
-            )
+        if member.etcd.config_file:
+            # The file may have been edited since the start, so etcd is asked for its quota.
+            metrics = self.connections.metrics(host, *member.place) or ""
+            observed = quota.with_reported_quota(observed, metrics)
         return replace(observed, endpoint=answer.endpoint, own_members=answer.members or ()), etcd
 
     def _is_silent(self, host: Host, member: AttachedMember) -> bool:
-        """Wait only briefly for an etcd that systemd has not seen ready. A wrapper may have lost that notification."""
+        """Briefly test an etcd that has not told systemd that it is ready. Skip a wrapped one: its notice may be lost."""
         if member.etcd.is_wrapped:
             return False
         request = PortRequest(self.connections.context(host.name, HTTP2), path=None, seconds=LINK_SECONDS)
@@ -273,6 +269,7 @@ class AttachedObserver(Observer):
 
     def _config(self, node: str, member: Located) -> UnitConfig:
         etcd = member.etcd
+        is_pod = isinstance(etcd.runner, StaticPod)
         return UnitConfig(
             data=member.data,
             wal=etcd.flags.get("wal-dir", ""),
@@ -285,9 +282,7 @@ class AttachedObserver(Observer):
             peer_url=etcd.flags.get("initial-advertise-peer-urls", "").partition(",")[0],
             by_hand=owners_only(node, etcd) is not None,
             start_erases=etcd.start_erases,
-            has_api_server=etcd.platform.has_api_server
-            if etcd.platform
-            else isinstance(etcd.runner, StaticPod),
+            has_api_server=etcd.platform.has_api_server if etcd.platform else is_pod,
             fellow_members=etcd.fellow_members,
         )
 
@@ -327,7 +322,7 @@ def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
 
 
 def _advise(problem: Problem, state: ClusterState) -> str:
-    return problem.found.advice(state) if isinstance(problem, KeepsFirstIdentity) else problem.hint
+    return problem.identity.advice(state) if isinstance(problem, KeepsFirstIdentity) else problem.hint
 
 
 def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
@@ -335,9 +330,9 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     etcd = member.etcd
     wrapped = "wrapped" if etcd.is_wrapped else ""
     values = (etcd.runner.service, member.data, member.wal, str(etcd.pid), Layout.PENDING_CHANGE, wrapped)
-    read = Command(scripts.load("attach/host"), values, "observe", writes=False, timeout=30)
+    command = Command(scripts.load("attach/host"), values, "observe", writes=False, timeout=30)
     before = time.time()
-    observed = parse(host.name, host.run(read).text)
+    observed = parse(host.name, host.run(command).text)
     flags = tuple(f"--{name}={value}" for name, value in etcd.flags.items())
     observed = replace(
         observed,

@@ -36,7 +36,8 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
     if etcd.unsafe_stop:
         return OwnersOnly(etcd.unsafe_stop, "run `backup`, change that, and run the task again")
     if etcd.fellow_members:
-        return OwnersOnly(_shares_host(etcd), WITH_ETCDUTL.format(stop="stop all members", data=etcd.data))
+        restore = WITH_ETCDUTL.format(stop="stop all members", data=etcd.data)
+        return OwnersOnly(_describe_shared_host(etcd), restore)
     return None
 
 
@@ -55,7 +56,7 @@ def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
     """Refuse any change where a host has several members: the safety check sees only one of them."""
     for node, member in members.items():
         if member.etcd.fellow_members:
-            message = f"{node}: {_shares_host(member.etcd)}, so tasks only look at it and back it up"
+            message = f"{node}: {_describe_shared_host(member.etcd)}, so tasks only look at it and back it up"
             raise mark_unchanged(Refused(Coded("not-managed", message)))
 
 
@@ -63,5 +64,5 @@ def volume_warning(node: str, etcd: FoundEtcd) -> str:
     return "" if etcd.has_volume or etcd.unread else f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}"
 
 
-def _shares_host(etcd: FoundEtcd) -> str:
+def _describe_shared_host(etcd: FoundEtcd) -> str:
     return f"it shares its host with {' and '.join(etcd.fellow_members)}"

@@ -48,7 +48,7 @@ class RestoreRun:
     peer_urls: Mapping[NodeName, tuple[Annotated[str, AfterValidator(untrusted.url)], ...]] = field(
         default_factory=dict
     )
-    """The URLs in the member list, which a run that continues this one cannot ask for. 0.4.0 ignores this key."""
+    """The URLs in the member list, kept because a rerun cannot ask the members for them. 0.4.0 ignores this key."""
     renaming_back: bool = False
     """See `RestoreNote.renaming_back`. 0.4.0 ignores this key."""
     # The other keys are those of `RestoreNote`. Releases before 0.6.0 ignore them.
@@ -68,7 +68,7 @@ class Restores:
 
     @property
     def progress(self) -> tuple[int, RunPhase]:
-        """Orders the records of single hosts."""
+        """A sort key by which the host that has come furthest is last."""
         if self.unfinished is None:
             return len(self.ids), RunPhase.DONE
         return len(self.ids), RunPhase.SERVING if self.unfinished.serving else RunPhase.SWITCHING
@@ -102,7 +102,7 @@ class Restores:
         )
 
     def followed_by(self, cluster: ClusterSpec, note: RestoreNote) -> RestoreRun:
-        """Return the record that follows these records and holds this note."""
+        """Return the next record to write, which holds this note."""
         ids = self.ids or (cluster.cluster_id or 0,)
         new_id = note.undone or note.cluster_id
         if new_id and new_id not in ids:
@@ -118,9 +118,9 @@ class Restores:
             backup=note.backup,
             next_run_began=note.next_run_began,
         )
-        return (
-            replace(run, task="restore --undo", source=note.aside, undoes=note.stamp) if note.undone else run
-        )
+        if note.undone:
+            return replace(run, task="restore --undo", source=note.aside, undoes=note.stamp)
+        return run
 
 
 def path_of(cluster: ClusterSpec, kind: Kind, volume: str = "") -> str:
@@ -141,22 +141,20 @@ def write_step(node: str, path: str, run: RestoreRun) -> WriteFiles:
 def read_restores(session: Session, *, strict: bool = False) -> Restores:
     """Read the newest records of all hosts. A host whose records cannot be read is left out, or with `strict` raises."""
     cluster = session.cluster
-    by_host, problems = split_answers(
-        session.fleet.spread(session.fleet.hosts, lambda host: _read(cluster, host)), "observe"
-    )
+    answers = session.fleet.spread(session.fleet.hosts, lambda host: _read_runs(cluster, host))
+    by_host, problems = split_answers(answers, "observe")
     if problems and strict:
         raise gather(problems, "read the record of the last restore")
 
-    records = {name: _of_one_host(cluster, files) for name, files in by_host.items()}
+    records = {name: _restores_of_host(cluster, files) for name, files in by_host.items()}
     furthest = max(records.values(), key=lambda record: record.progress, default=Restores())
     if furthest.unfinished:
         return replace(furthest, last=_newest(record.last for record in records.values()))
-    return replace(
-        furthest, returned_hosts=tuple(name for name, record in records.items() if record.unfinished)
-    )
+    returned_hosts = tuple(name for name, record in records.items() if record.unfinished)
+    return replace(furthest, returned_hosts=returned_hosts)
 
 
-def _of_one_host(cluster: ClusterSpec, files: Mapping[str, RestoreRun]) -> Restores:
+def _restores_of_host(cluster: ClusterSpec, files: Mapping[str, RestoreRun]) -> Restores:
     ours = {path: run for path, run in files.items() if cluster.cluster_id in (None, *run.ids)}
     unfinished = _newest(run for path, run in ours.items() if path.endswith("unfinished"))
     last = _newest(run for path, run in ours.items() if path.endswith("last"))
@@ -168,7 +166,7 @@ def _newest(runs: Iterable[RestoreRun | None]) -> RestoreRun | None:
     return max(filter(None, runs), key=lambda run: len(run.ids), default=None)
 
 
-def _read(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:
+def _read_runs(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:
     runs = {}
     volumes = sorted({"", remembered_data(cluster, host.name)})
     paths = [path_of(cluster, kind, volume) for volume in volumes for kind in get_args(Kind)]
@@ -176,7 +174,6 @@ def _read(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:
         try:
             runs[path] = TypeAdapter(RestoreRun).validate_json(content)
         except ValidationError:
-            raise Refused(
-                f"{host.name}: {path} is damaged", f"run `sudo mv {path} {path}.aside` there"
-            ) from None
+            hint = f"run `sudo mv {path} {path}.aside` there"
+            raise Refused(f"{host.name}: {path} is damaged", hint) from None
     return runs

@@ -1,4 +1,4 @@
-"""Spell the commands with which the owner replaces a member that has a `wal-dir`. Pure.
+"""Build the commands with which the owner replaces a member that has a `wal-dir`. Pure.
 
 They do what `replace-node` does: a temporary etcd makes a learner's first start beside the old data, and the result takes
 the place of that data. `replace-node` then finds a learner with its data, and starts and promotes it.
@@ -77,7 +77,7 @@ class RejoinByHand:
             yield shlex.join(["sudo", "mv", runner.manifest, runner.stopped_manifest])
 
     def _make_directories(self) -> Iterator[str]:
-        """Make all that the moves need, even on a new disk. The `wal-dir` comes last: it may be inside the others."""
+        """Create the directories for the moves, even on a new disk. The `wal-dir` is last: it may be inside the others."""
         folders = (f"{self.member.data}/member/snap", f"{self.aside}/member/wal", self._prepared)
         yield self._make_if_lost(self.member.data)
         yield as_user(self._user, ["mkdir", "-p", "-m", "700", *folders])
@@ -88,7 +88,7 @@ class RejoinByHand:
         return f"sudo test -d {path} || sudo install -d -m 700 -o {shlex.quote(self._user)} {path}"
 
     def _first_start(self) -> str:
-        """Spell what `scripts/attach/join.owner.sh` runs. The command returns once the learner has caught up."""
+        """Build the command that `scripts/attach/join.owner.sh` runs. It returns once the learner has caught up."""
         properties = [
             "Type=notify",
             f"TimeoutStartSec={CATCH_UP:.0f}",

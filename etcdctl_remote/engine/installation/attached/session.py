@@ -34,7 +34,7 @@ _TEXTS = ("logger", "log-outputs", "enable-v2")
 
 
 def find_attached(session: Session, *, for_change: bool) -> Session:
-    """Find each host's member. A host without one of this cluster is left out, like an unreachable one."""
+    """Find each host's member. A host without a member of this cluster is left out, as if it were unreachable."""
     restores = read_restores(session)
     ids = {*restores.ids, *_ids_of_empty_members(session, restores.unfinished)}
     cluster = replace(session.cluster, restored_ids=frozenset(ids))
@@ -59,8 +59,8 @@ def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> se
         member = locate(any_cluster, host)
         prepared = read_host(any_cluster, member.with_data_in(PREPARED), host)
         moved_aside = read_host(any_cluster, member.with_data_in(f"{ASIDE}.{unfinished.stamp}"), host)
-        present = read_host(any_cluster, member, host).marker
-        return present.cluster_id if present and prepared.marker and moved_aside.marker else 0
+        marker = read_host(any_cluster, member, host).marker
+        return marker.cluster_id if marker and prepared.marker and moved_aside.marker else 0
 
     ids, _ = split_answers(session.fleet.spread(session.fleet.hosts, id_in_place), "observe")
     return set(ids.values()) - {0}
@@ -107,13 +107,13 @@ def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostSta
         return read_host(cluster, member, host)
     except NotOurs as problem:
         observed = read_host(replace(cluster, cluster_id=None), member, host)
-        if started_alone(observed) and (found := examine_identity(host, with_access(cluster, host, member))):
-            raise KeepsFirstIdentity(found, problem.hint) from None
+        if started_alone(observed) and (first := examine_identity(host, with_access(cluster, host, member))):
+            raise KeepsFirstIdentity(first, problem.hint) from None
         raise OtherCluster(problem, Outsider(host, member.etcd, observed)) from None
 
 
 def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:
-    """Return the session with an observer of these members. If it has a source of root's password, test that password."""
+    """Return the session with an observer of these members. If a password for root was given, test it."""
     password = session.access.root_password
     connections = AttachedConnections(members, root_login(password) if password else None)
     if password and is_denied(connections, session.fleet):
@@ -131,7 +131,7 @@ def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> 
 
 
 def is_denied(connections: AttachedConnections, fleet: Fleet) -> bool:
-    """Whether etcd's auth denies us what only root may do. False if no member can say."""
+    """Whether etcd's auth denies us a request that needs root. False if no member answers."""
     for host in fleet.hosts.values():
         try:
             with closing(connections.open(host, answers.TIMEOUT)) as etcd:

@@ -49,9 +49,8 @@ def refuse_bad_certificates(observer: AttachedObserver) -> None:
         for obstacle in bad_certificates(files.owners):
             reasons[name] = obstacle.symptom
     if reasons:
-        raise mark_unchanged(
-            Refused("the members would not connect again after a stop", "`certs` says what to do", reasons)
-        )
+        message = "the members would not connect again after a stop"
+        raise mark_unchanged(Refused(message, "`certs` says what to do", reasons))
 
 
 def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
@@ -61,9 +60,8 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
     if len(set(filter(None, urls))) < len(urls) or len(names) < len(members):
         listed = " ".join(f"{member.name}={','.join(member.peer_urls)}" for member in members)
         message = f"each member needs its own name and peer URL, but they have {listed}"
-        raise mark_unchanged(
-            Refused(message, "correct name and initial-advertise-peer-urls in the members' settings")
-        )
+        hint = "correct name and initial-advertise-peer-urls in the members' settings"
+        raise mark_unchanged(Refused(message, hint))
 
 
 def obstacles_to_new_data(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
@@ -74,7 +72,7 @@ def obstacles_to_new_data(member: Located, host: HostState, facts: Mapping[str, 
 
 
 def obstacles_to_rejoin(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
-    """Say what would keep a member from stopping, or from starting with other data, whoever puts that in place."""
+    """Say what would keep a member from stopping, or from starting with other data, whether a task or its owner swaps it."""
     etcd = member.etcd
     data = shlex.quote(member.data)
     yield from obstacles_to_restart(member, host, facts)
@@ -131,7 +129,7 @@ def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, s
 
 
 def bound_units(node: str, facts: Mapping[str, str]) -> Iterator[str]:
-    """Warn of the units that end with the member."""
+    """Warn of the units that systemd stops together with the member."""
     if bound := untrusted.line(facts.get("bound", "")):
         yield f"{node}: systemd stops {bound} with etcd, because of `BindsTo=`. Check that it runs afterwards"
 

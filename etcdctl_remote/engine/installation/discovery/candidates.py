@@ -47,11 +47,11 @@ class HostScan:
                 yield from self._of_service(service, containers)
         yield from map(self._without_unit, containers)
 
-    def last_resorts(self, known: str) -> Iterator[FoundEtcd]:
-        """List the units that count only if nothing else is the member, because a leftover unit looks the same."""
+    def last_resorts(self, run_by: str) -> Iterator[FoundEtcd]:
+        """List the units that give etcd no settings. They count only if nothing else fits: they may be leftovers."""
         for service in self.services:
             with suppress(*UNREADABLE):
-                if not service.platform and (etcd := read_unit_without_settings(service, known)):
+                if not service.platform and (etcd := read_unit_without_settings(service, run_by)):
                     yield etcd
 
     def unit_without_settings(self, name: str) -> FoundEtcd | None:
@@ -71,9 +71,8 @@ class HostScan:
         inspected = "".join(facts.get("inspect", "") for _, facts in self._of_kind("container"))
         if f"pod {OPENSHIFT_MANIFEST}" in self._sections:
             return "OpenShift"
-        if any("kubepods" in cgroup for cgroup in cgroups) or any(
-            label in inspected for label in ORCHESTRATED
-        ):
+        is_in_pod = any("kubepods" in cgroup for cgroup in cgroups)
+        if is_in_pod or any(label in inspected for label in ORCHESTRATED):
             return "a pod or container that may move between hosts"
         has_rootless_unit = any(unit.is_rootless for unit in self._container_services())
         if has_rootless_unit or any("/user.slice/" in cgroup for cgroup in cgroups):
@@ -114,9 +113,8 @@ class HostScan:
         for engine in ENGINES:
             for _, facts in self._of_kind(f"container {engine}"):
                 with suppress(*UNREADABLE):
-                    if container := read_container(
-                        engine, facts["inspect"], self._volumes(engine), self.processes
-                    ):
+                    volumes = self._volumes(engine)
+                    if container := read_container(engine, facts["inspect"], volumes, self.processes):
                         yield container
 
     def _volumes(self, engine: str) -> dict[str, str]:

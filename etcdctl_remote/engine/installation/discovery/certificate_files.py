@@ -87,8 +87,7 @@ def _choose_for_etcdctl(files: Sequence[LeafFile], trusted: bytes) -> LeafFile:
     """Choose a certificate of the member that its client port accepts. A certificate that lists no usages allows all."""
     for file in files:
         intermediates = chain.load(file.pem)[1:]
-        if file.leaf.usages != ("server",) and chain.leads_to(
-            file.leaf.certificate, intermediates, chain.load(trusted)
-        ):
+        for_clients = file.leaf.usages != ("server",)
+        if for_clients and chain.leads_to(file.leaf.certificate, intermediates, chain.load(trusted)):
             return file
     raise ValueError("its client port accepts neither its server nor its peer certificate from a client")

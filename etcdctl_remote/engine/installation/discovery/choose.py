@@ -13,7 +13,7 @@ from .listeners import endpoint_of
 
 
 def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> FoundEtcd | None:
-    """Choose by the inventory, then by the port, and last by what runs: another etcd may run while the member is down."""
+    """Choose by the inventory, then by the port. Prefer a running etcd only after that, because the member may be down."""
     if place := cluster.attach.members.get(node):
         _refuse_namesake(node, place, candidates)
         candidates = [etcd for etcd in candidates if _is_at(etcd, place) or _has_moved(cluster, node, etcd)]
@@ -25,7 +25,7 @@ def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> 
         fitting = [etcd for etcd in fitting if etcd.is_run_by(place.run_by)] or fitting
         fitting = [etcd for etcd in fitting if etcd.data == place.data_dir] or fitting
     if _is_ambiguous(cluster, fitting):
-        raise _refusal(cluster, node, fitting)
+        raise _ambiguity_refusal(cluster, node, fitting)
     return fitting[0] if fitting else None
 
 
@@ -51,12 +51,8 @@ def _has_moved(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> bool:
 
     The IDs cannot decide this, because every etcd with default settings has the same ones.
     """
-    return (
-        bool(etcd.pid)
-        and etcd.flags["name"] == node
-        and not etcd.own_network
-        and _has_endpoint(cluster, etcd)
-    )
+    runs_as_node = bool(etcd.pid) and etcd.flags["name"] == node
+    return runs_as_node and not etcd.own_network and _has_endpoint(cluster, etcd)
 
 
 def _refuse_namesake(node: str, place: MemberPlace, candidates: Sequence[FoundEtcd]) -> None:
@@ -74,11 +70,11 @@ def _refuse_namesake(node: str, place: MemberPlace, candidates: Sequence[FoundEt
 
 
 def _has_endpoint(cluster: ClusterSpec, etcd: FoundEtcd) -> bool:
-    named = urlsplit(cluster.attach.endpoint or "")
-    if named.port and etcd.own_network:
-        return named.port in etcd.published_ports or named.hostname == etcd.address
+    configured = urlsplit(cluster.attach.endpoint or "")
+    if configured.port and etcd.own_network:
+        return configured.port in etcd.published_ports or configured.hostname == etcd.address
     endpoint = endpoint_of(etcd)
-    return endpoint is not None and endpoint.port == (named.port or cluster.ports.client)
+    return endpoint is not None and endpoint.port == (configured.port or cluster.ports.client)
 
 
 def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
@@ -96,7 +92,7 @@ def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
     return not (isinstance(first.runner, StaticPod) or is_confirmable)
 
 
-def _refusal(cluster: ClusterSpec, node: str, fitting: Sequence[FoundEtcd]) -> Refused:
+def _ambiguity_refusal(cluster: ClusterSpec, node: str, fitting: Sequence[FoundEtcd]) -> Refused:
     listed = ", ".join(
         f"{etcd.runner.key} with {etcd.data if etcd.has_volume else 'no volume'}" for etcd in fitting
     )

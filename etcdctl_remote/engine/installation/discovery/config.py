@@ -36,13 +36,14 @@ _ALLOWED = {
     "peer-allowed-cn": "peer-cert-allowed-cn",
 }
 _NOT_IN_FILES = (
-    *(
-        "client-crl-file",
-        "peer-crl-file",
-        "peer-skip-client-san-verification",
-        "experimental-snapshot-catchup-entries",
-    ),
-    *("raft-read-timeout", "raft-write-timeout", "socket-reuse-address", "socket-reuse-port"),
+    "client-crl-file",
+    "peer-crl-file",
+    "peer-skip-client-san-verification",
+    "experimental-snapshot-catchup-entries",
+    "raft-read-timeout",
+    "raft-write-timeout",
+    "socket-reuse-address",
+    "socket-reuse-port",
 )
 """Flags for which a config file has no key of the same name."""
 _BOOLEANS = {**dict.fromkeys(("1", "t", "true"), "true"), **dict.fromkeys(("0", "f", "false"), "false")}
@@ -76,7 +77,7 @@ def deciding_differences(running: Flags, declared: Flags) -> tuple[str, ...]:
 
 
 def _parse_flags(words: list[str], *, strict: bool) -> Iterator[tuple[str, str]]:
-    """Parse as Go's package `flag`: one dash or two, `=` or the next word, and nothing after the first other word."""
+    """Parse like Go's package `flag`: one dash or two, the value after `=` or as the next word. Stop at a non-flag."""
     while words and words[0].startswith("-") and words[0] not in ("-", "--"):
         name, equals, value = words.pop(0).removeprefix("-").removeprefix("-").partition("=")
         flag = settings.flags().get(name)
@@ -107,12 +108,12 @@ def from_file(text: str) -> dict[str, str]:
             name = _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")
             if name in nested:
                 values[name] = value
-    return _normalize({name: _text(name, value) for name, value in values.items() if value is not None})
+    return _normalize({name: _as_text(name, value) for name, value in values.items() if value is not None})
 
 
 def key_in_file(flag: str) -> str:
-    """Spell a flag as the key of a config file."""
-    name = next((key for key, known in _ALLOWED.items() if known == flag), flag)
+    """Return the key that sets a flag in a config file."""
+    name = next((key for key, its_flag in _ALLOWED.items() if its_flag == flag), flag)
     key = name.removeprefix("peer-")
     if name not in _ALLOWED and key not in _IN_SECURITY:
         return flag
@@ -138,8 +139,8 @@ def absolute(flags: Flags, cwd: str) -> dict[str, str]:
     return values | {name: posixpath.normpath(posixpath.join(cwd, values[name])) for name in paths}
 
 
-def _text(name: str, value: object) -> str:
-    """Spell a config file's value as a flag's. In the file, a duration that is a plain number means nanoseconds."""
+def _as_text(name: str, value: object) -> str:
+    """Convert a config file's value to a flag's. In the file, a duration that is a plain number means nanoseconds."""
     items = value if isinstance(value, list) else [value]
     if not all(isinstance(item, str | int | float) for item in items):
         raise ValueError(f"`{name}` in its config file is not a plain value")

@@ -1,4 +1,4 @@
-"""A unit around a container: the unit starts the member, and the container's volumes say where its files lie. Pure."""
+"""A unit that runs etcd in a container. The unit starts the member, and the volumes say where its files are. Pure."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class ContainerService:
     volumes: Volumes
 
     def own_containers(self, containers: Sequence[FoundContainer]) -> list[FoundContainer]:
-        """Select those that this unit starts. One that runs while the unit is stopped was started by hand."""
+        """Select the containers that this unit starts. One that runs while the unit is stopped was started by hand."""
         return [
             container
             for container in containers
@@ -65,9 +65,8 @@ class ContainerService:
 
         If the container is stopped and the unit would create one with other data, describe that next container instead.
         """
-        runner = replace(
-            self._runner, container=container.runner.name, engine_has_log=container.engine_has_log
-        )
+        name = container.runner.name
+        runner = replace(self._runner, container=name, engine_has_log=container.engine_has_log)
         etcd = replace(container.etcd, runner=runner, unsafe_stop=self._unsafe_stop)
         if self.command.verb == "start":
             return etcd
@@ -78,7 +77,7 @@ class ContainerService:
         }
         etcd = replace(etcd, mounts=mounts, stops_others=self.command.verb == "up")
         next_start = self.next_start()
-        if next_start is None or (self._has_variables and not _tells_data(next_start)):
+        if next_start is None or (self._has_variables and not _has_known_data_dir(next_start)):
             return etcd
         differences = tuple(_differences(etcd, container.declared_flags, next_start))
         if differences and not etcd.pid:
@@ -86,7 +85,7 @@ class ContainerService:
         return replace(etcd, undeclared=differences)
 
     def next_start(self) -> FoundEtcd | None:
-        """Return the member that the unit would create; None if its command does not tell."""
+        """Return the member that the unit would create; None if its command does not show etcd's settings."""
         command = self.command
         words = [command.value("--entrypoint"), *command.arguments]
         flags = container_flags(command.image, words, list(self._environment()))
@@ -162,16 +161,15 @@ class ContainerService:
 
     def _environment(self) -> Iterator[str]:
         """Yield `NAME=value` entries. A bare name passes the unit's own variable on."""
-        unit_variables = {
-            setting.variable: setting.value for setting in self.service.start.variables.values()
-        }
+        settings = self.service.start.variables.values()
+        unit_variables = {setting.variable: setting.value for setting in settings}
         for path in self.command.values("--env-file"):
             yield from map(str.strip, self.service.facts.get(f"env-file {path}", "").splitlines())
         for entry in self.command.values("-e", "--env"):
             yield entry if "=" in entry else f"{entry}={unit_variables.get(entry, '')}"
 
 
-def _tells_data(etcd: FoundEtcd) -> bool:
+def _has_known_data_dir(etcd: FoundEtcd) -> bool:
     return "data-dir" in etcd.flags and not etcd.on_host(etcd.data).startswith(UNREACHABLE)
 
 

@@ -54,7 +54,7 @@ def read_container(
     labels = details["Config"].get("Labels") or {}
     if not runner.name or ORCHESTRATED & labels.keys():
         return None
-    declared = _declared(runner, details, volumes)
+    declared = _declared_etcd(runner, details, volumes)
     etcd = declared
     for process in processes:
         if process.pid == details["State"]["Pid"] or details["Id"] in process.facts["cgroup"]:
@@ -86,12 +86,12 @@ def container_flags(image: str, command: Sequence[str], environment: Sequence[st
 
 
 def user_id(user: str) -> str:
-    """Read `USER[:GROUP]`. A name gives nothing, because only the image knows its ID."""
+    """Return the user ID in `USER[:GROUP]`; empty for a user name, because only the image knows its ID."""
     name = user.partition(":")[0]
     return name if name.isdecimal() else ""
 
 
-def _declared(runner: Container, details: Mapping[str, Any], volumes: Volumes) -> FoundEtcd:
+def _declared_etcd(runner: Container, details: Mapping[str, Any], volumes: Volumes) -> FoundEtcd:
     settings = details["Config"]
     host_settings = details["HostConfig"]
     image = str(settings["Image"])

@@ -28,8 +28,8 @@ def after_reload(shown: str, settings: str) -> str:
     has_specifier = "%" in settings.replace("%%", "")
     if has_specifier or "FragmentPath=/run/systemd/generator" in shown or not option(files, "ExecStart"):
         return ""
-    kept = (line for line in shown.split("\n") if line.partition("=")[0] not in _FROM_FILES)
-    return "\n".join((*kept, *_as_shown(files)))
+    other_lines = (line for line in shown.split("\n") if line.partition("=")[0] not in _FROM_FILES)
+    return "\n".join((*other_lines, *_as_shown(files)))
 
 
 def _as_shown(files: list[StartSource]) -> Iterator[str]:

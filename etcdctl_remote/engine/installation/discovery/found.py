@@ -66,7 +66,7 @@ class FoundEtcd:
     remembered: bool = False
     """Whether only the inventory says where its data is."""
     unread: str = ""
-    """Why its settings are unknown. It does not run then."""
+    """Why its settings are unknown. Only set for a stopped etcd."""
 
     @property
     def data(self) -> str:
@@ -78,7 +78,7 @@ class FoundEtcd:
 
     @property
     def config_reader(self) -> Reader:
-        """The config file decides about the data, so it is read on the host. The process may see an outdated copy."""
+        """Reads the config file on the host, because that file selects the data, and the process may see an old copy."""
         return Reader(self.user, self.groups)
 
     @property
@@ -103,7 +103,7 @@ class FoundEtcd:
         return Addresses(self.flags, HostNetwork() if self.own_network else self.host_network)
 
     def without_settings(self, why: str) -> FoundEtcd:
-        """Return a member that cannot start. As for a stopped container, its data is out of sight."""
+        """Return a member that cannot start. Its data counts as unreachable, like that of a stopped container."""
         return replace(self, flags={"name": "default", "data-dir": f"{UNREACHABLE}data"}, unread=why)
 
     def is_run_by(self, key: str | None) -> bool:
@@ -113,23 +113,23 @@ class FoundEtcd:
         return names_container or key == runner.key
 
     def source_of(self, flag: str) -> str:
-        """Say what decides a setting."""
+        """Name the file or the runner that decides a setting."""
         if self.config_file:
             return f"{self.config_file} (with a config file, etcd ignores its flags and its environment)"
         return self.environment_files.get(flag) or str(self.runner)
 
     def place_of(self, flag: str) -> str:
-        """Spell a setting as its owner finds it, with its file. One that is not set belongs beside the others."""
+        """Name a setting as the owner writes it, and its file. A setting that is not set is placed where `name` is."""
         if self.config_file:
             return f"{config.key_in_file(flag)} in {self.config_file}"
         variable = f"ETCD_{flag.upper().replace('-', '_')}"
         unit = self.unit_files[0] if len(self.unit_files) == 1 else str(self.runner)
         if flag in self.shadowed:
             return f"--{flag} in {unit}, which is also set as {variable} in {self.shadowed[flag] or unit},"
-        like = flag if flag in self.flags else "name"
-        if like not in self.variables:
+        model_flag = flag if flag in self.flags else "name"
+        if model_flag not in self.variables:
             return f"--{flag} in {unit}"
-        return f"{self.variables.get(flag, variable)} in {self.environment_files.get(like, unit)}"
+        return f"{self.variables.get(flag, variable)} in {self.environment_files.get(model_flag, unit)}"
 
     def on_host(self, path: str) -> str:
         """Translate a path that etcd sees into a path on the host.

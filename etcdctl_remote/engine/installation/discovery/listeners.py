@@ -13,21 +13,19 @@ _LOOPBACK = {"0.0.0.0": "127.0.0.1", "localhost": "127.0.0.1", "::": "::1"}  # n
 
 
 def endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
-    """Choose the listener for clients."""
     return _nearest(etcd, etcd.flags.get("listen-client-urls", "http://localhost:2379"))
 
 
 def metrics_endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
-    """Choose another listener if the client port serves only gRPC, as under k3s and RKE2."""
+    """Choose a listener for metrics if the client port serves only gRPC, as under k3s and RKE2."""
     http_urls = etcd.flags.get("listen-client-http-urls")
     return _nearest(etcd, etcd.flags.get("listen-metrics-urls", http_urls)) if http_urls else None
 
 
 def _nearest(etcd: FoundEtcd, urls: str) -> SplitResult | None:
     """Choose a listener among `urls`, preferably on the loopback address, which works without a network."""
-    return min(
-        _listeners(etcd, urls), key=lambda parts: parts.hostname not in _LOOPBACK.values(), default=None
-    )
+    listeners = _listeners(etcd, urls)
+    return min(listeners, key=lambda parts: parts.hostname not in _LOOPBACK.values(), default=None)
 
 
 def _listeners(etcd: FoundEtcd, urls: str) -> Iterator[SplitResult]:

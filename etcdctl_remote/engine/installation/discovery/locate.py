@@ -58,9 +58,8 @@ def locate(cluster: ClusterSpec, host: Host) -> Located:
     """Find the member. Raises a `Problem` if the host has none, or several that fit."""
     etcd = _find(cluster, host)
     if etcd.ours:
-        raise NotOurs(
-            f"{host.name}: etcdctl-remote manages this etcd", "use the inventory that deployed or adopted it"
-        )
+        hint = "use the inventory that deployed or adopted it"
+        raise NotOurs(f"{host.name}: etcdctl-remote manages this etcd", hint)
     endpoint = urlsplit(cluster.attach.endpoint) if cluster.attach.endpoint else endpoint_of(etcd)
     if not endpoint:
         raise Failed(
@@ -85,9 +84,9 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
             raise _not_found(host.name, scan, place, candidates)
         run_by = place.run_by or ""
         etcd = scan.unit_without_settings(run_by) or FoundEtcd(MissingRunner(run_by, place.data_dir), {})
-        etcd = _as_remembered(cluster, host.name, etcd, place.data_dir)
+        etcd = _fill_from_inventory(cluster, host.name, etcd, place.data_dir)
     elif place.data_dir and _may_use(etcd, place.data_dir):
-        etcd = _as_remembered(cluster, host.name, etcd, place.data_dir)
+        etcd = _fill_from_inventory(cluster, host.name, etcd, place.data_dir)
     elif not etcd.pid and place.data_dir and place.data_dir != etcd.data:
         etcd = replace(etcd, former_data=place.data_dir)
     fellows = tuple(other.flags["name"] for other in fellow_members(etcd, candidates))
@@ -114,14 +113,11 @@ def _may_use(etcd: FoundEtcd, data: str) -> bool:
         return False
     sources = (etcd.mounts or {}).values()
     is_default = etcd.data.endswith(f"/{etcd.flags['name']}.etcd")
-    return (
-        etcd.mounts_unknown
-        or bool(etcd.unread)
-        or (is_default and any(map(PurePosixPath(data).is_relative_to, sources)))
-    )
+    is_in_volume = any(map(PurePosixPath(data).is_relative_to, sources))
+    return etcd.mounts_unknown or bool(etcd.unread) or (is_default and is_in_volume)
 
 
-def _as_remembered(cluster: ClusterSpec, node: str, etcd: FoundEtcd, data: str) -> FoundEtcd:
+def _fill_from_inventory(cluster: ClusterSpec, node: str, etcd: FoundEtcd, data: str) -> FoundEtcd:
     """Complete a member from the inventory, which `attach` has written from the member list."""
     spec = cluster.node(node)
     peer_url = cluster.peer_url(replace(spec, address=spec.address or spec.dns_name or spec.host))
@@ -132,13 +128,11 @@ def _as_remembered(cluster: ClusterSpec, node: str, etcd: FoundEtcd, data: str) 
 def _not_found(node: str, scan: HostScan, place: MemberPlace, candidates: list[FoundEtcd]) -> Problem:
     if candidates:
         keys = " or ".join(etcd.runner.key for etcd in candidates)
-        return Failed(
-            f"{node}: no etcd was found in {place.run_by}", f"bring that back, or name {keys} instead"
-        )
+        hint = f"bring that back, or name {keys} instead"
+        return Failed(f"{node}: no etcd was found in {place.run_by}", hint)
     if where := scan.unsupported():
-        return Refused(
-            f"{node}: etcd runs in {where}, which is not supported", "use that platform's own tools"
-        )
+        hint = "use that platform's own tools"
+        return Refused(f"{node}: etcd runs in {where}, which is not supported", hint)
     return Failed(
         f"{node}: no etcd was found in a systemd unit, a static pod, or a container of root's Docker or Podman",
         "if its manifest was moved away, its unit is masked or its container engine is stopped, undo that. If only its "

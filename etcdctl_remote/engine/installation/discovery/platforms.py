@@ -41,7 +41,7 @@ class KnownPlatform:
     label: str = ""
     """A label of its container."""
     restore: str = ""
-    """How its owner restores it. If there is such a way, no task stops or starts its members."""
+    """How its owner restores it. If this is set, no task stops or starts its members."""
     renew: str = ""
     """The command on a host that renews etcd's certificates there."""
     has_api_server: bool = False

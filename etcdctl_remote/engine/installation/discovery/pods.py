@@ -58,7 +58,7 @@ def _patience(container: Mapping[str, Any]) -> float | None:
 
 def _probes(container: Mapping[str, Any]) -> Iterator[str]:
     """Describe the probes whose failure stops a container. A probe may give its port by name."""
-    ports = {each.get("name"): each.get("containerPort") for each in container.get("ports") or ()}
+    ports = {entry.get("name"): entry.get("containerPort") for entry in container.get("ports") or ()}
     for kind in filter(container.get, ("startupProbe", "livenessProbe")):
         if request := container[kind].get("httpGet"):
             port = ports.get(request.get("port"), request.get("port"))

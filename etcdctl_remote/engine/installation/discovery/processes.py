@@ -36,7 +36,7 @@ class EtcdProcess:
 
     @property
     def program(self) -> str:
-        """The first word of its command line. A script that has started etcd is not there."""
+        """The first word of its command line. This is never the script that has started etcd."""
         return self.facts["words"].partition("\0")[0]
 
     @property
@@ -55,7 +55,7 @@ class EtcdProcess:
         return config.from_process(words, self.facts["environment"].split("\0"), strict=strict)
 
     def running(self, declared: FoundEtcd) -> FoundEtcd:
-        """Give a member the settings that this process was started with, whatever its files say by now."""
+        """Return `declared` with the settings that this process was started with, whatever its files say now."""
         cwd = untrusted.clean(self.facts["cwd"])
         return replace(declared, flags=self.flags, user=self.status("Uid"), cwd=cwd, pid=self.pid)
 

@@ -33,7 +33,7 @@ class FoundService:
 
     @cached_property
     def _reloaded(self) -> str:
-        """Its properties after a reload; empty if it needs none. Of a script, only the loaded one was read."""
+        """Its properties after a reload; empty if it needs none, or starts a script: only the loaded script was read."""
         if "script" in self.facts:
             return ""
         return after_reload(self.facts.get("show", ""), self.facts.get("edited", ""))
@@ -78,9 +78,8 @@ class FoundService:
             StartSource(SourceKind.VARIABLES, text=text, named=key.removeprefix("file "))
             for key, text in self.facts.items()
         ]
-        return launch(
-            [self._loaded], [StartSource(SourceKind.MANAGER, text=self._directory_variables), *files]
-        )
+        from_systemd = StartSource(SourceKind.MANAGER, text=self._directory_variables)
+        return launch([self._loaded], [from_systemd, *files])
 
     @property
     def _directory_variables(self) -> str:
@@ -97,13 +96,13 @@ class FoundService:
 
     def runs(self, process: EtcdProcess) -> bool:
         """Whether this unit has started the process. Being in its cgroup is not enough: that may be sshd's or cron's."""
-        is_near = self.shown("MainPID") in (str(process.pid), process.status("PPid"))
-        return is_near and self.name in process.facts["cgroup"]
+        is_main_or_child = self.shown("MainPID") in (str(process.pid), process.status("PPid"))
+        return is_main_or_child and self.name in process.facts["cgroup"]
 
 
 def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
     """Return the etcd that a unit runs or would start."""
-    declared = _declared(service)
+    declared = _declared_etcd(service)
     process = next(filter(service.runs, processes), None)
     has_other_name = process is not None and service.start.words[:1] == (process.program,)
     next_flags = declared.flags if service.start.runs_etcd or has_other_name else {}
@@ -116,23 +115,22 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
     )
 
 
-def read_unit_without_settings(service: FoundService, known: str) -> FoundEtcd | None:
-    """Return the etcd of a unit that gives it no setting, or that systemd cannot read. `known` is the inventory's unit."""
+def read_unit_without_settings(service: FoundService, run_by: str) -> FoundEtcd | None:
+    """Return the etcd of a unit that gives it no setting, or that systemd cannot read. `run_by` is from the inventory."""
     is_rejected = service.shown("LoadState") in ("bad-setting", "error")
-    if not (service.start.runs_etcd or (is_rejected and service.name in (known, "etcd.service"))):
+    if not (service.start.runs_etcd or (is_rejected and service.name in (run_by, "etcd.service"))):
         return None
-    etcd = _declared(service)
+    etcd = _declared_etcd(service)
     if is_rejected:
-        return etcd.without_settings(
-            f"systemd cannot load {etcd.unit_files[0] if etcd.unit_files else service.name}"
-        )
+        unit_file = etcd.unit_files[0] if etcd.unit_files else service.name
+        return etcd.without_settings(f"systemd cannot load {unit_file}")
     required = re.findall(r"^EnvironmentFiles=(.*) \(ignore_errors=no", service.properties, re.M)
     if missing := [path for path in etcd.missing_files if path in required]:
         return etcd.without_settings(f"its EnvironmentFile {missing[0]} does not exist")
     return etcd
 
 
-def _declared(service: FoundService) -> FoundEtcd:
+def _declared_etcd(service: FoundService) -> FoundEtcd:
     settings = {**service.start.variables, **service.start.flags}
     words = [f"--{flag}={setting.value}" for flag, setting in settings.items()]
     program = re.search(r"/[\w./-]*/etcd(?= )", service.shown("ExecStart"), re.ASCII)
