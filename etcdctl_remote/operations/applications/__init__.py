@@ -1,1 +1,1 @@
-"""Why an application cannot use a healthy cluster: what the members demand, and what it has. All of it only reads."""
+"""Find why an application cannot use a healthy cluster: compare its settings with the members' demands. Only reads."""

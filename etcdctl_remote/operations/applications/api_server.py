@@ -1,4 +1,4 @@
-"""Read kube-apiserver's flags for etcd as it does. Source: pkg/server/options/etcd.go in kubernetes/apiserver."""
+"""Parse kube-apiserver's etcd flags the way it does. Source: pkg/server/options/etcd.go in kubernetes/apiserver."""
 
 from __future__ import annotations
 
@@ -73,12 +73,12 @@ def _setting(program: FoundProgram, flag: str) -> Setting:
 
 
 def _entries(program: FoundProgram, flag: str) -> list[str]:
-    """The values of a repeated list add up."""
+    """A list flag may be repeated: the entries of all occurrences count."""
     return [entry for value in _values(program, flag) for entry in value.split(",") if entry]
 
 
 def _urls(endpoints: Setting, entries: Sequence[str], *, has_files: bool) -> tuple[Url, ...]:
-    """etcd's client lets the first endpoint decide about TLS for all. Without a scheme, its files decide."""
+    """The first endpoint's scheme applies to all, as in etcd's client. Without a scheme, TLS files mean https."""
     if any(entry.startswith(("unix:", "unixs:")) for entry in entries):
         raise NotJudged("it uses a Unix socket")
     first, has_scheme, _ = "".join(entries[:1]).partition("://")

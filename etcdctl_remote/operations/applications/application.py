@@ -24,8 +24,6 @@ _READERS = {PATRONI: (patroni.NAME, patroni.read), API_SERVER: (API_SERVER, api_
 
 @dataclass(frozen=True)
 class ApplicationResult:
-    """What the test of one application has shown."""
-
     name: str
     origin: str
     is_running: bool
@@ -44,27 +42,13 @@ def check_application(
     """Return a result for each etcd cluster in a program's settings."""
     name, read = _READERS[program.name]
     files = ApplicationFiles(host.host, program)
+    untested = ApplicationResult(name, program.origin, program.is_running)
     try:
-        return [_Check(host, files, settings, users).run() for settings in read(files)]
+        return [_Check(host, files, settings, users).follow_settings() for settings in read(files)]
     except NotJudged as why:
-        return [
-            ApplicationResult(
-                name,
-                program.origin,
-                program.is_running,
-                untried=[f"{name} ({program.origin}), because {why}"],
-            )
-        ]
-    except BadSettings as bad:
-        return [
-            ApplicationResult(
-                name,
-                program.origin,
-                program.is_running,
-                [(None, bad.fault)],
-                fails=bad.fault.basis.is_decisive,
-            )
-        ]
+        return [replace(untested, untried=[f"{name} ({program.origin}), because {why}"])]
+    except BadSettings as error:
+        return [replace(untested, faults=[(None, error.fault)], fails=error.fault.basis.is_decisive)]
 
 
 @dataclass(frozen=True)
@@ -74,21 +58,21 @@ class _Check:
     settings: EtcdSettings
     users: Collection[str] | None
 
-    def run(self) -> ApplicationResult:
+    def follow_settings(self) -> ApplicationResult:
         settings = self.settings
         tls = read_tls_files(self.files, settings)
-        result = self._at(
-            [ClientEndpoint(url, settings.endpoints, settings.scheme) for url in settings.urls], tls
-        )
+        configured = [ClientEndpoint(url, settings.endpoints, settings.scheme) for url in settings.urls]
+        result = self._try_endpoints(configured, tls)
         if settings.follows_members and result.usable:
-            then = self._at(self.host.advertised(), tls)
-            result = replace(then, faults=[*result.faults, *then.faults], tried=[*result.tried, *then.tried])
+            advertised = self._try_endpoints(self.host.advertised(), tls)
+            faults = [*result.faults, *advertised.faults]
+            result = replace(advertised, faults=faults, tried=[*result.tried, *advertised.tried])
         if result.faults:
             return result
         complaints = own_complaints(self.host, settings.application, self.files.program, result.tried)
         return replace(result, faults=[(None, complaint) for complaint in complaints])
 
-    def _at(self, endpoints: Sequence[ClientEndpoint], tls: ClientTlsFiles) -> ApplicationResult:
+    def _try_endpoints(self, endpoints: Sequence[ClientEndpoint], tls: ClientTlsFiles) -> ApplicationResult:
         program = self.files.program
         trials = self.host.follow(endpoints, program.reader, own_network=program.own_network)
         faults = [self._first_fault(trial, tls) for trial in trials]
@@ -103,7 +87,7 @@ class _Check:
             usable=[trial.member.node for trial in usable if trial.member],
             fails=bool(trials) and all(fault and fault.basis.is_decisive for fault in faults),
             tried=[endpoint.url for endpoint in endpoints],
-            untried=list(self._untried(usable, tls)),
+            untried=list(self._list_untried(usable, tls)),
         )
 
     def _first_fault(self, trial: EndpointTrial, tls: ClientTlsFiles) -> ClientFault | None:
@@ -122,8 +106,8 @@ class _Check:
         setting = Setting(variable, self.files.program.place_of(variable))
         return ClientFault(Coded("foreign-endpoint", problem), fix, setting, Basis.INFERRED)
 
-    def _untried(self, usable: Sequence[EndpointTrial], tls: ClientTlsFiles) -> Iterator[str]:
-        """Name what may still be wrong where we have found nothing."""
+    def _list_untried(self, usable: Sequence[EndpointTrial], tls: ClientTlsFiles) -> Iterator[str]:
+        """Name what the test did not cover at the endpoints without a fault."""
         settings = self.settings
         name = settings.application
         program = self.files.program

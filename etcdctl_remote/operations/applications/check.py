@@ -1,4 +1,4 @@
-"""The two uses of the test from an application's host."""
+"""Run the test of an application's host: for `check --from`, and for the inventory's clients in `check`."""
 
 from __future__ import annotations
 
@@ -45,16 +45,17 @@ def check_from(session: Session, target: SshTarget) -> HostReport:
         logs = start_in_background(read_recent_logs, session, state)
         members = read_members(session, state)
         report = check_host(session, members, host)
-        report = replace(report, findings=(*report.findings, *_no_writes(session.cluster, state)))
+        report = replace(report, findings=(*report.findings, *_quorum_findings(session.cluster, state)))
         if report.fails:
             return report
         rejected = still_rejected(session, state, logs.result())
-        warnings = (*_old_patroni(session.cluster, members, host, report), *_logged(rejected, state, report))
+        old_patroni = _patroni_warnings(session.cluster, members, host, report)
+        warnings = (*old_patroni, *_rejection_warnings(rejected, state, report))
         return replace(report, findings=(*report.findings, *warnings))
 
 
-def _no_writes(cluster: ClusterSpec, state: ClusterState) -> list[StatusFinding]:
-    """A member answers our requests also without a quorum, and under an alarm."""
+def _quorum_findings(cluster: ClusterSpec, state: ClusterState) -> list[StatusFinding]:
+    """Report a lost quorum or an alarm. The test would miss them, because a member still answers its requests."""
     if state.has_quorum and not any(endpoint.errors for endpoint in state.endpoints.values()):
         return []
     all_were_asked = not (
@@ -67,12 +68,12 @@ def _no_writes(cluster: ClusterSpec, state: ClusterState) -> list[StatusFinding]
     return seen_findings(Layer.WARNING, [doubt.with_fix("see `status`", ": ")])
 
 
-def _logged(
+def _rejection_warnings(
     rejected: Sequence[RejectedClient], state: ClusterState, report: HostReport
 ) -> list[StatusFinding]:
-    """These are only warnings, because another program on that host may be the client.
+    """Report the clients on that host that etcd has rejected. They are only warnings: the client may be another program.
 
-    If an application's settings fit, they may just have been corrected, so only a very recent rejection counts.
+    If an application's settings are right, they may just have been corrected, so only a very recent rejection counts.
     """
     fits = any(result.usable for result in report.applications)
     from_there = [
@@ -87,10 +88,10 @@ def _logged(
 
 
 def _login_for(cluster: ClusterSpec, target: SshTarget) -> NodeSpec:
-    """A host of the inventory is reached as the inventory says, and any other with its general `ssh`."""
-    known = (*(host for client in cluster.clients for host in client.hosts), *cluster.nodes)
+    """Return the SSH login: a host's own if the inventory lists that host, or else the inventory's top-level `ssh`."""
+    hosts = (*(host for client in cluster.clients for host in client.hosts), *cluster.nodes)
     matching = (
-        host for host in known if target.host == host.name or (target.host == host.host and not target.port)
+        host for host in hosts if target.host == host.name or (target.host == host.host and not target.port)
     )
     host = next(matching, NodeSpec(target.host, target.host, ssh=cluster.ssh))
     return replace(
@@ -98,7 +99,7 @@ def _login_for(cluster: ClusterSpec, target: SshTarget) -> NodeSpec:
     )
 
 
-def _old_patroni(
+def _patroni_warnings(
     cluster: ClusterSpec, members: Sequence[MemberDemands], host: Host, report: HostReport
 ) -> Iterator[StatusFinding]:
     """Warn of a Patroni that is known to fail with this etcd's auth. Plain `check` has that warning already."""
@@ -121,7 +122,7 @@ def check_clients(session: Session) -> tuple[list[Finding], ClientNeeds | None]:
 
 
 def _from_clients(session: Session, members: Sequence[MemberDemands]) -> Iterator[Finding]:
-    """A client's host that cannot be reached has failed an earlier check."""
+    """Test from each client's host. Unreachable hosts are skipped, because an earlier check has reported them."""
     fleet, _ = session.client_hosts()
     answers = fleet.spread(fleet.hosts, lambda host: check_host(session, members, host))
     reports, problems = split_answers(answers, "test from the clients' hosts")

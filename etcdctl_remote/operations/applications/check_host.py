@@ -23,8 +23,6 @@ from .settings import ClientFault
 
 @dataclass(frozen=True)
 class HostReport:
-    """What the test from one host has shown."""
-
     host: str
     addresses: Collection[str]
     reached: Mapping[str, Url]
@@ -40,7 +38,10 @@ class HostReport:
 
 
 def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Host) -> HostReport:
-    """An advertised URL that fails is a failure only if none works, and no known application says which it uses."""
+    """Test the members' advertised URLs and each application's settings from one host.
+
+    A failing advertised URL is only a warning, unless all fail and no application on the host names its own endpoints.
+    """
     host = ApplicationHost.read(ssh_host, session.cluster.name, members, session.fleet)
     trials = host.follow(host.advertised(public))
     faults = [(trial, _fault_for_any_client(host, trial)) for trial in trials]
@@ -75,17 +76,19 @@ def _find_programs(host: Host) -> tuple[list[FoundProgram], list[str]]:
         return [], [
             f"an application's settings, because sudo would record their passwords. To allow it, {recorded.fix}"
         ]
-    found = find_programs(host)
-    if not found:
+    all_programs = find_programs(host)
+    if not all_programs:
         return [], ["an application's settings: no Patroni and no kube-apiserver was found"]
-    programs = in_use(found)
-    return programs, [
-        f"{each.origin}, because another {each.name} is in use" for each in found if each not in programs
-    ]
+    programs = in_use(all_programs)
+    unused = [program for program in all_programs if program not in programs]
+    return programs, [f"{program.origin}, because another {program.name} is in use" for program in unused]
 
 
 def _application_findings(host: str, result: ApplicationResult) -> Iterator[StatusFinding]:
-    """A restart of Patroni stops PostgreSQL, and a running program may still work with what it has loaded before."""
+    """Turn an application's faults into findings, with advice to restart it only if that is needed.
+
+    A restart of Patroni stops PostgreSQL, and a running program may still work with what it has loaded before.
+    """
     restart = f"restart {result.name}{' unless it still works' if result.is_running else ''}"
 
     def with_restart(fault: ClientFault) -> ClientFault:

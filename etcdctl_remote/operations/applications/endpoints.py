@@ -30,7 +30,7 @@ from .settings import ClientFault, Setting
 
 @dataclass(frozen=True)
 class ClientEndpoint:
-    """A URL that a client uses, and who has told it so."""
+    """A URL that a client uses, and the setting or member that names it."""
 
     url: Url
     setting: Setting | None = None
@@ -89,14 +89,17 @@ class ApplicationHost:
     def follow(
         self, endpoints: Sequence[ClientEndpoint], reader: Reader = ROOT, *, own_network: bool = False
     ) -> list[EndpointTrial]:
-        """Try all at once, by the reader's names. With `own_network`, a container may have other names and addresses."""
-        known = routes.ask(self.host, reader, sorted({endpoint.url.host for endpoint in endpoints}))
+        """Try all endpoints at once, resolving names as `reader` does.
+
+        `own_network` means a container, which may have other names and addresses than its host.
+        """
+        routes_by_name = routes.ask(self.host, reader, sorted({endpoint.url.host for endpoint in endpoints}))
 
         def follow_one(endpoint: ClientEndpoint) -> EndpointTrial:
-            choices = known[endpoint.url.host]
+            choices = routes_by_name[endpoint.url.host]
             for route in choices:
                 if not (own_network and _stays_on_host(route.address)) and (member := self._member_at(route)):
-                    return _Way(self, endpoint, member, route, reader).follow()
+                    return _NetworkPath(self, endpoint, member, route, reader).follow()
             fault = _not_a_member(self, endpoint) if own_network else self._dead_end(endpoint, choices)
             return EndpointTrial(endpoint, fault=fault)
 
@@ -107,7 +110,7 @@ class ApplicationHost:
         return list(trials.values())
 
     def _member_at(self, route: IpRoute) -> MemberDemands | None:
-        """Hosts may share an address, such as that of Docker's bridge. So a member's host has all the same ones."""
+        """Find the member at an address. Hosts may share a local one (Docker's bridge), so all addresses must match."""
         if _stays_on_host(route.address) or route.address in self.facts.addresses:
             own = self.facts.addresses
             return next((member for member in self.members if own and member.host.addresses == own), None)
@@ -132,7 +135,7 @@ class ApplicationHost:
         return _not_a_member(self, endpoint)
 
     def _resolves_slowly(self, name: str) -> bool:
-        """`routes.ask` waits less long than the resolver does for a name server that is down."""
+        """Resolve the name again: if a name server is down, `routes.ask` gives up before the resolver does."""
         command = Command(
             scripts.load("preflight/resolve"), (name,), "look up a name", root=False, writes=False
         )
@@ -140,8 +143,8 @@ class ApplicationHost:
 
 
 @dataclass(frozen=True)
-class _Way:
-    """The way from an application's host to a member's host."""
+class _NetworkPath:
+    """The network path from an application's host to a member's host."""
 
     source: ApplicationHost
     endpoint: ClientEndpoint
@@ -154,8 +157,8 @@ class _Way:
         return self.endpoint.url
 
     def follow(self) -> EndpointTrial:
-        """What the settings rule out is not tried, because etcd would log the attempt like one of the application."""
-        if fault := self._other_port() or self._stopped() or self._other_scheme() or self._no_route():
+        """Connect, unless the settings already show a fault: etcd would log our attempt as the application's."""
+        if fault := self._other_port() or self._stopped_fault() or self._other_scheme() or self._no_route():
             return EndpointTrial(self.endpoint, fault=fault)
         address = str(self.route.address)
         port = PortClient(self.source.host, self.url, address, self.member.setup.client).ask_all()
@@ -165,9 +168,9 @@ class _Way:
         )
         if greeting.outcome in BLOCKED or is_unclear:
             if not opens_for_etcd(self.source.host, self.reader, Destination(address, self.url.port)):
-                return EndpointTrial(self.endpoint, fault=self._blocked(greeting.outcome))
+                return EndpointTrial(self.endpoint, fault=self._blocked_fault(greeting.outcome))
         elif greeting.outcome is Reach.SILENT:
-            return EndpointTrial(self.endpoint, fault=self._silent())
+            return EndpointTrial(self.endpoint, fault=self._silence_fault())
         return EndpointTrial(self.endpoint, self.member, port)
 
     def _other_port(self) -> ClientFault | None:
@@ -186,7 +189,7 @@ class _Way:
             )
         return _not_a_member(self.source, self.endpoint)
 
-    def _stopped(self) -> ClientFault | None:
+    def _stopped_fault(self) -> ClientFault | None:
         problem = Coded("client-endpoint", f"etcd does not run on {self.member.node}")
         return ClientFault(problem, "see `status`") if self.member.is_down else None
 
@@ -226,12 +229,11 @@ class _Way:
         )
         return ClientFault(problem, f'see "ip route get {address}" there, and add one')
 
-    def _blocked(self, outcome: Reach) -> ClientFault:
+    def _blocked_fault(self, outcome: Reach) -> ClientFault:
         member = self.member
         number = self.url.port
-        is_translated = self.route.address not in member.host.addresses and not _stays_on_host(
-            self.route.address
-        )
+        address = self.route.address
+        is_translated = address not in member.host.addresses and not _stays_on_host(address)
         if member.listening and not (self._listening_there or member.setup.own_network or is_translated):
             problem = f"{member.node} listens only on {join_words(member.listening)}"
             return _wrong_url(
@@ -258,7 +260,7 @@ class _Way:
         fix = firewall.advise_without_rule(node, far.rules.services, [address], self.url.port)
         return ClientFault(problem, fix, basis=Basis.SEEN)
 
-    def _silent(self) -> ClientFault:
+    def _silence_fault(self) -> ClientFault:
         node = self.member.node
         problem = Coded("client-endpoint", f"{node} takes the connection, but no answer arrives")
         fix = (
@@ -276,7 +278,7 @@ def _is_free(host: HostFacts, port: int) -> bool:
 
 
 def _wrong_url(endpoint: ClientEndpoint, problem: str, other_fix: str = "") -> ClientFault:
-    """Blame whoever has named the URL."""
+    """Blame the source of the URL: the application's setting, or the member that advertises it."""
     fix = "correct that setting"
     if member := endpoint.advertiser:
         problem = f"{member.node} advertises {endpoint.url} to its clients, but {problem}"
@@ -288,10 +290,10 @@ def _wrong_url(endpoint: ClientEndpoint, problem: str, other_fix: str = "") -> C
 
 
 def _not_a_member(source: ApplicationHost, endpoint: ClientEndpoint) -> ClientFault:
-    """It may be a proxy, or another cluster."""
+    """Report an endpoint that is no member. It may be a proxy or another cluster, so the fault is only inferred."""
     problem = Coded(
         "foreign-endpoint", f"an endpoint leads to no member of {source.cluster}, so it was not tried"
     )
-    members = ",".join(str(each.url) for each in source.advertised())
+    members = ",".join(str(entry.url) for entry in source.advertised())
     fix = f"change nothing if it is a proxy or another cluster. The members advertise {members}"
     return ClientFault(problem, fix, endpoint.setting, Basis.INFERRED)

@@ -47,7 +47,7 @@ class ApplicationFile:
     has_key: bool = False
     is_encrypted: bool = False
     public_key: PublicKeyTypes | None = None
-    """That of its private key; None also if the host has no openssl."""
+    """The public half of the private key in the file; None also if the host has no openssl."""
 
 
 @dataclass(frozen=True)
@@ -64,11 +64,11 @@ class ApplicationFiles:
             scripts.load("applications/files"), values, "look at an application's files", writes=False
         )
         sections = scripts.sections(self.host.run(command).text) if on_host else {}
-        seen = {
+        files = {
             path: _file(read_encoded_values(sections.get(str(at), ()))) for at, path in enumerate(on_host)
         }
-        unseen = ApplicationFile(PathKind.UNMOUNTED if self.program.view.root is None else PathKind.MISSING)
-        return {path: seen.get(path, unseen) for path in paths}
+        absent = ApplicationFile(PathKind.UNMOUNTED if self.program.view.root is None else PathKind.MISSING)
+        return {path: files.get(path, absent) for path in paths}
 
     def certificates(self, *paths: str) -> dict[str, CertificateFile]:
         on_host = self._on_host(paths)
@@ -79,7 +79,7 @@ class ApplicationFiles:
         """Read files that may hold passwords. Those that are empty or closed to the program are left out."""
         on_host = self._on_host(paths)
         contents = read_files(self.host, self.program.reader, "whole", list(on_host.values()), secret=True)
-        return {path: contents[there] for path, there in on_host.items() if there in contents}
+        return {path: contents[host_path] for path, host_path in on_host.items() if host_path in contents}
 
     def access_fault(self, name: str, setting: Setting, file: ApplicationFile) -> ClientFault | None:
         """Say why the application called `name` cannot read a file."""
@@ -108,7 +108,7 @@ class ApplicationFiles:
 
     def _on_host(self, paths: Sequence[str]) -> dict[str, str]:
         translated = {path: self.program.view.on_host(path) for path in paths if _is_path(path)}
-        return {path: there for path, there in translated.items() if there and there.isprintable()}
+        return {path: on_host for path, on_host in translated.items() if on_host and on_host.isprintable()}
 
 
 def printable_path(path: str) -> str:
@@ -117,7 +117,7 @@ def printable_path(path: str) -> str:
 
 
 def _is_path(value: str) -> bool:
-    """Somebody may have pasted the key itself."""
+    """Whether a setting holds a path. Somebody may have pasted the key itself."""
     return bool(value) and value.isprintable() and "-----BEGIN" not in value
 
 

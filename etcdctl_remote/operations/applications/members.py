@@ -33,7 +33,7 @@ TLS_1_3 = "TLSv1.3"
 
 @dataclass(frozen=True)
 class MemberDemands:
-    """One member, as its clients meet it. What could not be seen has its default."""
+    """One member, as its clients see it. A field that could not be observed keeps its default."""
 
     setup: MemberSetup
     advertised: tuple[Url, ...]
@@ -44,7 +44,7 @@ class MemberDemands:
     revoked: frozenset[str] = frozenset()
     """The serial numbers in its revocation list."""
     url: Url | None = None
-    """The URL at which its own host got in. The fields below are about it."""
+    """The URL at which a request from its own host succeeded. The fields below describe that URL."""
     port: ClientPort = field(default_factory=ClientPort)
     needs_certificate: bool | None = None
     needs_login: bool | None = None
@@ -56,7 +56,7 @@ class MemberDemands:
 
     @property
     def addresses(self) -> frozenset[Address]:
-        """Those of its host, and those that the inventory has for it."""
+        """The addresses of its host, and those in the inventory."""
         return self.host.addresses.union(filter(None, map(as_address, self.setup.addresses)))
 
     @property
@@ -73,8 +73,8 @@ class MemberDemands:
 
 
 def read_members(session: Session, state: ClusterState) -> list[MemberDemands]:
-    """Describe every node of the inventory. Of one whose host fails, only the addresses are known."""
-    listed = {node.name: _as_listed(session, state, node.name) for node in session.cluster.nodes}
+    """Describe every node of the inventory. If a node's host fails, only its addresses are known."""
+    listed = {node.name: _listed_member(session, state, node.name) for node in session.cluster.nodes}
     reachable = {
         name: member for name, member in listed.items() if name in state.hosts and member.setup.flags
     }
@@ -83,7 +83,7 @@ def read_members(session: Session, state: ClusterState) -> list[MemberDemands]:
     return list((listed | members).values())
 
 
-def _as_listed(session: Session, state: ClusterState, node: str) -> MemberDemands:
+def _listed_member(session: Session, state: ClusterState, node: str) -> MemberDemands:
     observed = state.hosts.get(node)
     setup = session.observer.member_setup(node, observed) if observed else None
     entries = (member for member in state.members if state.node_of(member) == node)
@@ -106,7 +106,7 @@ def _read(session: Session, member: MemberDemands) -> MemberDemands:
     revoked = start_in_background(_read_revoked, host, setup)
     if not member.is_down:
         urls = (*public(member.advertised), *urls_in(session.observer.asked_url(member.node)))
-        member = next(_asked_at(host, member, dict.fromkeys(urls)), member)
+        member = next(_ask_at_urls(host, member, dict.fromkeys(urls)), member)
     return replace(member, host=facts.result(), client_cas=cas.result(), revoked=revoked.result())
 
 
@@ -124,7 +124,7 @@ def _read_revoked(host: Host, setup: MemberSetup) -> frozenset[str]:
     return frozenset()
 
 
-def _asked_at(host: Host, member: MemberDemands, urls: dict[Url, None]) -> Iterator[MemberDemands]:
+def _ask_at_urls(host: Host, member: MemberDemands, urls: dict[Url, None]) -> Iterator[MemberDemands]:
     """Yield the member with its answers, for each URL that lets us in."""
     for url in urls:
         if address := address_of(host, member.setup, url):
@@ -148,7 +148,7 @@ def _needs_certificate(client: PortClient) -> bool | None:
 
 
 def _tls_versions(client: PortClient, setup: MemberSetup, newest: str) -> tuple[str, ...]:
-    """A version that the settings forbid is not tried: etcd would log that attempt like one of an old client."""
+    """List the accepted versions. A forbidden one is not tried: etcd would log that as an attempt by an old client."""
     if newest != TLS_1_3 or setup.flags.get("tls-min-version") == "TLS1.3":
         return (newest,) if newest else ()
     request = PortRequest(unverified_context(client.own, HTTP2, ssl.TLSVersion.TLSv1_2), path=None)

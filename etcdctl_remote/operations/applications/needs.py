@@ -28,14 +28,14 @@ class ClientNeeds:
 
 def client_needs(session: Session, members: Sequence[MemberDemands]) -> ClientNeeds | None:
     """Return None if no member has let us in."""
-    asked = [member for member in members if member.url]
-    if not asked:
+    reached = [member for member in members if member.url]
+    if not reached:
         return None
     endpoints = tuple(str(url) for member in members for url in member.advertised)
     etcdctl = ""
     with suppress(Problem):
-        etcdctl = installation_of(session).etcdctl_command(asked[0].node, "endpoint", "health")
-    return ClientNeeds(asked, endpoints, etcdctl)
+        etcdctl = installation_of(session).etcdctl_command(reached[0].node, "endpoint", "health")
+    return ClientNeeds(reached, endpoints, etcdctl)
 
 
 def gateway_warnings(members: Sequence[MemberDemands]) -> Iterator[Finding]:
@@ -48,7 +48,7 @@ def gateway_warnings(members: Sequence[MemberDemands]) -> Iterator[Finding]:
 
 
 def advise_gateway(member: MemberDemands) -> str:
-    """Say what makes a member's gateway work. It connects to its member with the server's certificate."""
+    """Say how to make a member's gateway work. The gateway connects to its member with the server's certificate."""
     setup = member.setup
     if separate := setup.urls("listen-client-http-urls"):
         return (

@@ -1,4 +1,4 @@
-"""Ask systemd and the application itself, where its settings have shown no fault."""
+"""Read the unit's state and the application's log, for when its settings show no fault."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _FAILURE = re.compile("(?i)(?!.*(cancel|use of closed)).*(error|fail)")
 def own_complaints(
     host: ApplicationHost, name: str, program: FoundProgram, urls: Collection[Url]
 ) -> Iterator[ClientFault]:
-    """Yield that its unit has failed, and its last error about an endpoint. Other lines may quote its passwords."""
+    """Report a failed unit, and the last logged error about an endpoint. Other lines may quote passwords."""
     if not untrusted.SERVICE.fullmatch(program.origin):
         return
     fix = f"on that host, see `sudo journalctl -u {program.origin} -n 50`"
@@ -34,15 +34,14 @@ def own_complaints(
         problem = Coded("client-failing", f"{program.origin} has failed, although its settings for etcd fit")
         yield ClientFault(problem, fix, basis=Basis.INFERRED)
     endpoints = [str(url).partition("//")[2] for url in urls]
-    log = list(
-        filter(None, map(journal_lines.parse, Unit(program.origin).log(host.host, LINES, since=RECENT)))
-    )
+    entries = Unit(program.origin).log(host.host, LINES, since=RECENT)
+    log = list(filter(None, map(journal_lines.parse, entries)))
     errors = (
         line
         for line in reversed(log)
         if line.start == log[-1].start
         and _FAILURE.match(line.text)
-        and any(each in line.text for each in endpoints)
+        and any(endpoint in line.text for endpoint in endpoints)
     )
     if last := next(errors, None):
         ago = seconds(max(host.now.timestamp() - last.at, 0.0))

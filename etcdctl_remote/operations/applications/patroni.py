@@ -54,18 +54,18 @@ class _Section:
 
 
 def read(files: ApplicationFiles) -> list[EtcdSettings]:
-    """Raises `BadSettings` or `NotJudged`."""
+    """Merge Patroni's files and variables, and return its settings for etcd. Raises `BadSettings` or `NotJudged`."""
     program = files.program
     path = next((word for word in program.arguments if not word.startswith("-")), "")
     argument = Setting("its argument", program.origin, path)
     file = files.look(path)[path]
     candidates = _candidates(files, path, file)
     faults = {
-        each: files.access_fault(NAME, replace(argument, value=each), seen)
-        for each, seen in candidates.items()
+        name: files.access_fault(NAME, replace(argument, value=name), entry)
+        for name, entry in candidates.items()
     }
-    for candidate, seen in candidates.items():
-        if seen.state is PathKind.DENIED and (fault := faults[candidate]):
+    for candidate, entry in candidates.items():
+        if entry.state is PathKind.DENIED and (fault := faults[candidate]):
             raise BadSettings(fault)
     sections: dict[str, _Section] = {}
     for source, text in _texts(files, file, candidates).items():
@@ -87,7 +87,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
 
 
 def _candidates(files: ApplicationFiles, path: str, file: ApplicationFile) -> dict[str, ApplicationFile]:
-    """List the files that Patroni would merge. It skips those that it cannot see, and ends at one that it cannot read."""
+    """List the files that Patroni would merge. It skips those that it cannot see, and exits at one that it cannot read."""
     if file.state is not PathKind.DIRECTORY:
         return {path: file} if path else {}
     names = sorted(name for name in file.entries if name.endswith((".yml", ".yaml")))
@@ -100,7 +100,7 @@ def _texts(
     """Return the YAML that Patroni merges, by its source."""
     if argument.state in (PathKind.FILE, PathKind.DIRECTORY):
         return files.settings_texts(
-            [path for path, seen in candidates.items() if seen.state is PathKind.FILE]
+            [path for path, file in candidates.items() if file.state is PathKind.FILE]
         )
     whole = files.program.environment.get(_WHOLE)
     return {_WHOLE: whole} if whole else {}
@@ -162,7 +162,7 @@ def _merge_variables(sections: dict[str, _Section], program: FoundProgram) -> No
 
 
 def _store_of(sections: Mapping[str, _Section], program: FoundProgram) -> str:
-    """Of the other stores, we do not know each variable."""
+    """Name the store that Patroni uses. Any variable counts for a store other than etcd, as we do not know them all."""
     in_variables = {
         variable.split("_")[1].lower() for variable in program.environment if variable.startswith("PATRONI_")
     }
@@ -221,7 +221,7 @@ def _from_url(section: _Section, key: str) -> tuple[tuple[Url, ...], Setting, bo
 
 
 def _from_hosts(section: _Section, key: str) -> tuple[tuple[Url, ...], Setting, bool]:
-    """An entry that is no host only costs Patroni an attempt. A port that is no number ends it."""
+    """Parse `hosts` or `host`. Patroni goes on after an invalid host, but exits if a port is not a number."""
     value = section.values[key]
     entries = value.split(",") if isinstance(value, str) and key == "hosts" else value
     own_port = section.text("port")

@@ -1,4 +1,4 @@
-"""Find the Patroni and the kube-apiserver of a host, running or not, with what their start gives them."""
+"""Find the Patroni and the kube-apiserver of a host, running or not, with their arguments, variables and user."""
 
 from __future__ import annotations
 
@@ -42,11 +42,11 @@ _SANDBOX = re.compile(
 )
 """The options of a unit that may hide files, or block connections."""
 _OWN_FILES = re.compile(r"^\s*(Bind|LoadCredential|Root(Directory|Image)|DynamicUser)", re.M)
-"""The options of a unit that give it files, or rights, which it has only while it runs."""
+"""The unit options that give a program files or rights which exist only while it runs."""
 
 
 class ProgramState(IntEnum):
-    """The more likely a program is in use, the earlier it stands."""
+    """Sorted by how likely the program is in use, the most likely first."""
 
     ACTIVE = auto()
     FAILED = auto()
@@ -61,9 +61,9 @@ class FileView:
     cwd: str = "/"
     mounts: Mapping[str, str] = field(default_factory=dict)
     root: str | None = ""
-    """What leads to the files that are not mounted; None if the program has no others."""
+    """The prefix on the host of paths outside `mounts`; None if the program sees only its mounts."""
     is_exact: bool = True
-    """Whether a file that we cannot read is one that the program cannot read."""
+    """Whether our access equals the program's: if we cannot read a file, neither can it."""
 
     def on_host(self, path: str) -> str | None:
         absolute = posixpath.join(self.cwd, path)
@@ -120,7 +120,7 @@ def find_programs(host: Host) -> list[FoundProgram]:
 
 
 def parse(output: str) -> list[FoundProgram]:
-    """Read the script's output. A process stands for its unit, and a pod's manifest for its process."""
+    """Parse the script's output. A running process replaces its unit, and a pod's manifest replaces its process."""
     by_kind: dict[str, dict[str, Facts]] = {"pod": {}, "unit": {}, "process": {}}
     for heading, lines in scripts.sections(output).items():
         kind, name = untrusted.name_and_value(heading, " ")
@@ -140,12 +140,9 @@ def parse(output: str) -> list[FoundProgram]:
                 continue  # Patroni forks if it is the first process of a container
             service = facts.get("service", "")
             unit = units.get((service, pid)) or units.get((service, parent))
-            program = (
-                replace(process, origin=unit.origin, texts=unit.texts, is_edited=unit.is_edited)
-                if unit
-                else process
-            )
-            programs[program.origin] = program
+            if unit:
+                process = replace(process, origin=unit.origin, texts=unit.texts, is_edited=unit.is_edited)
+            programs[process.origin] = process
     return [*pods, *programs.values()]
 
 
@@ -234,7 +231,7 @@ def _status(facts: Facts) -> dict[str, str]:
 
 
 def _in_process(pid: str, facts: Facts) -> Iterator[FoundProgram]:
-    """Any user can give a program our names. One that is setuid has two user ids, and is left out."""
+    """Describe a process. Any user can give one such a name, so a setuid process, which has two user ids, is left out."""
     with suppress(*UNREADABLE):
         status = _status(facts)
         (user,) = set(status["Uid"].split())

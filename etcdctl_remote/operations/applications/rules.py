@@ -36,7 +36,7 @@ class ReachedMember:
 
     @property
     def chain(self) -> Bundle:
-        """What it shows there. If only the application may connect, it is what the member's own host has seen."""
+        """The member's certificates at this URL. If only the application may connect, those seen from the member's host."""
         return (self.port.greeting.chain or self.member.port.greeting.chain) if self.url.has_tls else ()
 
     def server_faults(self) -> Iterator[ClientFault]:
@@ -79,7 +79,7 @@ class ApplicationAccess:
         return self.reached.member
 
     def first_fault(self) -> ClientFault | None:
-        """Return what the application meets first. An inference must not hide a fact."""
+        """Return the first fault that the application would hit. A proven fault comes before an inferred one."""
         return min(self._faults(), key=lambda fault: not fault.basis.is_decisive, default=None)
 
     def _faults(self) -> Iterator[ClientFault]:
@@ -100,33 +100,31 @@ class ApplicationAccess:
             return
         cas = anchors(chain, trusted)
         name = self.settings.application
-        dates = [_outside_dates(each, self.reached.host.now) for each in cas]
+        dates = [_outside_dates(anchor, self.reached.host.now) for anchor in cas]
         if cas and all(dates):
             source = f" in {printable_path(ca.value)}" if ca.value else ""
             problem = f"{name} trusts the CA {quote_subject(cas[0].subject)}{source}, which {dates[0]}"
             yield ClientFault(Coded("certificate-expired", problem), "give it the renewed CA", ca)
-        if cas and self.settings.needs_root_ca and all(each.subject != each.issuer for each in trusted):
+        if cas and self.settings.needs_root_ca and all(cert.subject != cert.issuer for cert in trusted):
             problem = f"{printable_path(ca.value)} lacks the root CA, without which most versions of {name} reject etcd"
             fix = f"add {quote_subject(cas[0].issuer)} to that file"
             yield ClientFault(Coded("wrong-certificate", problem), fix, ca, Basis.INFERRED)
         if cas:
             return
-        held = (
+        ca_contents = (
             f"{printable_path(ca.value)} holds {name_cas(trusted)}"
             if ca.value
             else "It has only the system's CAs"
         )
         if has_namesake(chain, trusted):
-            held += ", with another key"
-        problem = (
-            f"{name} does not trust {quote_subject(chain[-1].issuer)}, the CA of etcd's certificate. {held}"
-        )
+            ca_contents += ", with another key"
+        problem = f"{name} does not trust {quote_subject(chain[-1].issuer)}, the CA of etcd's certificate. {ca_contents}"
         basis = Basis.INFERRED if self.tls.has_more_cas else Basis.CERTAIN
         yield ClientFault(Coded("wrong-certificate", problem), "name a file with that CA there", ca, basis)
 
     @property
     def _is_asked_for_certificate(self) -> bool:
-        """A member that its own host has asked by http is judged by its settings."""
+        """Whether the member demands a client certificate. If we reached it only by http, its settings decide."""
         member = self.member
         if member.url and member.url.has_tls:
             return self.reached.url.has_tls and bool(member.needs_certificate)
@@ -191,7 +189,7 @@ class ApplicationAccess:
 
     @property
     def _serves_no_v2(self) -> bool:
-        """While any member may serve v2, a Patroni that moved to v3 alone would not see the leader's lock."""
+        """Whether v2 is off on all members. Otherwise a Patroni that alone moved to v3 would miss the leader's lock."""
         return all(member.port.answer(Api.V2).state is ApiState.OFF for member in self.reached.host.members)
 
     def _login(self) -> Iterator[ClientFault]:

@@ -13,7 +13,7 @@ from ...values.codes import Coded
 
 @dataclass(frozen=True)
 class Setting:
-    """One setting, spelled as its owner finds it. It never holds a password."""
+    """One setting, spelled as in the application's configuration. It never holds a password."""
 
     name: str
     place: str
@@ -34,7 +34,7 @@ class ClientFault:
     """The application's setting that it concerns; None if the fault is elsewhere."""
     basis: Basis = Basis.CERTAIN
     afterwards: str = ""
-    """What follows the fixes for all endpoints."""
+    """A last step, shown once after the fixes for all endpoints."""
 
 
 class BadSettings(Exception):

@@ -79,11 +79,8 @@ def _content_faults(
         )
     if key.is_encrypted:
         yield fault(settings.key, "the key is encrypted", "store it without a passphrase")
-    if (
-        key.public_key
-        and certificate.dated
-        and key.public_key != certificate.dated[0].certificate.public_key()
-    ):
+    leaves = certificate.dated
+    if key.public_key and leaves and key.public_key != leaves[0].certificate.public_key():
         problem = (
             f"it is not the key of {printable_path(settings.certificate.value)} ({settings.certificate.name})"
         )
