@@ -1,4 +1,4 @@
-"""The verbs that every change of the hosts shares: observe, refuse, check, execute, verify."""
+"""The phases that every change of the hosts shares: observe, refuse, check, execute, verify."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from ...releases.acquire import Archive, acquire_for_hosts, check_availability, 
 from ...releases.distribution import Source, choose_packages
 from ..session.cache import cache_dir
 from ..session.session import ConfirmedSession, Session
-from .checks.member_list import moving
+from .checks.member_list import moving_voters
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
 from .stability import observe_stable
-from .switch_certificates import refuse_lost_revocations, restarting, switching
+from .switch_certificates import refuse_lost_revocations, restarted_members, switching
 from .trials.new_certificates import refuse_rejected_leaves
 from .trials.new_settings import refuse_unstartable
 from .trials.peer_links import refuse_partitioned
@@ -42,18 +42,16 @@ def observe(
     observed too, so that the plan can show the risks that a gate would find in them. On the node that is `leaving`,
     the paths that must be uninstalled are observed too.
     """
-    wanted_paths = paths_to_observe(desired)
+    paths = paths_to_observe(desired)
     if before:
-        wanted_paths = {
-            name: tuple(dict.fromkeys((*wanted_paths[name], *more)))
-            for name, more in paths_to_observe(before).items()
+        paths = {
+            name: tuple(dict.fromkeys((*paths[name], *earlier_paths)))
+            for name, earlier_paths in paths_to_observe(before).items()
         }
-    if leaving in wanted_paths:
-        wanted_paths[leaving] = tuple(
-            dict.fromkeys((*wanted_paths[leaving], *installed_paths(desired.cluster)[leaving]))
-        )
+    if leaving in paths:
+        paths[leaving] = tuple(dict.fromkeys((*paths[leaving], *installed_paths(desired.cluster)[leaving])))
     dials = AllLinks(session.fleet.hosts) if links else ()
-    return session.observer.examine(observe_stable(session, wanted_paths, dials))
+    return session.observer.examine(observe_stable(session, paths, dials))
 
 
 def refuse(desired: DesiredState, state: ClusterState) -> None:
@@ -81,7 +79,7 @@ def check_leaves(session: Session, desired: DesiredState, state: ClusterState, p
     Unsigned stand-ins cannot be tested, so call this again after `sign_certificates`.
     """
     if not desired.generation.pending:
-        refuse_rejected_leaves(session, desired, state, switching(plan), restarting(plan))
+        refuse_rejected_leaves(session, desired, state, switching(plan), restarted_members(plan))
 
 
 def sign_certificates(session: Session, desired: DesiredState) -> DesiredState:
@@ -117,7 +115,7 @@ def converge(session: ConfirmedSession, desired: DesiredState, state: ClusterSta
 def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
     with_new_unit = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
-    members_move = bool(moving(desired, state))
+    members_move = bool(moving_voters(desired, state))
     scope = checks.Scope(
         not state.formed or members_move,
         members_move,
@@ -158,7 +156,7 @@ def acquire_all_archives(
     return sources
 
 
-def _unpublished(session: Session, version: Version, arch: str) -> UsageError | None:
+def _availability_error(session: Session, version: Version, arch: str) -> UsageError | None:
     """Return the error if a release does not exist. If that cannot be checked now, only warn."""
     try:
         check_availability(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
@@ -172,24 +170,24 @@ def _unpublished(session: Session, version: Version, arch: str) -> UsageError | 
 def acquire_archives(
     session: Session, version: Version, state: ClusterState, dry_run: bool
 ) -> Mapping[str, Source]:
-    """Get a release for every architecture that some host still lacks it for, or ask the hosts for their packages."""
-    if session.cluster.release.distribution:
+    """Get the release archive for the architecture of each host that lacks it, or ask the hosts for their packages."""
+    release = session.cluster.release
+    if release.distribution:
         builds = {
             name: host.builds.get(str(version), "") if str(version) in host.releases else None
             for name, host in state.hosts.items()
         }
-        offered = choose_packages(session.fleet, version, builds, refresh=not dry_run)
-        return {host.arch: offered for host in state.hosts.values()}
+        packages = choose_packages(session.fleet, version, builds, refresh=not dry_run)
+        return {host.arch: packages for host in state.hosts.values()}
     lacking = {host.arch for host in state.hosts.values() if str(version) not in host.releases}
     if dry_run:
-        refuse_mistakes(filter(None, (_unpublished(session, version, arch) for arch in sorted(lacking))))
-        return {arch: placeholder_archive(session.cluster.release, version, arch) for arch in lacking}
+        unpublished = (_availability_error(session, version, arch) for arch in sorted(lacking))
+        refuse_mistakes(filter(None, unpublished))
+        return {arch: placeholder_archive(release, version, arch) for arch in lacking}
     by_arch: dict[str, Archive] = {}
     errors: list[UsageError] = []
     for arch in sorted(lacking):
         with collect_into(errors):
-            by_arch[arch] = acquire_for_hosts(
-                session.cluster.release, version, arch, cache_dir(), session.ui.tell
-            )
+            by_arch[arch] = acquire_for_hosts(release, version, arch, cache_dir(), session.ui.tell)
     refuse_mistakes(errors)
     return by_arch

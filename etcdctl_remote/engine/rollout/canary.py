@@ -42,16 +42,16 @@ LOOK = 0.05
 SLOW_DOWN_AT_WRITES = 20_000
 """Writes slow down around this count, so that a task of several hours does not fill the database."""
 TTL = 300
-"""Seconds the lease outlives a run that was killed."""
+"""Seconds by which the lease outlives a run that was killed."""
 FIRST = 2.0
 """Seconds to wait for the first write and each member's first answer. Nothing before that is measured."""
 END = 5.0
 """Seconds for reading back and cleaning up."""
 PAGE = 1000
 """Keys read back at once."""
-GRANTED = "lease already exists"
-GONE = "requested lease not found"
-"""What etcd answers to a repeated request, when we did not wait for the first answer."""
+LEASE_EXISTS = "lease already exists"
+LEASE_NOT_FOUND = "requested lease not found"
+"""etcd's errors for a repeated grant and revoke. We repeat a request if its first answer is late."""
 EXPIRED = "the lease of the test keys expired, perhaps because this computer was asleep"
 
 Role = Literal["write", "read", "look"]
@@ -64,11 +64,9 @@ class MemberClient:
         self.name = name
         self._connect = connect
         self._open: dict[Role, MemberApi] = {}
-        self.error = ""
-        """The last error."""
+        self.last_error = ""
 
     def reconnect(self, *roles: Role) -> None:
-        """Make the connections that are missing."""
         for role in roles:
             if role not in self._open:
                 self._open[role] = self._connect()
@@ -81,22 +79,21 @@ class MemberClient:
         """Send a request over the role's connection, and close it on an error. ConnectionError if there is none."""
         gateway = self._open.get(role)
         if gateway is None:
-            raise ConnectionError(self.error or "not connected yet")
+            raise ConnectionError(self.last_error or "not connected yet")
         try:
             return gateway.ask(path, body)
         except ERRORS as error:
-            self.failed(error)
+            self.record_error(error)
             self._open.pop(role, gateway).close()
             raise
 
-    def failed(self, error: Exception) -> None:
+    def record_error(self, error: Exception) -> None:
         """Record an error. If the member is stopping, close all connections, because it waits for them."""
         if isinstance(error, Closing | ConnectionRefusedError):
             self.close()
-        self.error = f"{self.name}: {error_text(self.name, error)}"
+        self.last_error = f"{self.name}: {error_text(self.name, error)}"
 
     def close(self) -> None:
-        """Close all connections to the member."""
         for role in list(self._open):
             if gateway := self._open.pop(role, None):
                 gateway.close()
@@ -127,13 +124,13 @@ class Canary:
 
     @property
     def acknowledged(self) -> int:
-        """How many writes were acknowledged so far."""
         return self._tally.acknowledged
 
     @property
     def trouble(self) -> str:
         """What keeps the canary from writing."""
-        return self._why_unchecked or next((member.error for member in self._members if member.error), "")
+        errors = (member.last_error for member in self._members if member.last_error)
+        return self._why_unchecked or next(errors, "")
 
     def start(self) -> None:
         """Start the threads, and wait briefly for the first results."""
@@ -147,8 +144,8 @@ class Canary:
 
     def _has_results(self) -> bool:
         """Whether writes work or are permanently refused, and every member has responded or failed."""
-        all_members_tried = all(member.error or self._tally.knows(member.name) for member in self._members)
-        return bool(self._why_unchecked) or (all_members_tried and self._tally.acknowledged > 0)
+        all_tried = all(member.last_error or self._tally.knows(member.name) for member in self._members)
+        return bool(self._why_unchecked) or (all_tried and self._tally.acknowledged > 0)
 
     def stop(self) -> None:
         """Stop, read back and clean up. An interrupted run has no connections left, so it only stops."""
@@ -175,14 +172,14 @@ class Canary:
                 self._tally.start_clock()
             try:
                 if not self._lease_renewed_at:
-                    self._ask_once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, GRANTED)
+                    self._ask_once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, LEASE_EXISTS)
                     self._lease_renewed_at = clock()
                 self._ask_any_member("write", "/v3/kv/put", self._entry(written + 1))
             except ERRORS as error:
                 if isinstance(error, PermissionError) and not written:
                     self._why_unchecked = describe_error(error)
                     break
-                if GONE in str(error):
+                if LEASE_NOT_FOUND in str(error):
                     self._why_unchecked = EXPIRED
                     self._expired = True
                     return
@@ -219,18 +216,17 @@ class Canary:
             try:
                 member.reconnect("look")
                 reply = member.ask("look", STATUS, {})
-                self._tally.record_answer(
-                    member.name, int(reply.get("raftTerm", 0)), int(reply.get("leader", 0))
-                )
+                term = int(reply.get("raftTerm", 0))
+                self._tally.record_answer(member.name, term, int(reply.get("leader", 0)))
                 member.reconnect("write", "read")
             except (ConnectionLost, PermissionError) as error:
-                member.failed(error)
+                member.record_error(error)
                 self._tally.record_lost_connection(member.name)
                 member.close()
                 if isinstance(error, PermissionError) or not self._reconnects:
                     break
             except ERRORS as error:
-                member.failed(error)
+                member.record_error(error)
                 self._tally.record_silence(member.name)
             self._stopped.wait(pause)
         member.close()
@@ -249,12 +245,12 @@ class Canary:
                 self._member_index[role] += 1
         raise last_error
 
-    def _ask_once(self, path: str, body: Mapping[str, object], carried_out: str) -> None:
-        """Send a request that etcd executes only once. The error `carried_out` counts as success."""
+    def _ask_once(self, path: str, body: Mapping[str, object], repeat_error: str) -> None:
+        """Send a request that etcd executes only once. `repeat_error` counts as success."""
         try:
             self._ask_any_member("write", path, body)
-        except ConnectionError as answer:
-            if carried_out not in str(answer):
+        except ConnectionError as error:
+            if repeat_error not in str(error):
                 raise
 
     def _renew_lease(self) -> None:
@@ -273,7 +269,7 @@ class Canary:
             try:
                 if self._lost_writes is None:
                     self._lost_writes = written - len(self._read_back(written))
-                self._ask_once("/v3/lease/revoke", {"ID": self._lease}, GONE)
+                self._ask_once("/v3/lease/revoke", {"ID": self._lease}, LEASE_NOT_FOUND)
             except ERRORS as error:
                 self._why_unchecked = describe_error(error)
                 if isinstance(error, PermissionError):
@@ -295,9 +291,8 @@ class Canary:
         }
         while True:
             reply = self._ask_any_member("write", "/v3/kv/range", {**request, "limit": PAGE})
-            pairs = [
-                (from_base64(kv["key"]), from_base64(kv.get("value", ""))) for kv in reply.get("kvs", ())
-            ]
+            encoded = reply.get("kvs", ())
+            pairs = [(from_base64(kv["key"]), from_base64(kv.get("value", ""))) for kv in encoded]
             intact = {value for key, value in pairs if key == self._prefix + value}
             numbers |= {int(value) for value in intact if 0 < int(value) <= written}
             if not reply.get("more"):
@@ -316,12 +311,9 @@ def connect(session: Session, name: str) -> MemberApi:
     leaf = generation.leaves.get((name, Kind.SERVER)) if generation else None
     by_loopback = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
     connections = session.contact.connections or MemberConnections(session.observer.tls_context)
-    return connections.connect(
-        session.fleet.hosts[name],
-        loopback(node) if by_loopback else session.observer.running(name).node(name).bind,
-        session.observer.running(name).ports.client,
-        may_relay=False,
-    )
+    running = session.observer.running(name)
+    address = loopback(node) if by_loopback else running.node(name).bind
+    return connections.connect(session.fleet.hosts[name], address, running.ports.client, may_relay=False)
 
 
 def disturbs(plan: Plan) -> bool:

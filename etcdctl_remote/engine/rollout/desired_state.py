@@ -32,10 +32,10 @@ class DesiredState:
     defer_replacements: bool = False
     """Whether to leave members that must be replaced untouched until the others are back."""
     enables_tls: bool = False
-    """Whether members may move towards TLS. Only `deploy` takes the steps that this needs."""
+    """Whether TLS may be turned on for the members. Only `deploy` has the steps for that."""
 
     def spec(self, node: NodeSpec, host: HostState, *, formed: bool) -> HostSpec:
-        """Say what the host should look like: before its member's first start, or from then on."""
+        """Return the host's desired state. It differs before and after the first start of its member."""
         new = not formed or self._keeps_founding_unit(host)
         membership = self.membership(node, "new" if new else "existing")
         return self.spec_as(node, host, replace(membership, identity=self._marker(node, host)))
@@ -45,14 +45,10 @@ class DesiredState:
         return Membership(self.generation.token, state, self.generation.node_files(node.name))
 
     def spec_as(self, node: NodeSpec, host: HostState, membership: Membership) -> HostSpec:
-        """Say what the host should look like with this membership."""
+        """Return the host's desired state with this membership."""
         build = self.package(host) or host.builds.get(str(self.cluster.version), "")
-        return host_spec(
-            self.cluster,
-            node,
-            membership,
-            Platform(host.arch, host.systemd, host.dropins_hash, build, host.selinux),
-        )
+        platform = Platform(host.arch, host.systemd, host.dropins_hash, build, host.selinux)
+        return host_spec(self.cluster, node, membership, platform)
 
     def package(self, host: HostState) -> str:
         """Return the version of the distribution's package that a host is to get; empty if it gets none."""

@@ -39,11 +39,10 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     stopping = started_without_log(state)
     observed = state
     state = as_stopped(state, stopping)
-    specs = {
-        node.name: desired.spec(node, state.hosts[node.name], formed=False) for node in desired.cluster.nodes
-    }
-    starts = {name: start_or_restart(spec, state.hosts[name]) for name, spec in specs.items()}
-    install = [step for spec in specs.values() for step in installing(desired, spec, state.hosts[spec.node])]
+    hosts = state.hosts
+    specs = {node.name: desired.spec(node, hosts[node.name], formed=False) for node in desired.cluster.nodes}
+    starts = {name: start_or_restart(spec, hosts[name]) for name, spec in specs.items()}
+    install = [step for spec in specs.values() for step in installing(desired, spec, hosts[spec.node])]
     install += [
         first_trial_start(desired, state, spec)
         for name, spec in specs.items()
@@ -54,7 +53,7 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     start_together = Stage(
         "Start all members together",
         tuple(start),
-        gate=permit_for_steps(start, also=_may_begin(desired, observed, start)),
+        gate=permit_for_steps(start, also=_start_gate(desired, observed, start)),
         until=conditions.all_serve(list(specs)),
         deadline=START_DEADLINE,
     )
@@ -71,16 +70,16 @@ def _needs_trial(desired: DesiredState, spec: HostSpec) -> bool:
     return not spec.stock or desired.cluster.pki != PkiSpec()
 
 
-def _may_begin(desired: DesiredState, state: ClusterState, start: Iterable[Step]) -> Gate:
+def _start_gate(desired: DesiredState, state: ClusterState, start: Iterable[Step]) -> Gate:
     """Require that no data has appeared or disappeared, and that no host would bootstrap into a cluster too late.
 
-    A start is too late if the members have a leader and do not wait for that host. A start that systemd has made meanwhile,
-    or that a killed run has left, is accepted: the plan would make the same start.
+    A start is too late if the members have a leader and do not wait for that host. A member that systemd or a killed run
+    has started meanwhile is accepted: the plan would start it in the same way.
     """
-    stayed = data_unchanged(desired, state, tuple(state.hosts))
+    same_data = data_unchanged(desired, state, tuple(state.hosts))
 
     def gate(later: ClusterState) -> str | None:
-        if changed := stayed(later):
+        if changed := same_data(later):
             return changed
         if not later.formed:
             return None
@@ -92,7 +91,7 @@ def _may_begin(desired: DesiredState, state: ClusterState, start: Iterable[Step]
 
 
 def _is_harmless_start(desired: DesiredState, step: Step, later: ClusterState) -> bool:
-    """Whether a start does no harm beside members that have a leader: a restart needs its own gate."""
+    """Whether a step is harmless once the members have a leader. A restart never is: it needs its own gate."""
     host = later.hosts[step.host]
     begun = host.data is Data.MEMBER or host.unit.running
     return isinstance(step, StartEtcd) and (begun or awaits_first_start(desired, later, step.host))
@@ -123,7 +122,7 @@ def still_awaited(desired: DesiredState, nodes: Collection[str]) -> Gate:
 
 
 def started_without_log(state: ClusterState) -> tuple[str, ...]:
-    """Name the hosts of a cluster that never formed where etcd is started and has nothing in its log."""
+    """Name the hosts where etcd is started but has nothing in its log. For a cluster that never formed."""
     return tuple(
         name
         for name, host in state.hosts.items()
@@ -132,7 +131,7 @@ def started_without_log(state: ClusterState) -> tuple[str, ...]:
 
 
 def failing(state: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
-    """Name those of `waiting` that keep failing to start. A running one is left alone: it only needs a quorum."""
+    """Name the nodes in `waiting` that keep failing to start. A running one is left alone: it only needs a quorum."""
     hosts = {name: state.hosts[name] for name in waiting}
     return tuple(
         name
@@ -153,9 +152,8 @@ def set_aside_stages(
         for name, host in state.hosts.items()
         if name in stopping or (host.unit.stopped and host.data is Data.NO_LOG)
     ]
-    aside = tuple(
-        SetAside(name, *(path for path, _ in data_paths(cluster, state.hosts[name]))) for name in names
-    )
+    directories = {name: [path for path, _ in data_paths(cluster, state.hosts[name])] for name in names}
+    aside = tuple(SetAside(name, *paths) for name, paths in directories.items())
     stop = tuple(map(StopEtcd, stopping))
     return (
         Stage("Stop first starts that are stuck", stop, gate=permit_for_steps(stop, also=may_stop)),
@@ -169,10 +167,9 @@ def _still_unformed(later: ClusterState) -> str | None:
 
 def as_stopped(state: ClusterState, nodes: Collection[str]) -> ClusterState:
     """Return the state as if `nodes` were stopped, for planning the later stages."""
-    hosts = {
+    stopped = {
         name: replace(host, unit=replace(host.unit, active="inactive", sub="dead", pid=0, digest=None))
-        if name in nodes
-        else host
         for name, host in state.hosts.items()
+        if name in nodes
     }
-    return replace(state, hosts=hosts)
+    return replace(state, hosts={**state.hosts, **stopped})

@@ -1,4 +1,4 @@
-"""The note of a rebuild as a single host has it: a stamp, and words. `restore_state.py` says what they mean. Pure."""
+"""One host's note of a rebuild: a timestamp and a list of words. `restore_state.py` says what they mean. Pure."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class HostNote:
 
     @classmethod
     def ended(cls, stamp: str) -> HostNote:
-        """The word `done` keeps the quick check in `scripts/observe/owner.sh` quick, in every release."""
+        """Return the note of an ended run. It has `done` for the fast path in every release's `scripts/observe/owner.sh`."""
         return cls(stamp, (_ENDED, "done"))
 
     @classmethod

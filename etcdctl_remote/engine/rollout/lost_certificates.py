@@ -21,8 +21,6 @@ from ..session.session import Session
 from .desired_state import DesiredState
 
 FROM_HOSTS = "`certs.restore --from-hosts`"
-
-
 NEW_KEYS = (
     "`rotate-certs --ca` creates new CAs, which are trusted alongside the old ones. It stops before each step that "
     "would lock applications out, and shows what they need first"
@@ -56,7 +54,7 @@ def require_generation(cluster: ClusterSpec, generation: Generation | None) -> G
 
 
 def ca_key_is_lost(session: Session) -> bool:
-    """Whether the certificates are here, but the key of a CA that signs here is lost."""
+    """Whether the certificates are on this computer, but the key of their client CA is lost."""
     with suppress(Problem):
         generation = session.certs.load()
         return generation is not None and generation.authorities.client.key_lost

@@ -1,4 +1,4 @@
-"""What changes of the member list share: facts about members, and gates that a majority confirms."""
+"""Shared by all changes of the member list: facts about members, and gates that a majority confirms."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Plan
 
 CONFIRM_SECONDS = 60.0
-"""Seconds for a change of the list to be seen by a majority: an election may come between."""
+"""Seconds for a majority to see a change of the member list. An election may delay that."""
 
 
 def claimed_ids(host: HostState | None) -> set[int]:
-    """Return the member ids that a host claims: by what its etcd answers, and by its marker."""
+    """Return the member ids that a host claims, in its etcd's answer and in its marker."""
     ids = set()
     if host and host.member_id is not None:
         ids.add(host.member_id)
@@ -30,7 +30,7 @@ def claimed_ids(host: HostState | None) -> set[int]:
 
 
 def lost_data(member: Member, host: HostState) -> bool:
-    """Whether a member had data, and its host now has none. The leader still assumes that it has those entries."""
+    """Whether a member had data, and its host now has none. The leader still assumes that it has that data."""
     return host.data is not Data.MEMBER and (member.started or member.id in claimed_ids(host))
 
 
@@ -41,7 +41,6 @@ def silent_voters(state: ClusterState) -> list[str]:
 
 
 def nodes_by_id(cluster: ClusterSpec, state: ClusterState) -> dict[int, NodeSpec]:
-    """Map the ids of members to their nodes."""
     pairs = ((member_of(cluster, state, node), node) for node in cluster.nodes)
     return {member.id: node for member, node in pairs if member}
 
@@ -145,13 +144,12 @@ def choose_voter(state: ClusterState, but: Collection[str] = ()) -> tuple[str, t
     candidates.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))
     config = state.hosts[candidates[0]].installed if candidates else None
     if config is None:
-        raise Refused(
-            "no other member responds, so the request cannot be sent; nothing was changed", "see `status`"
-        )
+        message = "no other member responds, so the request cannot be sent; nothing was changed"
+        raise Refused(message, "see `status`")
     return candidates[0], config.argv
 
 
-# -- carrying out ---------------------------------------------------------------------------------
+# -- before and after the change ---------------------------------------------------------------
 
 
 def with_risks(plan: Plan) -> Plan:

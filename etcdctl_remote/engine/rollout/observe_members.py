@@ -1,4 +1,4 @@
-"""Observe a cluster that has to have a quorum: for tasks that change its members or maintain its data."""
+"""Observe a cluster and require a quorum, for tasks that change its members or maintain its data."""
 
 from __future__ import annotations
 

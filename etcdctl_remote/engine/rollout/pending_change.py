@@ -74,11 +74,11 @@ class PendingChange:
         return f"{self.task} --name {self.name}{successor}"
 
     def overrules(self, older: PendingChange) -> bool:
-        """Whether this change decides anew about the node of an older one, or takes its new node away."""
+        """Whether this change concerns the node of an older change, or removes the node that the older change adds."""
         return older.name in self.names or self.leaving in older.names
 
     def is_open(self, state: ClusterState) -> bool:
-        """Whether the change has begun, and its command would remove no voter but the one that the note names.
+        """Whether the change has begun, and its command would remove no other voter than the one in the note.
 
         A stale note must not lead to the removal of a working member.
         """
@@ -128,14 +128,13 @@ def recording(change: PendingChange, state: ClusterState) -> Stage:
     overruled = [note for note in read(state) if change.overrules(note)]
     other_hosts = sorted({note.host for note in overruled} - {change.host, change.name})
     steps = (
-        _writing(change.host, [*_remaining(state, change.host, overruled), change]),
-        *(_writing(host, _remaining(state, host, overruled)) for host in other_hosts),
+        _write_step(change.host, [*_other_notes(state, change.host, overruled), change]),
+        *(_write_step(host, _other_notes(state, host, overruled)) for host in other_hosts),
     )
     return Stage(f"Record on {change.host} that {change.command} has started", steps)
 
 
 def records(stage: Stage) -> bool:
-    """Whether a stage writes a note."""
     writes = (step for step in stage.steps if isinstance(step, WriteFiles))
     return any(file.path == Layout.PENDING_CHANGE for step in writes for file in step.files)
 
@@ -143,19 +142,18 @@ def records(stage: Stage) -> bool:
 def delete(session: Session, state: ClusterState, notes: Collection[PendingChange]) -> None:
     """Delete these notes. This is not a step of the plan, because it follows the verification of the result."""
     for host in sorted({note.host for note in notes}):
-        _writing(host, _remaining(state, host, notes)).run(session.fleet.hosts[host], ignore_progress)
+        _write_step(host, _other_notes(state, host, notes)).run(session.fleet.hosts[host], ignore_progress)
 
 
 def deleting(host: str) -> Remove:
-    """Return the step that deletes all notes of a host."""
     return Remove(host, f"remove {Layout.PENDING_CHANGE}", (Layout.PENDING_CHANGE,), parents=(Layout.OWN,))
 
 
-def _remaining(state: ClusterState, host: str, deleted: Collection[PendingChange]) -> list[PendingChange]:
+def _other_notes(state: ClusterState, host: str, deleted: Collection[PendingChange]) -> list[PendingChange]:
     return [note for note in read(state) if note.host == host and note not in deleted]
 
 
-def _writing(host: str, notes: Sequence[PendingChange]) -> Step:
+def _write_step(host: str, notes: Sequence[PendingChange]) -> Step:
     """Return the step that leaves exactly these notes on a host."""
     if not notes:
         return deleting(host)
@@ -166,13 +164,13 @@ def _writing(host: str, notes: Sequence[PendingChange]) -> Step:
 
 
 def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
-    """Name the command to run again for each node that is no voter. Other advice about it could undo the change.
+    """For each node that is not a voter, name the command to run again. Other advice could undo the change.
 
-    An addition needs none: the usual advice for its node is the same command.
+    An addition is left out: the usual advice for its node is the same command.
     """
     non_voters = {node.name for node in cluster.nodes if not _started_voter(state, node.name)}
     return {
-        name: Coded(CODE, f"{_run_again(note)} before you do anything else to {name}")
+        name: Coded(CODE, f"{_advise_rerun(note)} before you do anything else to {name}")
         for note in read(state)
         if note.is_open(state) and note.task is not Task.ADD
         for name in sorted(note.names & non_voters)
@@ -180,14 +178,14 @@ def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
 
 
 def unfinished(cluster: ClusterSpec, state: ClusterState, removed_nodes: Collection[str]) -> list[Coded]:
-    """Name the command of every open change, also if all of its nodes are voters or gone.
+    """Name the command of every open change, even if all of its nodes are voters or gone.
 
-    The note of a removal is on a voter that stays. If that host was away at the end, the others' record outranks it.
+    The note of a removal is on a voter that stays. If that voter missed the task's end, `removed_nodes` overrules it.
     """
     by_node = advice(cluster, state)
     notes = (note for note in read(state) if note.is_open(state) and note.names.isdisjoint(by_node))
     others = (note for note in notes if not (note.task is Task.REMOVE and note.name in removed_nodes))
-    return [*by_node.values(), *(Coded(CODE, _run_again(note)) for note in others)]
+    return [*by_node.values(), *(Coded(CODE, _advise_rerun(note)) for note in others)]
 
 
 def command_to_join(state: ClusterState, node: str) -> str:
@@ -196,5 +194,5 @@ def command_to_join(state: ClusterState, node: str) -> str:
     return next(notes, PendingChange(node, Task.ADD, node)).command
 
 
-def _run_again(note: PendingChange) -> str:
+def _advise_rerun(note: PendingChange) -> str:
     return f"`{note.command}` has not finished: run it again"

@@ -17,8 +17,8 @@ from ...pki.resealing import protection_warnings
 from ...pki.store import Store
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan
-from . import switch_certificates
 from .desired_state import DesiredState
+from .switch_certificates import other_bundle
 
 SEALED = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
@@ -48,13 +48,11 @@ def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterStat
 
 
 def _hosts_with_other_cas(desired: DesiredState, state: ClusterState) -> list[str]:
-    return [
-        name for name, host in state.hosts.items() if switch_certificates.other_bundle(desired, name, host)
-    ]
+    return [name for name, host in state.hosts.items() if other_bundle(desired, name, host)]
 
 
 def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:
-    """Say what a port for metrics gives away, if the plan opens one without TLS."""
+    """Warn of what a metrics port exposes, if the plan opens one without TLS."""
     opened = []
     for node in desired.cluster.nodes:
         if node.name not in state.hosts:
@@ -83,9 +81,8 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
         for step in stage.steps
         if stage.until or state.hosts[step.host].missing
     }
-    unhealthy = {
-        name: why for name, why in unhealthy_notes(desired.cluster, state).items() if name not in touched
-    }
+    reasons = unhealthy_notes(desired.cluster, state)
+    unhealthy = {name: why for name, why in reasons.items() if name not in touched}
     blocked = []
     for name in state.hosts:
         if name in unhealthy:
@@ -93,9 +90,8 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
         cause = find_cause(desired.cluster, state, name)
         if cause and not cause.by_deploy:
             blocked.append(f"{name} {describe_cause(desired.cluster, state, name)}")
-    return replace(
-        plan, notes=(*plan.notes, *unhealthy.values(), *blocked), incomplete=bool(unhealthy) and not plan
-    )
+    all_notes = (*plan.notes, *unhealthy.values(), *blocked)
+    return replace(plan, notes=all_notes, incomplete=bool(unhealthy) and not plan)
 
 
 def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan:
@@ -112,11 +108,8 @@ def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan
     signed_externally = [str(request.label) for request in pending.values() if request.authority.outside]
     lines = [*protection_warnings(Store.beside(desired.cluster))]
     if signed_externally and external_ca:
-        how = (
-            f"by {external_ca.command[0]}"
-            if external_ca.command
-            else f"from requests in {external_ca.folder}"
-        )
+        command = external_ca.command
+        how = f"by {command[0]}" if command else f"from requests in {external_ca.folder}"
         lines.append(f"to be signed externally, {how}: {', '.join(signed_externally)}")
         if external_ca.folder and later:
             lines.append("the task then stops with exit code 4; when they are signed, run the task again")

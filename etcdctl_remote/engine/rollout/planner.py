@@ -3,12 +3,10 @@
 The first deploy is in `first_start`, and a change to a working cluster in `plan_rolling`. Dangers, and what is done:
 
 - A data directory that is not this cluster's: refused, never touched.
-- A member whose data is gone: refused. Started again under its old id it would have
-  forgotten its votes and what it acknowledged; it must be replaced.
-- An interrupted first start (no record in the log, no marker): moved aside, never deleted,
-  and started again.
-- An empty host beside a cluster that has already elected a leader is never "new" unless
-  the cluster itself still waits for its first start.
+- A member whose data is gone: refused, and must be replaced. Under its old id, it would have forgotten its votes and
+  the writes that it acknowledged.
+- An interrupted first start (no record in the log, no marker): moved aside, never deleted, and started again.
+- An empty host in a cluster that has elected a leader: "new" only if the cluster still waits for that host's first start.
 """
 
 from __future__ import annotations
@@ -21,7 +19,7 @@ from ...plan.permit import permit_for_steps
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd, StopEtcd
 from .checks.data_unchanged import data_unchanged
-from .checks.misplaced_data import deferred, retrying_elsewhere, without_postponed
+from .checks.misplaced_data import postponed_replacements, retrying_elsewhere, without_postponed
 from .checks.quorum_refusals import lost_quorum, stop_by_hand
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
@@ -41,7 +39,8 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
     if not state.formed:
         return bootstrap(desired, state)
     task_plan = plan_rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
-    return without_postponed(task_plan, deferred(desired, state)).with_notes(downgrade_notes(state))
+    postponed = postponed_replacements(desired, state)
+    return without_postponed(task_plan, postponed).with_notes(downgrade_notes(state))
 
 
 def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
@@ -55,13 +54,12 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     stopping = retrying_elsewhere(state)
     observed = state
     state = as_stopped(state, stopping)
-    specs = {
-        node.name: desired.spec(node, state.hosts[node.name], formed=True) for node in desired.cluster.nodes
-    }
-    install = [step for name, spec in specs.items() for step in installing(desired, spec, state.hosts[name])]
-    start = [step for name, spec in specs.items() for step in start_or_restart(spec, state.hosts[name])]
+    hosts = state.hosts
+    specs = {node.name: desired.spec(node, hosts[node.name], formed=True) for node in desired.cluster.nodes}
+    install = [step for name, spec in specs.items() for step in installing(desired, spec, hosts[name])]
+    start = [step for name, spec in specs.items() for step in start_or_restart(spec, hosts[name])]
     needs_restart = any(isinstance(step, RestartEtcd) for step in start)
-    data_missing = any(host.data is not Data.MEMBER for host in state.hosts.values())
+    data_missing = any(host.data is not Data.MEMBER for host in hosts.values())
     has_repairs = install or needs_restart or stopping
     if data_missing or not has_repairs or (needs_restart and observed.uncertain):
         raise lost_quorum(desired, observed)

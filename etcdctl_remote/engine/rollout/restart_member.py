@@ -50,9 +50,9 @@ def require_runner(host: HostState) -> Stoppable:
 def start_steps(
     cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], generation: Generation | None = None
 ) -> tuple[StartEtcd, ...]:
-    """Return the steps that start members with data, each once the earlier ones respond.
+    """Return the steps that start members with data, each waiting until the earlier ones respond.
 
-    A host asks the earlier members with its peer certificate from `generation`.
+    A host connects to the earlier members with its peer certificate from `generation`.
     """
     peers = [cluster.peer_url(cluster.node(name)) for name in nodes]
     return tuple(
@@ -115,9 +115,8 @@ def refuse_obstacles(
     """
     reasons = {}
     for name in sorted(names):
-        remaining = [
-            obstacle for obstacle in obstacles(state.hosts[name]) if not (rewritten and obstacle.by_deploy)
-        ]
+        present = obstacles(state.hosts[name])
+        remaining = [obstacle for obstacle in present if not (rewritten and obstacle.by_deploy)]
         if remaining:
             reasons[name] = "; ".join(map(str, remaining))
     if reasons:
@@ -149,7 +148,7 @@ def stop_all_stages(
 
 
 def move_leader_steps(name: str, state: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
-    """Return the step that transfers leadership away from a member, if it is the leader at that time.
+    """Return the step that transfers leadership away from a member. It acts only if the member is the leader by then.
 
     Pass `stops=False` if the member does not stop right afterwards, so that the transfer itself has to succeed.
     The new leader is preferably a voter that the gate counts on, and otherwise any healthy voter.

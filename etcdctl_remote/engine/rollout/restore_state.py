@@ -2,9 +2,9 @@
 
 1. *Switching.* The note is written before any member stops. The hosts may now hold data of two clusters, so every task
    that changes hosts is refused, except the one that wrote the note and those with `TaskPolicy.during_restore`.
-2. *Serving.* The data is in place and has had a quorum. Repairs may run again, but the run still owes its ending: the
+2. *Serving.* The data is in place and has had a quorum. Repairs may run again, but the run's ending is still to do: the
    verification, auth, the clients' files and Patroni (`recovery/ending.py`).
-3. *Done.* The note only serves an undo. An undo has the same phases up to here.
+3. *Done.* The note is kept only for an undo. An undo has the same phases up to here.
 4. *Ended.* The run was undone or given up, so nothing is left to finish or to undo.
 
 A run begins only with all hosts, but may end without some. So the hosts that have come furthest decide, and a host
@@ -13,9 +13,9 @@ that returns cannot open the run again.
 The note is written only once the new data is prepared, so the previous restore can still be undone if the preparation
 fails. Until then a run only marks the previous note, so that an undo knows which of the two the operator means.
 
-If a run ended with *Serving*, a killed run would leave auth off and nobody would know. Without that phase, a client's
-dead host would block the repair of a member. A task that ends another's rebuild takes over its parts. Whether a rerun
-continues depends on whether the new data has had a leader, and never on a clock.
+*Serving* and *Done* are separate. Without *Done*, a killed run could leave auth off unnoticed. Without *Serving*, a client's
+dead host would block the repair of a member. A task that ends another task's rebuild also runs that rebuild's parts.
+Whether a rerun continues depends on whether the new data has had a leader, and never on a clock.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class RestoreNote:
     renaming_back: bool = False
     """Whether an undo by renames has begun. It builds no new cluster, so `undone` stays 0."""
     serving: bool = False
-    """Whether the run, or its undo, has put its data in place and owes only its ending."""
+    """Whether the run, or its undo, has put its data in place, so that only its ending remains."""
     backup: str = ""
     """The name of the restored backup; empty if unknown."""
     next_run_began: bool = False
@@ -101,7 +101,6 @@ class RestoreNote:
 
     @property
     def began(self) -> datetime:
-        """When the run started."""
         return time_of(self.stamp)
 
     @property
@@ -110,7 +109,7 @@ class RestoreNote:
         return f"{ASIDE}.{self.stamp}"
 
     def encode(self) -> bytes:
-        """Write the note as our own hosts keep it. Every release skips the words that it does not know."""
+        """Encode the note for the hosts of a managed cluster. Every release skips the words that it does not know."""
         words = [self.task]
         if self.source:
             words.append(f"from={self.source}:{self.cluster_id:x}")
@@ -130,7 +129,7 @@ class RestoreNote:
 
 
 def describe_run(note: RestoreNote, now: datetime) -> str:
-    """Name a run by its source and its age, so that an undo is not taken for that of another run."""
+    """Name a run by its source and its age, so that the operator does not undo the wrong run."""
     source = ""
     if note.backup:
         source = f" of {note.backup}"
@@ -164,7 +163,7 @@ def read_note(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
     files = {name: host.paths.get(cluster.paths.restore_note) for name, host in state.hosts.items()}
     texts = {name: file.text or "" for name, file in files.items() if file}
     members = [name for name, host in state.hosts.items() if host.marker]
-    return _merged(newest_notes(texts, members, len(cluster.nodes)))
+    return _merge_notes(newest_notes(texts, members, len(cluster.nodes)))
 
 
 def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
@@ -173,7 +172,7 @@ def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
     return None if note is None or note.done else note
 
 
-def _merged(notes: Mapping[str, HostNote]) -> RestoreNote | None:
+def _merge_notes(notes: Mapping[str, HostNote]) -> RestoreNote | None:
     """Merge the notes of one run, from the hosts on which it has come furthest."""
     phase = max((note.phase for note in notes.values()), default=RunPhase.ENDED)
     if phase is RunPhase.ENDED:
@@ -248,7 +247,7 @@ def _read_cluster_id(node: str, path: str, identity: PathState | None) -> int:
 
 
 def notes_at_login(session: Session) -> dict[str, HostNote]:
-    """Return the notes of the newest run that our own hosts had when the session began, without silent hosts."""
+    """Return the newest run's notes, as our own hosts had them at login. Hosts that did not answer are left out."""
     hosts = session.records.hosts
     texts = {name: host.restore_note for name, host in hosts.items() if host.restore_note}
     members = [name for name, host in hosts.items() if host.directory]
@@ -256,7 +255,7 @@ def notes_at_login(session: Session) -> dict[str, HostNote]:
 
 
 def note_at_login(session: Session) -> RestoreNote | None:
-    return _merged(notes_at_login(session))
+    return _merge_notes(notes_at_login(session))
 
 
 def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, policy: TaskPolicy) -> None:
@@ -266,7 +265,6 @@ def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, policy: TaskPoli
 
 
 def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
-    """Refuse if there is a note and it is switching."""
     if note is None or not note.switching:
         return
     message = f"{note} has not finished; nothing was changed"
@@ -304,6 +302,6 @@ def advise_rerun(note: RestoreNote) -> str:
 
 def mixed(cluster: ClusterSpec, state: ClusterState) -> dict[str, int]:
     """Return each host's cluster id if the hosts are marked for several clusters of this name; else nothing."""
-    marks = {name: host.marker for name, host in state.hosts.items() if host.marker}
-    marked = {name: mark.cluster_id for name, mark in marks.items() if mark.cluster == cluster.name}
+    markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
+    marked = {name: marker.cluster_id for name, marker in markers.items() if marker.cluster == cluster.name}
     return marked if len(set(marked.values())) > 1 else {}

@@ -17,7 +17,7 @@ from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser
 from . import membership, switch_certificates
 from .checks.data_unchanged import data_unchanged
-from .checks.member_list import moving
+from .checks.member_list import moving_voters
 from .checks.quorum_refusals import denied
 from .desired_state import DesiredState, stale
 from .first_start import awaits_first_start, failing, set_aside_stages, still_awaited
@@ -43,9 +43,8 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
     restart = [name for name in hosts if name not in down + waiting and stale(specs[name], hosts[name].unit)]
     if restart and state.denied:
         raise denied(desired, state)
-    writes, switches = _without_restart(
-        desired, state, [specs[name] for name in hosts if name not in restart]
-    )
+    not_restarting = [specs[name] for name in hosts if name not in restart]
+    writes, switches = _without_restart(desired, state, not_restarting)
     rewritten = [step.host for step in writes if step.host not in state.serving]
     stages = (
         *set_aside_stages(cluster, state, stopping, still_awaited(desired, stopping)),
@@ -58,7 +57,7 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
             until=conditions.all_serve(down),
             deadline=RESTART_DEADLINE,
         ),
-        *_one_by_one(desired, state, specs, order(restart, state), down + rewritten),
+        *_rolling_restart_stages(desired, state, specs, order(restart, state), down + rewritten),
         *switches,
     )
     plan = deploy_plan(desired, stages, notes(desired, [specs[name] for name in restart], state))
@@ -68,7 +67,7 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
 def _without_restart(
     desired: DesiredState, state: ClusterState, specs: Iterable[HostSpec]
 ) -> tuple[list[Step], list[Stage]]:
-    """Return what is written on all hosts at once, and a stage for each member whose certificates are in use."""
+    """Return the writes for all hosts at once, and a stage for each serving member that gets other certificates."""
     writes = []
     switches = []
     for spec in specs:
@@ -81,7 +80,7 @@ def _without_restart(
     return writes, switches
 
 
-def _one_by_one(
+def _rolling_restart_stages(
     desired: DesiredState,
     state: ClusterState,
     specs: Mapping[str, HostSpec],
@@ -92,7 +91,7 @@ def _one_by_one(
 
     `fixed_earlier` are the members that earlier stages start, or give the files that they lack.
     """
-    movers = moving(desired, state)
+    movers = moving_voters(desired, state)
     repaired = [*fixed_earlier, *restart_order, *movers]
     for number, name in enumerate(restart_order, 1):
         spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
@@ -127,7 +126,7 @@ def _defer_ownership(
 
 def _peer_urls_first(desired: DesiredState, state: ClusterState, names: Collection[str]) -> Iterator[Stage]:
     """Update the peer URLs of members that move without a restart: they are down, or already at the new address."""
-    movers = moving(desired, state)
+    movers = moving_voters(desired, state)
     first = [name for name in movers if name in names]
     for number, name in enumerate(first, 1):
         step = _move_step(desired, state, movers[name], [name])

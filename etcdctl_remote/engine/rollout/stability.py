@@ -21,8 +21,7 @@ SHORT_SETTLE = 3.0
 """The shorter wait of read-only tasks. One late answer from a busy host does not mean a hung member."""
 
 INTERVAL = 0.3
-"""Seconds between two looks."""
-
+"""Seconds between two observations."""
 
 T = TypeVar("T")
 
@@ -71,7 +70,7 @@ def observe_stable(
 
 
 def _why_unstable(state: ClusterState, node_count: int) -> str:
-    """Say which leader, log, answer or new process may appear at any moment; empty if none.
+    """Say why the state may change at any moment, as during a start or an election; empty if it is stable.
 
     A member that lacks files, or has another cluster's data, is not waited for. Right after the others fail, the last
     member may still report its old leader.
@@ -89,14 +88,14 @@ def _why_unstable(state: ClusterState, node_count: int) -> str:
 
 
 def _starts_or_stops(host: HostState, state: ClusterState) -> bool:
-    return _is_in_first_start(host) or host.unit.ending or (state.has_quorum and _tries_again(host))
+    return _is_in_first_start(host) or host.unit.ending or (state.has_quorum and _retries_first_start(host))
 
 
 def _is_in_first_start(host: HostState) -> bool:
-    """Whether etcd runs and has not made its log yet: its database comes first."""
+    """Whether etcd runs but has no log yet. At its first start, it creates the database before the log."""
     return host.unit.running and host.data is not Data.MEMBER and host.marker is None
 
 
-def _tries_again(host: HostState) -> bool:
+def _retries_first_start(host: HostState) -> bool:
     """Whether systemd is about to repeat a failed first start: if its cause is gone, the next try succeeds."""
     return host.unit.active == "activating" and host.data is Data.NO_LOG and host.marker is None

@@ -1,7 +1,7 @@
 """Change the leaf certificates of running members: no restart, one member at a time. Pure.
 
-etcd reads certificate and key at every handshake, so a switch of one symbolic link is enough, and
-only a new connection proves it.
+etcd reads certificate and key at every handshake, so switching one symbolic link is enough. Only a new connection shows
+that the switch has worked.
 """
 
 from __future__ import annotations
@@ -33,15 +33,15 @@ def split_off_pki(desired: DesiredState, spec: HostSpec) -> tuple[HostSpec, Host
     """Split a host's desired state into its certificates and the rest."""
     root = desired.cluster.paths.pki
 
-    def under(item: FileSpec | DirSpec | LinkSpec) -> bool:
+    def is_in_pki(item: FileSpec | DirSpec | LinkSpec) -> bool:
         return item.path == root or item.path.startswith(f"{root}/")
 
     def part(inside: bool) -> HostSpec:
         return replace(
             spec,
-            dirs=tuple(item for item in spec.dirs if under(item) is inside),
-            files=tuple(item for item in spec.files if under(item) is inside),
-            links=tuple(item for item in spec.links if under(item) is inside),
+            dirs=tuple(item for item in spec.dirs if is_in_pki(item) is inside),
+            files=tuple(item for item in spec.files if is_in_pki(item) is inside),
+            links=tuple(item for item in spec.links if is_in_pki(item) is inside),
         )
 
     return part(inside=True), part(inside=False)
@@ -91,7 +91,7 @@ def switching(plan: Plan) -> tuple[str, ...]:
     )
 
 
-def restarting(plan: Plan) -> tuple[str, ...]:
+def restarted_members(plan: Plan) -> tuple[str, ...]:
     """Name the members that a plan restarts one by one. A new connection verifies their certificates."""
     return tuple(
         name
@@ -112,7 +112,7 @@ def not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
 
 
 def describe_not_shown(reasons: Mapping[str, str]) -> str:
-    """Join the results of `why_not_shown` for several members; empty if there are none."""
+    """Join several members' reasons for not serving the desired certificates; empty if there are none."""
     return "; ".join(f"{name}: {why}" for name, why in reasons.items())
 
 
@@ -125,12 +125,12 @@ def _fingerprints(desired: DesiredState, node: str) -> tuple[str, str]:
 def linked_to(desired: DesiredState, spec: HostSpec, host: HostState) -> bool:
     """Whether the host's link points to the wanted certificates, even if their files are missing or damaged."""
     current = desired.cluster.paths.certificates
-    wanted = {link.path: link.target for link in spec.links}[current]
-    return current in host.paths and host.paths[current].target == wanted
+    target = {link.path: link.target for link in spec.links}[current]
+    return current in host.paths and host.paths[current].target == target
 
 
 def damaged(desired: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str]:
-    """Name the files of the wanted certificates that are not as they were issued."""
+    """Describe each file of the desired certificates that is missing or differs from the issued one."""
     if linked_to(desired, spec, host):
         certificates, _ = split_off_pki(desired, spec)
         for file in certificates.files:
@@ -164,10 +164,10 @@ def with_deployed_auth(desired: DesiredState, state: ClusterState) -> DesiredSta
 def other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known and differ from the desired ones."""
     current = desired.cluster.paths.certificates
-    wanted = desired.generation.node_files(node)
+    contents = desired.generation.node_files(node)
     for name in BUNDLES:
         present = host.paths.get(f"{current}/{name}")
-        if present and present.sha256 is not None and present.sha256 != FileSpec("", wanted[name]).sha256:
+        if present and present.sha256 is not None and present.sha256 != FileSpec("", contents[name]).sha256:
             return True
     return False
 
@@ -225,7 +225,7 @@ def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
 
 
 def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
-    """Refuse a store that lacks the nodes' key for tokens, or their login: members and tasks would be denied."""
+    """Refuse a store that lacks the nodes' JWT key or their login: members and tasks would be denied."""
     if other := other_secrets(desired.cluster, desired.generation, state):
         raise Refused(
             f"certs/{desired.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use; "
@@ -289,9 +289,8 @@ def _import_advice(desired: DesiredState, state: ClusterState) -> str:
 
 
 def _revoked_on_any_host(desired: DesiredState, state: ClusterState, file: str) -> frozenset[str]:
-    return frozenset(
-        serial for host in state.hosts.values() for serial in revoked_on_host(desired, host, file)
-    )
+    hosts = state.hosts.values()
+    return frozenset(serial for host in hosts for serial in revoked_on_host(desired, host, file))
 
 
 def revoked_on_host(desired: DesiredState, host: HostState, file: str) -> frozenset[str]:
@@ -309,21 +308,19 @@ def list_path(desired: DesiredState, file: str) -> str:
 
 
 def bundle_paths(desired: DesiredState) -> tuple[str, ...]:
-    """Name the paths that `other_bundle`, `with_deployed_auth` and `refuse_other_secrets` need in an observation."""
-    return tuple(
-        f"{desired.cluster.paths.certificates}/{name}"
-        for name in (*BUNDLES, "etcdctl.key", *shared_secrets.TITLES)
-    )
+    """Name the paths to observe for the checks of the CA bundles, of `auth` and of the shared secrets."""
+    names = (*BUNDLES, "etcdctl.key", *shared_secrets.TITLES)
+    return tuple(f"{desired.cluster.paths.certificates}/{name}" for name in names)
 
 
 def _title(desired: DesiredState, spec: HostSpec, host: HostState) -> str:
     current = desired.cluster.paths.certificates
-    wanted = {link.path: link.target for link in spec.links}[current]
+    target = {link.path: link.target for link in spec.links}[current]
     faults = list(damaged(desired, spec, host))
     certificates, _ = split_off_pki(desired, spec)
     if faults and not any(file.path in host.paths for file in certificates.files):
         # The files may just not have been observed: a plan with several sets of certificates looks only at the first.
-        return f"install the certificates pki/{wanted} if they are missing"
-    return (
-        f"fix the certificates: {', '.join(faults)}" if faults else f"switch to the certificates pki/{wanted}"
-    )
+        return f"install the certificates pki/{target} if they are missing"
+    if faults:
+        return f"fix the certificates: {', '.join(faults)}"
+    return f"switch to the certificates pki/{target}"

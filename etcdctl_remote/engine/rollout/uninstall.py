@@ -1,4 +1,4 @@
-"""Take what deploy installed off a host: for `destroy`, and for a member that is removed. Pure."""
+"""Remove from a host what `deploy` has installed: for `destroy`, and for a member that is removed. Pure."""
 
 from __future__ import annotations
 
@@ -50,9 +50,10 @@ def uninstall_steps(
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
         if data in OURS:
-            steps.append(
-                _delete(cluster, host, path) if delete_data else move_aside(cluster, host, path, stamp)
+            step = (
+                _delete_step(cluster, host, path) if delete_data else move_aside(cluster, host, path, stamp)
             )
+            steps.append(step)
     releases = tuple(map(Layout.release, sorted(host.releases)))
     handled_separately = (Layout.UNIT, *schedule.file_paths(cluster), *_directories(cluster))
     files = tuple(
@@ -74,7 +75,6 @@ def uninstall_steps(
 
 
 def move_aside(cluster: ClusterSpec, host: HostState, path: str, stamp: str) -> MoveAside:
-    """Return the step that moves etcd's files in one directory aside."""
     within = is_link(host, path) or has_other_files(host, path)
     return MoveAside(
         host.node,
@@ -86,7 +86,7 @@ def move_aside(cluster: ClusterSpec, host: HostState, path: str, stamp: str) -> 
     )
 
 
-def _delete(cluster: ClusterSpec, host: HostState, path: str) -> DeleteData:
+def _delete_step(cluster: ClusterSpec, host: HostState, path: str) -> DeleteData:
     description = f"etcd's files in {path}" if has_other_files(host, path) else path
     if is_link(host, path):
         description = f"the data in {host.paths[path].target}"
@@ -103,7 +103,7 @@ def _directories(cluster: ClusterSpec) -> Iterator[str]:
 
 
 def unschedule_steps(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:
-    """Return the step that takes the schedule off a host; none if it has none."""
+    """Return the step that removes a host's backup schedule, if it has one."""
     files = schedule.file_paths(cluster)
     if any(path in host.paths for path in files):
         yield ForgetTimer(host.node, files, schedule.folder(cluster))

@@ -75,8 +75,5 @@ def _observe_and_plan(desired: DesiredState, session: Session) -> tuple[ClusterS
     try:
         return state, plan(desired, state)
     except Refused as refusal:
-        raise Refused(
-            "the deploy finished its plan, but the remaining changes would be unsafe",
-            refusal.hint,
-            refusal.hosts,
-        ) from refusal
+        message = "the deploy finished its plan, but the remaining changes would be unsafe"
+        raise Refused(message, refusal.hint, refusal.hosts) from refusal

@@ -20,9 +20,9 @@ def data_unchanged(
     """
 
     def gate(later: ClusterState) -> str | None:
-        changed = [change for name in nodes if (change := _describe_change(desired, name, state, later))]
-        if changed:
-            return "; ".join(changed)
+        changes = [change for name in nodes if (change := _describe_change(desired, name, state, later))]
+        if changes:
+            return "; ".join(changes)
         return also(later) if also else None
 
     return gate
@@ -48,10 +48,8 @@ def _describe_change(
             )
         was_unused = old.blank or old is Data.NO_LOG
         expected = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and started_by_our_unit)
-        foreign_files_appeared = (
-            new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not wal_in_data_dir
-        )
-        harmless = was_unused and expected and not foreign_files_appeared
+        got_foreign_files = new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not wal_in_data_dir
+        harmless = was_unused and expected and not got_foreign_files
         if not (old is new or harmless):
             return f'{name}: the state of its data directory changed from "{old}" to "{new}"'
     return None

@@ -35,8 +35,8 @@ def unfit_data_directory(desired: DesiredState, state: ClusterState) -> dict[str
 def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str]:
     """Say why a directory cannot be given to etcd's user.
 
-    Another user's directory with other files is refused if its path lacks "etcd": it may be mainly for those files.
-    It is also refused if neither user is root, because all files of the former owner would change hands.
+    A directory that belongs to another user and holds other files is refused if its path lacks "etcd": it may be mainly
+    for those files. It is also refused if neither user is root, because all files of that user would get a new owner.
     The missing target of a link is never created: its disk may just not be mounted.
     """
     user = cluster.user
@@ -94,8 +94,7 @@ def unguarded(state: ClusterState) -> dict[str, str]:
     """Find the drop-ins that would let a member start without its data."""
     reasons = {}
     for name, host in state.hosts.items():
-        cleared = [line for line in host.emptied if _guards(line.key, host)]
-        if cleared:
+        if cleared := [line for line in host.emptied if _guards(line.key, host)]:
             reasons[name] = (
                 "a drop-in disables the check that keeps a member from starting without its data: "
                 f"{_advise_removal(cleared)}"
@@ -109,8 +108,7 @@ def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str,
     for name, host in state.hosts.items():
         if host.data is Data.MEMBER or host.marker:
             continue
-        cleared = [line for line in host.emptied if line.key in FIRST_START_KEYS]
-        if cleared:
+        if cleared := [line for line in host.emptied if line.key in FIRST_START_KEYS]:
             reasons[name] = (
                 f"a drop-in clears the setting that etcd needs for its first start: {_advise_removal(cleared)}"
             )
@@ -118,7 +116,7 @@ def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str,
 
 
 def _guards(key: str, host: HostState) -> bool:
-    """Whether a key checks the marker on this host."""
+    """Whether this key of the unit is one that checks the marker on this host."""
     if key == "ExecStartPre":
         return guards_by_command(host.systemd, selinux=host.selinux)
     return key not in FIRST_START_KEYS
@@ -139,7 +137,7 @@ def overridden(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return reasons
 
 
-def masked(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def masked_units(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find hosts where etcd is masked. That was done on purpose, and writing the unit would silently undo it."""
     return {
         name: describe_masked(host) for name, host in state.hosts.items() if host.unit.enabled == "masked"
@@ -204,7 +202,7 @@ SETUP = (
     unfit_data_directory,
     digest_cleared,
     guard_cleared,
-    masked,
+    masked_units,
     log_directory_unwritable,
     shared_directory_unfit,
 )

@@ -59,10 +59,8 @@ def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) ->
     """
     adoption = describe_adoption(hosts)
     if adoption and not any(host.installed and not host.old_unit for host in hosts.values()):
-        advice = (
-            f"{advise_attached_repair(cluster)}. Once the cluster works, `adopt --undo` removes our files"
-        )
-        raise mark_unchanged(Refused(adoption, advice))
+        afterwards = "Once the cluster works, `adopt --undo` removes our files"
+        raise mark_unchanged(Refused(adoption, f"{advise_attached_repair(cluster)}. {afterwards}"))
 
 
 @reports("not-installed")
@@ -92,7 +90,7 @@ def other_cluster(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 
 @reports("unknown-data")
 def foreign_data(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    return {name: _foreign_data(desired, state, name) for name in state.hosts}
+    return {name: _describe_foreign_data(desired, state, name) for name in state.hosts}
 
 
 @reports("unknown-data")
@@ -107,12 +105,12 @@ def foreign_to_restore(desired: DesiredState, state: ClusterState) -> dict[str, 
     reasons = {}
     for name, host in state.hosts.items():
         restoring = note and name in note.hosts and Data.UNKNOWN not in (host.data, host.wal)
-        data_reason = "" if host.token == token or restoring else _foreign_data(desired, state, name)
+        data_reason = "" if host.token == token or restoring else _describe_foreign_data(desired, state, name)
         reasons[name] = ownership.other_cluster_reason(cluster, host, token) or data_reason
     return reasons
 
 
-def _foreign_data(desired: DesiredState, state: ClusterState, name: str) -> str:
+def _describe_foreign_data(desired: DesiredState, state: ClusterState, name: str) -> str:
     """Describe data that is not, or may not be, ours. The reinstalled host of a member gets advice of its own."""
     host = state.hosts[name]
     peer = desired.cluster.peer_url(desired.cluster.node(name))
@@ -151,11 +149,8 @@ def former_member(names: Collection[str], desired: DesiredState, state: ClusterS
         host = state.hosts[name]
         listed = member_at_url(state.members, desired.cluster.peer_url(desired.cluster.node(name)))
         claimed_id = host.marker.member_id if host.marker else host.member_id
-        if (
-            host.data is Data.MEMBER
-            and claimed_id is not None
-            and (listed is None or listed.id != claimed_id)
-        ):
+        is_listed = listed is not None and listed.id == claimed_id
+        if host.data is Data.MEMBER and claimed_id is not None and not is_listed:
             reasons[name] = (
                 f"has the data of member {claimed_id:x}, which is not in the member list: run "
                 f"`replace-node --name {name}` to move this data aside and add it as a new member"
@@ -177,7 +172,7 @@ def _former_id(cluster: ClusterSpec, state: ClusterState, name: str) -> int | No
 
 
 @reports("data-lost")
-def wiped(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def wiped_members(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
     paths = desired.cluster.paths
     reasons = {}

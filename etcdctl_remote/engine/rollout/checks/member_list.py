@@ -21,28 +21,28 @@ from ..desired_state import DesiredState
 
 
 @reports("member-change-unfinished")
-def interrupted(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def interrupted_changes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Name the unfinished removal or replacement that explains why a node differs from the member list."""
     pending = pending_change.advice(desired.cluster, state)
     return {name: line for name, line in pending.items() if name in undeployable(desired, state)}
 
 
 @reports("members-differ")
-def unexplained(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def unexplained_differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the differences that no unfinished task explains: the usual advice could undo such a task."""
-    pending = interrupted(desired, state)
+    pending = interrupted_changes(desired, state)
     return {name: reason for name, reason in undeployable(desired, state).items() if name not in pending}
 
 
 def undeployable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the differences that a deploy does not resolve. If some are wrong addresses, return only those."""
-    movers = moving(desired, state)
+    movers = moving_voters(desired, state)
     unresolved = {name: reason for name, reason in differences(desired, state).items() if name not in movers}
     misplaced = misplaced_voters(desired.cluster, state)
     return {name: reason for name, reason in unresolved.items() if name in misplaced} or unresolved
 
 
-def moving(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
+def moving_voters(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
     """Find the voters that get a new peer URL: those in `desired.moving`, and all whose port changes."""
     return {
         name: member
@@ -76,11 +76,11 @@ def refuse_misplaced(cluster: ClusterSpec, state: ClusterState) -> None:
 
 def misnamed(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     """Find the nodes whose hosts run a member of this cluster with another name."""
-    marks = {name: host.marker for name, host in state.hosts.items() if host.marker}
+    markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     return {
-        name: f"is member {mark.name}, not {name}: {advise_name(cluster, name, mark.name)}"
-        for name, mark in marks.items()
-        if mark.cluster == cluster.name and mark.name not in ("", name)
+        name: f"is member {marker.name}, not {name}: {advise_name(cluster, name, marker.name)}"
+        for name, marker in markers.items()
+        if marker.cluster == cluster.name and marker.name not in ("", name)
     }
 
 
@@ -90,7 +90,7 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     if not state.members:
         return {}
     cluster = desired.cluster
-    displaced = _displaced(desired, state)
+    displaced = _displaced_members(desired, state)
     undisplaced = [member for member in state.members if member not in displaced.values()]
     reasons: dict[str, str] = {}
     for node in cluster.nodes:
@@ -105,9 +105,8 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
                 f"{advise_peer_url(cluster, node, displaced_member)}"
             )
         elif member_at_url(state.members, peer) is None:
-            reasons[name] = (
-                f"{peer} is not in the member list: run `{_task_to_add(state, name)} --name {name}`"
-            )
+            task = _task_to_add(state, name)
+            reasons[name] = f"{peer} is not in the member list: run `{task} --name {name}`"
     inventory_urls = {cluster.peer_url(node) for node in cluster.nodes}
     for member in undisplaced:
         name = member.name or f"{member.id:x}"
@@ -165,7 +164,7 @@ def _task_to_add(state: ClusterState, name: str) -> str:
     return "replace-node" if listed else task_to_join(state.hosts[name])
 
 
-def _displaced(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
+def _displaced_members(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
     """Find the nodes whose member, matched by id, has another peer URL than the inventory's."""
     displaced = {}
     for node in desired.cluster.nodes:

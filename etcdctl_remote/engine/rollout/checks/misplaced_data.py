@@ -15,13 +15,13 @@ from ....observed.state import ClusterState, Data, HostState
 from ....plan.step import Plan
 from ..desired_state import DesiredState
 
-MOVING = f'{page("docs/files.md")}, "Move the data to another disk"'
-BACK = f"change the inventory back to match the host. To move data, see {MOVING}"
+MOVE_GUIDE = f'{page("docs/files.md")}, "Move the data to another disk"'
+REVERT_ADVICE = f"change the inventory back to match the host. To move data, see {MOVE_GUIDE}"
 
 
 def misplaced(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Explain for each host why a deploy would separate the member from its data."""
-    postponed = deferred(desired, state)
+    postponed = postponed_replacements(desired, state)
     return {
         name: reason
         for name in state.hosts
@@ -29,7 +29,7 @@ def misplaced(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     }
 
 
-def deferred(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def postponed_replacements(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the replacements to postpone while other members are down: etcd adds no member meanwhile."""
     if not desired.defer_replacements:
         return {}
@@ -47,7 +47,7 @@ def deferred(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 def retrying_elsewhere(state: ClusterState) -> tuple[str, ...]:
     """Name the members that systemd may be starting in a directory without their data.
 
-    A start that is in progress when the others come back would join from there, with its id and an empty log.
+    If such a start is in progress when the others come back, the member joins with its old id and an empty log.
     Fixing the files by hand changes nothing until systemd has reloaded them and that start has ended.
     """
     return tuple(
@@ -82,13 +82,13 @@ def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostSta
     if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
         return ""
     if host.health.serves_reads and (place := other_data_dir(host)):
-        return _outdated_data(host, place)
+        return _advise_outdated_data(host, place)
     if in_place(cluster, host) or not _some_in_place(cluster, state):
         return ""
-    return f"{_outdated_data(host, host.installed.data if host.installed else '')}. Or {BACK}"
+    return f"{_advise_outdated_data(host, host.installed.data if host.installed else '')}. Or {REVERT_ADVICE}"
 
 
-def _outdated_data(host: HostState, place: str) -> str:
+def _advise_outdated_data(host: HostState, place: str) -> str:
     """Say what to do about a member that has run with its data in `place`, outside the inventory's directories.
 
     The data in any other directory lacks acknowledged writes, so the member must not go back to that data.
@@ -97,9 +97,7 @@ def _outdated_data(host: HostState, place: str) -> str:
         f"etcd has been running with its data in {place}, so any data in other directories is out of date"
     )
     if host.members and len(host.members) == 1:
-        return (
-            f"{problem}. No other member has that data: move it to the inventory's directories as in {MOVING}"
-        )
+        return f"{problem}. No other member has that data: move it to the inventory's directories as in {MOVE_GUIDE}"
     return (
         f"{problem}. Run `replace-node --name {host.node}` to add it as a new member "
         "that uses the inventory's directories"
@@ -121,7 +119,7 @@ def in_place(cluster: ClusterSpec, host: HostState) -> bool:
 def describe_changed_paths(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
     """Say which paths of the installed etcd differ from the inventory; with `links`, `paths.bin` too."""
     differences = list(_differences(cluster, host, links=links))
-    return f"{', '.join(differences)}: {BACK}" if differences else None
+    return f"{', '.join(differences)}: {REVERT_ADVICE}" if differences else None
 
 
 def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
@@ -138,9 +136,9 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
     if links:
         differences.append(("paths.bin", installed.paths.bin, paths.bin))
     yield from (
-        f"{key} is {present or 'not set'} on the host"
-        for key, present, wanted in differences
-        if present != wanted
+        f"{key} is {on_host or 'not set'} on the host"
+        for key, on_host, in_inventory in differences
+        if on_host != in_inventory
     )
 
 

@@ -16,15 +16,15 @@ def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str
     reasons = {}
     for node in desired.cluster.nodes:
         host = state.hosts.get(node.name)
-        wanted = parse_quota(node.settings.get(FLAG, "0"))
-        if host is None or host.endpoint is None or wanted is None:
+        new_quota = parse_quota(node.settings.get(FLAG, "0"))
+        if host is None or host.endpoint is None or new_quota is None:
             continue
         current_quota = running_quota(node, host)
-        would_be_full = host.endpoint.db_size + MAX_WRITE_BYTES >= wanted
-        is_lowered = current_quota is None or wanted < current_quota
+        would_be_full = host.endpoint.db_size + MAX_WRITE_BYTES >= new_quota
+        is_lowered = current_quota is None or new_quota < current_quota
         if would_be_full and is_lowered:
             reasons[node.name] = (
-                f"its database is {size(host.endpoint.db_size)}, so with a `{FLAG}` of {size(wanted)} it would reject "
+                f"its database is {size(host.endpoint.db_size)}, so with a `{FLAG}` of {size(new_quota)} it would reject "
                 "all writes. Set a higher quota, or run `defrag` first if that frees enough space"
             )
     return reasons

@@ -23,19 +23,19 @@ def member_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Vers
 @reports("other-version")
 def other_release(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members with another version, even one installed by hand: an older etcd cannot read a newer one's data."""
-    wanted = desired.cluster.version
+    target = desired.cluster.version
     running = member_versions(desired.cluster, state)
     versions_in_use = sorted(set(running.values()))
 
     def advise(version: Version) -> str:
         if len(versions_in_use) > 1:
-            return f"members run {' and '.join(map(str, versions_in_use))}; {advise_one_version(versions_in_use, wanted)}"
-        return f"set version {version} in the inventory, then run {_task(version, wanted)}"
+            return f"members run {' and '.join(map(str, versions_in_use))}; {advise_one_version(versions_in_use, target)}"
+        return f"set version {version} in the inventory, then run {_command_to_change(version, target)}"
 
     return {
-        name: f"runs etcd {version}, but the inventory asks for {wanted}: {advise(version)}"
+        name: f"runs etcd {version}, but the inventory asks for {target}: {advise(version)}"
         for name, version in running.items()
-        if version != wanted
+        if version != target
     }
 
 
@@ -54,9 +54,9 @@ def unknown_release(desired: DesiredState, state: ClusterState) -> dict[str, str
 
 @reports("other-version")
 def other_minor(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Check that new members get a version that the others run, of their oldest minor version.
+    """Check that new members get a version that another member runs, and that it has the oldest minor version in use.
 
-    That holds even during an upgrade: it is the cluster's version, and etcd rejects members below it.
+    That holds even during an upgrade: the oldest minor version is the cluster's version, and etcd rejects members below it.
     """
     versions_in_use = _versions_of_others(desired.cluster, state, names)
     oldest_minor = _accepted_versions(desired.cluster, state, names)
@@ -70,7 +70,7 @@ def other_minor(names: Collection[str], desired: DesiredState, state: ClusterSta
 
 
 def version_to_join(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> Version:
-    """Return the version for new members: the inventory's, unless an unfinished change has left that behind."""
+    """Return the version for new members: the inventory's, unless an unfinished change has made it outdated."""
     accepted = _accepted_versions(cluster, state, names)
     if not accepted or cluster.version in accepted or not is_installed(cluster.version, state):
         return cluster.version
@@ -82,7 +82,7 @@ def is_installed(version: Version, state: ClusterState) -> bool:
 
 
 def _accepted_versions(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
-    """List the others' versions of their oldest minor version; none during a downgrade, when no member can join."""
+    """List the other members' versions within the oldest minor version; none during a downgrade, when no member can join."""
     if version_conditions.downgrade_target(state):
         return []
     in_use = _versions_of_others(cluster, state, names)
@@ -144,11 +144,11 @@ def unreleased_advice(link: str, release: str) -> str:
     )
 
 
-def _task(running: Version, wanted: Version) -> str:
-    """Name the task that leads from one release to another."""
-    if wanted < running:
-        return f"`downgrade --to {wanted if wanted.line == running.line else wanted.line}`"
-    return f"`upgrade --to {wanted}`"
+def _command_to_change(running: Version, target: Version) -> str:
+    """Return the command that leads from one release to another."""
+    if target < running:
+        return f"`downgrade --to {target if target.line == running.line else target.line}`"
+    return f"`upgrade --to {target}`"
 
 
 def version_of(link: str, host: HostState) -> Version | None:

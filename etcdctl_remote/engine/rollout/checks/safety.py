@@ -25,9 +25,9 @@ from .identity import (
     refuse_adoption,
     two_clusters,
     undeployed,
-    wiped,
+    wiped_members,
 )
-from .member_list import differences, interrupted, unexplained
+from .member_list import differences, interrupted_changes, unexplained_differences
 from .misplaced_data import misplaced
 from .quota import quota_too_small
 from .release import during_downgrade, other_minor, other_release, unknown_release, unreleased
@@ -47,15 +47,15 @@ def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bo
     lost_certificates.refuse_lost(desired, state)
     refuse_vanished(desired, state)
     refuse_unfinished(desired.cluster, read_note(desired.cluster, state))
-    last_checks = (differences,) if any_release else (unknown_release, other_release, unexplained)
+    last_checks = (differences,) if any_release else (unknown_release, other_release, unexplained_differences)
     checks: tuple[Check, ...] = (
-        interrupted,
+        interrupted_changes,
         foreign_process,
         foreign_data,
         other_cluster,
         two_clusters,
         other_members_data,
-        wiped,
+        wiped_members,
         misplaced,
         *host_setup.SETUP,
         host_setup.first_start_cleared,
@@ -83,16 +83,17 @@ def refuse_unfit_hosts(desired: DesiredState, state: ClusterState, names: Collec
     lost_certificates.refuse_lost(desired, state)
     title = f"cannot add {', '.join(names)} to {desired.cluster.name}"
     host_checks = (foreign_process, foreign_data, other_cluster, misplaced, *host_setup.SETUP)
-    checks = [partial(_among, check, names) for check in host_checks]
+    checks = [partial(_check_only, check, names) for check in host_checks]
     join_checks = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
-    _refuse_failing(
-        title, (*checks, *join_checks, two_clusters, unreleased, tls_differs_everywhere), desired, state
-    )
+    cluster_checks = (two_clusters, unreleased, tls_differs_everywhere)
+    _refuse_failing(title, (*checks, *join_checks, *cluster_checks), desired, state)
 
 
 def refuse_wiped(desired: DesiredState, state: ClusterState) -> None:
     """Refuse members without their data before checking addresses: a blank host has no address to compare."""
-    _refuse_failing(f"not every member of {desired.cluster.name} has its data", (wiped,), desired, state)
+    _refuse_failing(
+        f"not every member of {desired.cluster.name} has its data", (wiped_members,), desired, state
+    )
 
 
 def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
@@ -103,12 +104,11 @@ def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
     refuse_unreachable(state)
     lost_certificates.refuse_lost(desired, state)
     checks = (foreign_process, foreign_to_restore, misplaced, *host_setup.SETUP, unreleased, unknown_release)
-    _refuse_failing(
-        f"{desired.cluster.name} cannot be restored onto these hosts", (*checks, loses_tls), desired, state
-    )
+    title = f"{desired.cluster.name} cannot be restored onto these hosts"
+    _refuse_failing(title, (*checks, loses_tls), desired, state)
 
 
-def _among(
+def _check_only(
     check: Check, names: Collection[str], desired: DesiredState, state: ClusterState
 ) -> Mapping[str, str]:
     """Run a check on these hosts only."""
@@ -142,7 +142,7 @@ def refuse_unreachable(state: ClusterState) -> None:
 
 
 def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
-    """Refuse a cluster that once ran, but of which no host has a trace. Its data is lost or not mounted."""
+    """Refuse if the cluster once ran, but no host has a trace of it. Its data is lost or not mounted."""
     formed = desired.generation.formed
     if formed is None or state.formed:
         return

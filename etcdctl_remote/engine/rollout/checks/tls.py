@@ -32,17 +32,17 @@ def tls_differs_everywhere(desired: DesiredState, state: ClusterState) -> dict[s
 
 
 def _difference(desired: DesiredState, state: ClusterState, host: HostState) -> str:
-    wanted = desired.cluster.tls
+    desired_tls = desired.cluster.tls
     running = host.unit.tls
     listed = host.installed.listed if host.installed else ()
-    if not state.has_quorum and wanted.peers == "on" and any("=http://" in entry for entry in listed):
+    if not state.has_quorum and desired_tls.peers == "on" and any("=http://" in entry for entry in listed):
         return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
     if running is None:
         return ""
-    if running.peers == "on" and wanted.peers == "off":
+    if running.peers == "on" and desired_tls.peers == "off":
         return "uses TLS with its peers, and that cannot be turned off again: set `tls.peers: on`"
-    peers_gain_tls = running.peers == "off" and wanted.peers == "on"
-    if not desired.enables_tls and (running.clients != wanted.clients or peers_gain_tls):
+    peers_gain_tls = running.peers == "off" and desired_tls.peers == "on"
+    if not desired.enables_tls and (running.clients != desired_tls.clients or peers_gain_tls):
         return (
             f"runs with `tls.clients: {running.clients}` and peers {running.peers}, "
             "unlike the inventory: run `deploy` first"
@@ -60,7 +60,7 @@ def new_without_tls(desired: DesiredState, state: ClusterState) -> dict[str, str
 @reports("tls-differs")
 def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members that would lose TLS in a rebuild, which writes all units anew from a possibly old inventory."""
-    wanted = desired.cluster.tls
+    desired_tls = desired.cluster.tls
     order = get_args(ClientTls)
     reasons = {}
     for name, config in state.installed.items():
@@ -68,8 +68,8 @@ def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
             "both" if config.endpoint.startswith("https:") else "off",
             "on" if any("=https:" in entry for entry in config.listed) else "off",
         )
-        clients_lose = order.index(present.clients) > order.index(wanted.clients)
-        peers_lose = wanted.plain_peers and not present.plain_peers
+        clients_lose = order.index(present.clients) > order.index(desired_tls.clients)
+        peers_lose = desired_tls.plain_peers and not present.plain_peers
         if clients_lose or peers_lose:
             peers = "off" if present.plain_peers else "on"
             reasons[name] = (

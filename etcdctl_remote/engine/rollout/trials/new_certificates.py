@@ -44,7 +44,7 @@ def refuse_rejected_leaves(
     stored = session.certs.load()
 
     def try_on(host: Host) -> list[str]:
-        if host.name not in nodes and _shown_already(desired, state, host):
+        if host.name not in nodes and _serves_desired(desired, state, host):
             return []
         return _try_certificates(desired, stored, state, host)
 
@@ -119,12 +119,9 @@ def _try_certificates(
     faults = []
     trials = {}
     for address, port, kind, receiver in _connections(desired, state, host.name):
-        new_credential = desired.generation.credential(host.name, kind)
-        trials[address, port, kind, receiver] = start_in_background(
-            _connect, host, address, port, new_credential
-        )
+        credential = desired.generation.credential(host.name, kind)
+        trials[address, port, kind, receiver] = start_in_background(_connect, host, address, port, credential)
     for (address, port, kind, receiver), trial in trials.items():
-        new_credential = desired.generation.credential(host.name, kind)
         served = trial.result()
         if served.accepted:
             continue
@@ -132,23 +129,20 @@ def _try_certificates(
             if kind is Kind.CLIENT:
                 faults.append(f"cannot check which certificate it serves: {served.error}")
             continue
-        present_credential = stored.credentials.get((host.name, kind)) if stored else None
-        if (
-            present_credential not in (None, new_credential)
-            and not _connect(host, address, port, present_credential).accepted
-        ):
+        new = desired.generation.credential(host.name, kind)
+        old = stored.credentials.get((host.name, kind)) if stored else None
+        if old not in (None, new) and not _connect(host, address, port, old).accepted:
             continue
         faults.append(f"{receiver} rejects the new {kind.value} certificate: {served.error}")
     return faults
 
 
 def _connect(host: Host, address: str, port: int, credential: Credential) -> Served:
-    """Connect to a port with a certificate, and return what the port served."""
     served, _ = request_port(host, address, port, credential, "/version")
     return served
 
 
-def _shown_already(desired: DesiredState, state: ClusterState, host: Host) -> bool:
+def _serves_desired(desired: DesiredState, state: ClusterState, host: Host) -> bool:
     """Whether a member already serves its desired certificates on both ports."""
     running = as_running(desired.cluster, state.hosts[host.name])
     ports = {Kind.SERVER: running.ports.client, Kind.PEER: running.ports.peer}

@@ -39,7 +39,7 @@ class TrialHost:
 
     node: NodeSpec
     certificates: tuple[FileSpec, ...] = ()
-    """The desired certificates that it does not have yet."""
+    """The desired certificates that the host does not have yet."""
     first: bool = False
     """Whether everything was just installed there, and etcd never ran."""
 
@@ -95,7 +95,7 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
     pki = PKI if place.certificates else installed_pki
     on_own_host = spec.node == trial_node.name
     dirs = cluster.paths.directories
-    given_to_user = given_first(spec, state.hosts[trial_node.name])
+    given_to_user = dirs_to_chown(spec, state.hosts[trial_node.name])
     missing_dirs: Collection[str] | None = None  # on another node's host, any may be missing
     if place.first:
         missing_dirs = ()
@@ -124,13 +124,13 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
     )
 
 
-def given_first(spec: HostSpec, host: HostState) -> set[str]:
+def dirs_to_chown(spec: HostSpec, host: HostState) -> set[str]:
     """Name the directories that are given to etcd's user before the start, such as a new disk that root owns."""
     paths = set()
-    for wanted in spec.dirs:
-        present = directory(host, wanted.path)
-        if present and present.owner != wanted.owner:
-            paths.add(wanted.path)
+    for folder in spec.dirs:
+        present = directory(host, folder.path)
+        if present and present.owner != folder.owner:
+            paths.add(folder.path)
     return paths
 
 
@@ -183,12 +183,12 @@ def _missing_certificates(desired: DesiredState, name: str, host: HostState) -> 
     if link and link.target == build_host_spec.generation(files) and not gone:
         return ()
     return tuple(
-        FileSpec(f"{PKI}/{file}", _trusting(desired, file, content), 0o640, group=desired.cluster.user)
+        FileSpec(f"{PKI}/{file}", _add_trust(desired, file, content), 0o640, group=desired.cluster.user)
         for file, content in files.items()
     )
 
 
-def _trusting(desired: DesiredState, file: str, content: bytes | Secret) -> bytes | Secret:
+def _add_trust(desired: DesiredState, file: str, content: bytes | Secret) -> bytes | Secret:
     if isinstance(content, Secret) or not file.endswith("ca.crt"):
         return content
     return content + desired.generation.placeholder_trust

@@ -21,6 +21,8 @@ from ....plan.steps.membership import MoveMember
 from ....plan.steps.node import WriteFiles
 from ...session.session import Session
 
+_HINT = "fix the problem shown for each host, then run the task again"
+
 
 def refuse_partitioned(session: Session, state: ClusterState) -> None:
     """Refuse if an unhealthy member and its peers cannot reach each other. If all members are healthy, test nothing.
@@ -40,8 +42,8 @@ def refuse_unreachable_peers(
 ) -> None:
     """Refuse a plan that stops serving members to start them again, if they and their peers could not reconnect.
 
-    A member that could not be asked may serve. If the plan changes certificates, problems with the present ones are
-    ignored. If it moves members, the task has checked the new addresses instead.
+    A member that could not be asked counts as serving. If the plan changes certificates, problems with the present
+    ones are ignored. If it moves members, the task has checked the new addresses instead.
     """
     serving = {
         name: host for name, host in state.hosts.items() if name in state.serving or host.may_serve_unasked
@@ -63,23 +65,20 @@ def refuse_unreachable_peers(
     )
     healthy = replace(state, hosts=serving)
     if reasons := broken_connections(session, healthy, restarting, tls=keeps_certificates, tell=dry_run):
-        raise mark_unchanged(
-            Refused(
-                f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
-                "their existing connections still work",
-                "fix the problem shown for each host, then run the task again",
-                reasons,
-            )
+        message = (
+            f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
+            "their existing connections still work"
         )
+        raise mark_unchanged(Refused(message, _HINT, reasons))
 
 
 def broken_connections(
     session: Session, state: ClusterState, nodes: Collection[str], *, tls: bool, tell: bool = False
 ) -> dict[str, str]:
-    """Say by host what keeps these nodes and their peers apart, and would still do so after their restart.
+    """Return, by host, why these nodes and their peers could not connect, even after a restart of the nodes.
 
-    Wrong certificates count only with `tls`. What is only inferred becomes a warning, and what cannot be tested does not
-    count. With `tell`, the operator also learns of a test that has passed.
+    Wrong certificates count only with `tls`. An inferred cause becomes a warning, and an untestable connection is
+    ignored. With `tell`, a test that passes is reported too.
     """
     from ...session.connectivity import follow_connections  # noqa: PLC0415 (most changes restart no member)
 
@@ -116,14 +115,11 @@ def closed_port_refusal(
     if not names:
         return None
     singular = len(names) == 1
-    return mark_unchanged(
-        Refused(
-            f"{', '.join(names)} {'is' if singular else 'are'} running but disconnected from "
-            f"{'its' if singular else 'their'} peers, and a restart would not fix that",
-            "fix the problem shown for each host, then run the task again",
-            reasons,
-        )
+    message = (
+        f"{', '.join(names)} {'is' if singular else 'are'} running but disconnected from "
+        f"{'its' if singular else 'their'} peers, and a restart would not fix that"
     )
+    return mark_unchanged(Refused(message, _HINT, reasons))
 
 
 def _stalled_pids(state: ClusterState) -> Mapping[str, int]:
