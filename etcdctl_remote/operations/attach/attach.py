@@ -52,7 +52,7 @@ Members = Mapping[str, AttachedMember]
 
 @dataclass(frozen=True)
 class MemberChoice:
-    """What the operator has said about the member on each host."""
+    """The operator's flags that select the member on each host."""
 
     endpoint: str | None
     place: MemberPlace
@@ -60,7 +60,7 @@ class MemberChoice:
 
 @dataclass(frozen=True)
 class AttachResult:
-    """What was found, by SSH host, and the inventory that was written."""
+    """The members by SSH host, and the inventory that was written."""
 
     cluster: ClusterSpec
     members: Members
@@ -90,14 +90,14 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
         named, read_only=True, require_all=False, password=ui.password, tell=ui.tell
     )
     with closing(fleet):
-        found = _survey(Session(named, fleet, None, ui, unreachable), request.root_password, choice.place)
-    text = _inventory_text(path, request, choice, found)
+        survey = _survey(Session(named, fleet, None, ui, unreachable), request.root_password, choice.place)
+    text = _inventory_text(path, request, choice, survey)
     cluster = parse_described(text, path)
     write_new(path, text)
-    if found.cluster_id is not None:
-        _record_revision(cluster, found.state, ui)
-    notes = _notes(cluster, found.state, _peer_urls(found.members, found.state))
-    return AttachResult(cluster, found.members, found.state, tuple(notes))
+    if survey.cluster_id is not None:
+        _record_revision(cluster, survey.state, ui)
+    notes = _notes(cluster, survey.state, _peer_urls(survey.members, survey.state))
+    return AttachResult(cluster, survey.members, survey.state, tuple(notes))
 
 
 def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> _Survey:
@@ -119,21 +119,21 @@ def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> 
     return _Survey(members, state, cluster_id, version or _read_stored_version(session, members), password)
 
 
-def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, found: _Survey) -> str:
-    members = found.members
-    nodes = _nodes(request.targets, members, found.state, formed=found.cluster_id is not None)
+def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, survey: _Survey) -> str:
+    members = survey.members
+    nodes = _nodes(request.targets, members, survey.state, formed=survey.cluster_id is not None)
     remembered = {
         node: _place(members[host])
         for node, host in zip(nodes, request.targets, strict=True)
         if host in members
     }
-    password = found.password and found.password.source
+    password = survey.password and survey.password.source
     sections = {
-        "cluster_id": found.cluster_id and f"{found.cluster_id:x}",
-        "version": str(found.version),
+        "cluster_id": survey.cluster_id and f"{survey.cluster_id:x}",
+        "version": str(survey.version),
         "ssh": ssh_section(anchored(request.login, path)),
         "nodes": nodes,
-        **_ports(_with_settings(members), _peer_urls(members, found.state)),
+        **_ports(_with_settings(members), _peer_urls(members, survey.state)),
         "attach": _without_empty(endpoint=choice.endpoint, root_password=password, members=remembered),
     }
     document = {"cluster": request.name, "managed": False, **_without_empty(**sections)}
@@ -185,7 +185,7 @@ def _find_first_identities(session: Session, members: Members, state: ClusterSta
         return {}
     apart = (name for name, id in cluster_ids.items() if id not in formed_ids)
     examined = (examine_identity(session.fleet.hosts[name], members[name]) for name in apart)
-    return {found.node: KeepsFirstIdentity(found, "") for found in examined if found}
+    return {identity.node: KeepsFirstIdentity(identity, "") for identity in examined if identity}
 
 
 def _record_revision(cluster: ClusterSpec, state: ClusterState, ui: UserInterface) -> None:
@@ -262,7 +262,7 @@ def _peer_urls(members: Members, state: ClusterState) -> dict[str, SplitResult]:
     if not urls:
         settings = _settings(members)
         shared = peer_settings.shared_names(settings)
-        urls = {name: url for flags in settings for name, url in peer_settings.listed(flags)}
+        urls = {name: url for flags in settings for name, url in peer_settings.initial_members(flags)}
         urls |= {
             flags["name"]: peer_settings.own_url(flags) for flags in settings if flags["name"] not in shared
         }

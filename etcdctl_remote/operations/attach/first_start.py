@@ -23,5 +23,5 @@ def has_failed(session: Session, members: Mapping[str, AttachedMember], state: C
         return False
     others = [OtherEtcd(name, members[name].etcd, is_started=True) for name in state.hosts]
     contents = [examined.contents for examined in examine_all(session.fleet, others)]
-    had_leader = any(each.had_leader for each in contents) and not describe_split(state)
-    return not (had_leader or any(each.use for each in contents))
+    had_leader = any(member.had_leader for member in contents) and not describe_split(state)
+    return not (had_leader or any(member.use for member in contents))

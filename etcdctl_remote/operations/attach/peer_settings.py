@@ -17,7 +17,7 @@ def own_url(flags: Flags) -> SplitResult:
     return urlsplit(untrusted.url(urls.partition(",")[0]))
 
 
-def listed(flags: Flags) -> Iterator[tuple[str, SplitResult]]:
+def initial_members(flags: Flags) -> Iterator[tuple[str, SplitResult]]:
     """Yield the names and URLs in a member's `initial-cluster`."""
     for name, text in map(untrusted.name_and_value, flags.get("initial-cluster", "").split(",")):
         if url := untrusted.url(text):
@@ -25,33 +25,33 @@ def listed(flags: Flags) -> Iterator[tuple[str, SplitResult]]:
 
 
 def are_peers(settings: Collection[Flags]) -> bool:
-    """Whether of any two members, one has the other in its `initial-cluster`."""
+    """Whether in every pair of members, at least one has the other in its `initial-cluster`."""
 
-    def lists(one: Flags, other: Flags) -> bool:
-        place = own_url(other).netloc
-        return place != own_url(one).netloc and any(url.netloc == place for _, url in listed(one))
+    def lists(first: Flags, second: Flags) -> bool:
+        place = own_url(second).netloc
+        listed_places = (url.netloc for _, url in initial_members(first))
+        return place != own_url(first).netloc and place in listed_places
 
-    return all(lists(one, other) or lists(other, one) for one, other in combinations(settings, 2))
+    return all(lists(first, second) or lists(second, first) for first, second in combinations(settings, 2))
 
 
 def shared_names(settings: Collection[Flags]) -> set[str]:
-    """Find the names that several members have."""
     return {name for name, count in Counter(flags["name"] for flags in settings).items() if count > 1}
 
 
 def name_by_url(flags: Flags, peers: Mapping[str, SplitResult]) -> str:
-    """Return the name that `peers` have for a member's own URL; empty if they have none."""
+    """Look up a member's own URL in `peers`, and return its name there; empty if it is not listed."""
     return next((name for name, url in peers.items() if url == own_url(flags)), "")
 
 
 def disputed_names(settings: Collection[Flags]) -> set[str]:
-    """Find the members that some `initial-cluster` has only at another host than the one they advertise.
+    """Find the members that advertise one host, while some `initial-cluster` lists them only at other hosts.
 
     A name that several members have is left out, because the name is the mistake then.
     """
 
     def is_elsewhere(member: Flags, flags: Flags) -> bool:
-        hosts = {url.hostname for name, url in listed(flags) if name == member["name"]}
+        hosts = {url.hostname for name, url in initial_members(flags) if name == member["name"]}
         return bool(hosts) and own_url(member).hostname not in hosts
 
     disputed = (member for member in settings if any(is_elsewhere(member, flags) for flags in settings))
