@@ -41,9 +41,9 @@ class ChangeRun:
     consent: Consent
     parts: Sequence[Part]
     asked: bool = False
-    """Whether a plan was shown for confirmation. It had the forecasts of all parts that were still to run."""
+    """Whether a plan was shown for confirmation. That plan included the forecasts of all remaining parts."""
     holds_rebuild_open: bool = False
-    """Set if the comparison, the clients or Patroni are left to do, unless a host that is away is the reason."""
+    """Set if the comparison, the clients or Patroni are left to do, unless the cause is an unreachable host."""
     _forecasts: dict[Part, Plan] = field(default_factory=dict)
 
     def run_in_order(self, operation: Operation) -> Plan:
@@ -53,8 +53,8 @@ class ChangeRun:
             plan = operation(self._with_hooks(self.parts), self._with_forecasts(self.parts))
             while waiting:
                 part = waiting.pop(0)
-                result = self.forecast(part, plan) if self.consent.dry_run else part.finish(self, plan)
-                plan = plan.then(result)
+                addition = self.forecast(part, plan) if self.consent.dry_run else part.finish(self, plan)
+                plan = plan.then(addition)
         except BaseException as error:
             for part in waiting:
                 part.after_failure(error)
@@ -68,7 +68,7 @@ class ChangeRun:
         return self._forecasts[part]
 
     def confirm(self, part: Part, plan: Plan) -> ConfirmedSession:
-        """Return a session that may run the steps that a part has forecast. If nobody has asked yet, ask now.
+        """Return a session that may run the steps that a part has forecast. Ask the operator, unless that was done.
 
         The session has only the hooks of later parts: a delivery could otherwise enter its own hook.
         """

@@ -63,6 +63,6 @@ def refuse_unfinishable(session: Session, plan: Plan, state: ClusterState) -> No
 
 
 def _refuse_without_room(session: Session, plan: Plan) -> None:
-    """Refuse before any member stops if its copy would not fit. A restore first adds its new data, so twice must fit."""
+    """Refuse before any member stops if its copy would not fit. Require twice the size: a restore also adds new data."""
     for name, copy in planned_copies(plan.steps).items():
         copy.require_room(session.fleet.hosts[name], times=2)

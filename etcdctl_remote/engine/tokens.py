@@ -21,12 +21,11 @@ AT_REBUILD = LossNote(
 
 
 def uses_simple_tokens(session: Session) -> bool:
-    """Whether members give simple tokens while auth is on, by the certificate store and the inventory."""
+    """Whether members issue simple tokens while auth is on, according to the certificate store and the inventory."""
     generation = session.certs.readable()
     default = "jwt" if generation and Layout.TOKEN_KEY in generation.shared else "simple"
-    return any(
-        not node.settings.get("auth-token", default).startswith("jwt") for node in session.cluster.nodes
-    )
+    token_kinds = (node.settings.get("auth-token", default) for node in session.cluster.nodes)
+    return any(not kind.startswith("jwt") for kind in token_kinds)
 
 
 def auth_seen_enabled(session: Session) -> bool:
@@ -35,7 +34,6 @@ def auth_seen_enabled(session: Session) -> bool:
 
 
 def restart_notes(session: Session) -> Iterator[str]:
-    """Warn before members restart."""
     if auth_seen_enabled(session) and uses_simple_tokens(session):
         yield AT_RESTART
 

@@ -1,4 +1,4 @@
-"""The quick test that a healthy cluster gets: does a client on another host get in at each advertised URL?"""
+"""A quick test for a healthy cluster: can a client on another host connect to each advertised URL?"""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from ...observed.state import ClusterState
 from .session import Session
 
 WorkingUrls = set[tuple[str, Url]]
-"""Nodes, each with a URL at which a client gets in."""
+"""Pairs of a node and a URL to which a client can connect."""
 
 
 def try_client_urls(session: Session) -> WorkingUrls:
-    """Try each URL once. This needs no observation, so it can run beside one."""
+    """Try each URL once. This needs no observation, so it can run in parallel with one."""
     observer = session.observer
     setups = {name: setup for name in session.fleet.hosts if (setup := observer.member_setup(name))}
     return client_check.working_urls(session.fleet, setups)

@@ -31,7 +31,7 @@ class Connectivity:
         return wording.summary(self.evidence)
 
     def advice(self, causes: Collection[ConnectionCause] | None = None) -> tuple[Coded, ...]:
-        """Say these causes, or else all, each once."""
+        """Describe each of these causes once; by default, all causes."""
         chosen = self.causes if causes is None else causes
         return tuple(finding.advice for finding in self.findings(chosen, Layer.CONNECTION))
 
@@ -39,7 +39,7 @@ class Connectivity:
         return list(wording.findings(self.evidence, causes, self.wording, layer))
 
     def by_node(self, causes: Collection[ConnectionCause]) -> dict[str, str]:
-        """Say these causes for each node by itself."""
+        """Describe these causes, grouped by node."""
         nodes = sorted({cause.node for cause in causes})
         return {node: "; ".join(self._sentences(node, causes)) for node in nodes}
 

@@ -1,6 +1,6 @@
 """How an operator agrees to a plan.
 
-Only this module names `--confirm` in a message, and only below a plan that nobody could be asked about. Advice with
+Only this module names `--confirm` in a message, and only below a plan when there is no terminal to ask at. Advice with
 that flag would be typed as printed, and answer the question before anyone has read the plan.
 """
 
@@ -73,7 +73,7 @@ class Consent:
         return True
 
     def uphold_objection(self, plan: Plan) -> None:
-        """Show the plan and raise its objection, if it has one that nobody can overrule."""
+        """If the plan has an objection and no operator can overrule it, show the plan and raise the objection."""
         objection = plan.objection
         if objection is None or self.confirm or self.asker.present:
             return

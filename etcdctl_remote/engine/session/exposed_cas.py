@@ -1,4 +1,4 @@
-"""Whether members still trust a CA whose key a removed recipient of the shared store has."""
+"""Find exposed CAs: members still trust them, and a removed recipient of the shared store has their key."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
 
 
 def trusts_exposed_ca(generation: Generation, record: Record) -> bool:
-    """Whether members trust a CA that a removed recipient of the shared store has."""
+    """Whether members trust a CA that the hosts' record lists as exposed."""
     return not set(record.exposed).isdisjoint(hashes(trusted(generation)))
 
 
 def removed_recipient_has_access(session: Session) -> bool:
-    """Judge by the hosts' record. An outdated store does not show which CAs are trusted."""
+    """Whether members trust an exposed CA. False with an outdated store, which does not show the trusted CAs."""
     generation = session.certs.readable()
     record = session.records.last
     return bool(generation and record and not session.access.behind and trusts_exposed_ca(generation, record))

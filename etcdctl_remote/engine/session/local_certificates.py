@@ -77,7 +77,7 @@ class LocalCertificates:
         return self.store().sign_pending(generation, self.cluster, datetime.now(UTC))
 
     def load(self) -> Generation | None:
-        """Read the certificates this laptop holds, as they are; None if there are none."""
+        """Read the certificates on this computer, and issue nothing; None if there are none."""
         if self.access.ignored:
             return None
         keys = self.access.keys or Keyring(self.cluster.pki.ca_key)

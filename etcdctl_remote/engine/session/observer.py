@@ -89,7 +89,7 @@ class Observer:
         paths_by_node = paths or {}
         generation = self.certs.load() if dials else None
 
-        def look_at(host: Host) -> HostState:
+        def observe_host(host: Host) -> HostState:
             question = Question(self.cluster.node(host.name), tuple(paths_by_node.get(host.name, ())))
             host_state = self._look(question, host)
             self.contact.listening[host.name] = host_state
@@ -97,16 +97,15 @@ class Observer:
 
         def ask(host: Host) -> HostState:
             if generation is None or host.name not in dials:
-                return look_at(host)
+                return observe_host(host)
             with_certificates = dials.shown if isinstance(dials, AllLinks) else dials
             dial = probe_ports if host.name in with_certificates else links
             running = self.running(host.name)
             wire = start_in_background(dial, running, generation, host)
-            host_state = look_at(host)
-            moved = self.running(host.name) != running
-            return replace(
-                host_state, wire=dial(self.running(host.name), generation, host) if moved else wire.result()
-            )
+            host_state = observe_host(host)
+            if self.running(host.name) != running:  # the member has moved, so the wrong address was dialled
+                return replace(host_state, wire=dial(self.running(host.name), generation, host))
+            return replace(host_state, wire=wire.result())
 
         hosts, failed = split_answers(self.fleet.spread(self.fleet.hosts, ask), "observe")
         state = self._with_markers(case_matched(self.cluster, self._cluster_state(hosts, failed, began)))
@@ -118,9 +117,7 @@ class Observer:
         """Combine the hosts' answers with the reasons of those that `failed` now or were never connected."""
         silent = {**self.unreachable, **failed}
         reasons = {name: message_without_host(name, problem) for name, problem in silent.items()}
-        not_ours = frozenset(
-            name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs)
-        )
+        not_ours = frozenset(name for name, error in self.unreachable.items() if isinstance(error, NotOurs))
         with_hints = (NotOurs, LoginFailed, HostKeyRefused)
         fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, with_hints)}
         return ClusterState(hosts, reasons, began, fixes, not_ours)
@@ -139,8 +136,8 @@ class Observer:
         if not self._same_activity(earlier):
             return None
         began = clock()
-        asked, _ = split_answers(self.fleet.spread(earlier.hosts, self._ask_again), "observe")
-        hosts = {name: host for name, host in asked.items() if host}
+        answers, _ = split_answers(self.fleet.spread(earlier.hosts, self._ask_again), "observe")
+        hosts = {name: host for name, host in answers.items() if host}
         if hosts.keys() != earlier.hosts.keys():
             return None
         state = self._with_markers(case_matched(self.cluster, replace(earlier, hosts=hosts, taken_at=began)))
@@ -183,7 +180,7 @@ class Observer:
     def member_setup(self, node: str, observed: HostState | None = None) -> MemberSetup | None:
         """Return the settings with which a member runs; None if they are unknown.
 
-        Without an observation, it has only the client URL that the inventory gives it.
+        Without an observation, the result has only the member's client URL from the inventory.
         """
         spec = self.cluster.node(node)
         if observed and observed.old_unit:
@@ -211,7 +208,7 @@ class Observer:
         )
 
     def outsiders(self) -> list[Subject]:
-        """List the hosts that were left out because their etcd has another cluster's data. Ours are told by their token."""
+        """List the hosts that were left out for another cluster's data. A managed cluster has none: the token decides."""
         return []
 
     def placement(self, node: str) -> Placement:
@@ -221,9 +218,8 @@ class Observer:
         self, state: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
     ) -> ClusterState:
         """Add the certificates that etcd could not load. For tasks that stop members without writing their files."""
-        return with_unusable(
-            state, self.certs.readable(), self.certificates() if on_disk is None else on_disk
-        )
+        generation = self.certs.readable()
+        return with_unusable(state, generation, self.certificates() if on_disk is None else on_disk)
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
         """Say why the members that are unhealthy did not become healthy."""
@@ -277,9 +273,8 @@ class Observer:
         host_state = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
         if host_state.unit.active != "active":
             return host_state
-        at_expected_endpoint = (
-            host_state.installed is not None and host_state.installed.endpoint == running.endpoint(address)
-        )
+        installed = host_state.installed
+        at_expected_endpoint = installed is not None and installed.endpoint == running.endpoint(address)
         usable = at_expected_endpoint and not any(Layout.CURRENT in path for path in host_state.missing)
         if usable and (answer := result_within(0 if by_etcdctl else SECONDS, answers)):
             connections.given_up.discard(host.name)
@@ -299,7 +294,7 @@ class Observer:
     def _same_activity(self, earlier: ClusterState) -> bool:
         """Whether nothing has happened on the hosts since the `earlier` observation.
 
-        A host is asked only if that observation of it is not fresh any more, or if its member was unhealthy.
+        A host is asked only if its observation is no longer fresh, or if its member was unhealthy.
         """
         due = {
             name: host
@@ -311,7 +306,7 @@ class Observer:
         return not silent and all(same.values())
 
     def _ask_again(self, host_state: HostState) -> HostState | None:
-        """Ask one member again; None if its host must be read again. If its metrics are late, it keeps its links."""
+        """Ask one member again; None if its host must be read again. If its metrics are late, keep the old links."""
         connections = self.contact.connections
         running = self.running(host_state.node)
         if connections is None:

@@ -35,7 +35,7 @@ def _cluster_name(cluster: ClusterSpec, host: HostState) -> str:
 
 
 def identity_of(cluster: ClusterSpec, host: HostState) -> Identity | None:
-    """Return the member that a host is, by its marker or else its identity file; None if neither can be read."""
+    """Return the identity of a host's member, from its marker or else its identity file; None if neither can be read."""
     if marker := host.marker:
         ids = f"{marker.cluster_id:x}", f"{marker.member_id:x}"
         return Identity(marker.cluster, *ids, marker.name) if marker.cluster else None
@@ -206,7 +206,7 @@ def _cluster_id_confirmed(generation: Generation, state: ClusterState, name: str
 def with_lost_markers(
     cluster: ClusterSpec, state: ClusterState, generation: Generation | None
 ) -> ClusterState:
-    """Give a marker back to a host that lost it or its identity file, but kept its data. Its log has the ids.
+    """Fill in the marker of each host that lost it or its identity file, but kept its data. The ids come from its log.
 
     The cluster id must be the one that other hosts or the certificate store know. The member id must be this
     node's own: with another member's disk, or a copy of it, one member would run twice.
@@ -241,9 +241,6 @@ def _other_member_ids(
     in_logs = {log_member_id for _, log_member_id in logs}
     founding = set()
     if generation:
-        founding = {
-            member_id([cluster.peer_url(node)], generation.token)
-            for node in cluster.nodes
-            if node.name != name
-        }
+        other_nodes = (node for node in cluster.nodes if node.name != name)
+        founding = {member_id([cluster.peer_url(node)], generation.token) for node in other_nodes}
     return reported | in_logs | founding

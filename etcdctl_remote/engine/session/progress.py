@@ -13,7 +13,7 @@ from ...plan.step import adding_up
 from .session import Session
 
 LAPTOP = "laptop"
-"""What this computer is called beside the nodes."""
+"""This computer's name in the progress display."""
 
 
 @dataclass
@@ -35,12 +35,12 @@ class StageReporter:
         """
         self.number += 1
         tell = self.session.announce
-        sent = adding_up(lambda done, total: tell(Transferred(where, done, max(total, done), things)), size)
+        report = adding_up(lambda done, total: tell(Transferred(where, done, max(total, done), things)), size)
         tell(StageStarted(self.number, self.total, f"{what[0].upper()}{what[1:]}", (where,)))
         tell(StepStarted(where, what))
         began = time.monotonic()
         try:
-            yield sent
+            yield report
         except Problem as problem:
             tell(StepFailed(where, what, problem.message))
             raise

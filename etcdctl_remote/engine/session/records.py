@@ -50,11 +50,8 @@ class Records:
     def removed_nodes(self) -> set[str]:
         """The nodes whose removal from the inventory is recorded. `remove-node` records that last."""
         entries = self.last.inventory.items() if self.last else ()
-        return {
-            key.removeprefix("nodes.")
-            for key, entry in entries
-            if key.startswith("nodes.") and not entry.value
-        }
+        removed_keys = (key for key, entry in entries if not entry.value)
+        return {key.removeprefix("nodes.") for key in removed_keys if key.startswith("nodes.")}
 
     def majority(self, count: int) -> bool:
         """Whether `count` votes are a majority, even if all hosts that could not be asked voted against them."""

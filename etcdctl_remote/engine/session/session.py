@@ -88,7 +88,6 @@ class Session:
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        """See `Observer.observe`."""
         return self.observer.observe(paths, dials)
 
     def with_confirmed_plan(self, plan: ConfirmedPlan, begin: Callable[[], object]) -> ConfirmedSession:
@@ -96,7 +95,7 @@ class Session:
         return ConfirmedSession(**vars(self), confirmed=plan, begin=begin)
 
     def announce(self, event: Event) -> None:
-        """Tell the journal and the display."""
+        """Send an event to the journal and the display."""
         if self.journal:
             self.journal(event)
         self.ui.listen(event)
@@ -125,9 +124,8 @@ class Session:
 
     def among(self, names: Collection[str]) -> Self:
         """Return the session as if the inventory had only these nodes."""
-        cluster = replace(
-            self.cluster, nodes=tuple(node for node in self.cluster.nodes if node.name in names)
-        )
+        nodes = tuple(node for node in self.cluster.nodes if node.name in names)
+        cluster = replace(self.cluster, nodes=nodes)
         hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
         return replace(self, cluster=cluster, fleet=replace(self.fleet, hosts=hosts))
 

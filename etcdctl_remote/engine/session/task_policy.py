@@ -97,7 +97,7 @@ class TaskPolicy:
     during_restore: bool = False
     """Whether the task may run while a restore is unfinished: it finishes the restore, undoes it, or only stops members."""
     ends_rebuild: bool = False
-    """Whether the task runs the ending of a restore, a recovery or an undo, be it its own or an unfinished one."""
+    """Whether the task runs the ending of a restore, a recovery or an undo: its own, or an unfinished one."""
     during_adoption: bool = False
     """Whether the task may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False
