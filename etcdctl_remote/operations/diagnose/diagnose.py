@@ -56,7 +56,7 @@ _METRICS: dict[str, tuple[str, ...]] = {
 
 @dataclass(frozen=True)
 class Findings:
-    """What was found, and what could not be looked at."""
+    """The causes with their evidence, and the gaps in that evidence."""
 
     evidence: Evidence
     timeline: tuple[Moment, ...]
@@ -76,7 +76,7 @@ def diagnose(session: Session, since: int) -> Findings:
     def start(subject: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
         return {name: (f"{name}: {subject}", start_in_background(read, host)) for name, host in hosts.items()}
 
-    def result(subject: str, future: Future[T], otherwise: T) -> T:
+    def await_result(subject: str, future: Future[T], otherwise: T) -> T:
         try:
             return future.result(max(0.0, deadline - time.monotonic()))
         except ERRORS as error:
@@ -93,7 +93,7 @@ def diagnose(session: Session, since: int) -> Findings:
     logs = start("etcd's log", lambda host: log_events.read(host, since, placement(host.name).runner))
     wals = start("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
 
-    state = result("the members' state", observing, None) or _last_seen(session)
+    state = await_result("the members' state", observing, None) or _last_seen(session)
     finding_signals = start_in_background(
         lambda: find_told_to_stop(session, state, read_recent_logs(session, state))
     )
@@ -101,17 +101,17 @@ def diagnose(session: Session, since: int) -> Findings:
     members = tuple(
         _member(
             state.hosts.get(name, HostState(name)),
-            result(*counters[name], Samples()),
-            Samples() if name in down else result(*metric_samples[name], Samples()),
-            result(*logs[name], Log(complete_since=math.inf)),
-            WalSize() if name in down else result(*wals[name], WalSize()),
+            await_result(*counters[name], Samples()),
+            Samples() if name in down else await_result(*metric_samples[name], Samples()),
+            await_result(*logs[name], Log(complete_since=math.inf)),
+            WalSize() if name in down else await_result(*wals[name], WalSize()),
         )
         for name in hosts
     )
     evidence = Evidence(session.cluster, members, time.time() - since, time.time())
     gaps += _grouped_gaps(evidence, down)
     found_causes = with_outages(session.cluster, state, [*_failed_writes(session, state), *causes(evidence)])
-    told_to_stop = result("the signals that etcd received", finding_signals, {})
+    told_to_stop = await_result("the signals that etcd received", finding_signals, {})
     found_causes = with_stop_signals(found_causes, told_to_stop)
     return Findings(evidence, tuple(timeline(evidence)), tuple(found_causes), tuple(gaps), down)
 
@@ -184,7 +184,6 @@ def _grouped_gaps(evidence: Evidence, down: tuple[str, ...]) -> list[str]:
 
 
 def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:
-    """Describe the evidence that is missing or incomplete for this member."""
     settings = evidence.cluster.node(member.node).settings
     host = member.host
     if only_files(settings):

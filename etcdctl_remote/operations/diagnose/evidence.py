@@ -34,7 +34,6 @@ class Samples:
         return self.second.get(name, 0.0)
 
     def rise(self, name: str) -> float:
-        """Return by how much a counter has grown."""
         return max(0.0, self[name] - self.first.get(name, 0.0))
 
     def ratio(self, name: str, other: str) -> float:

@@ -59,24 +59,23 @@ def links(member: MemberEvidence, evidence: Evidence) -> Iterator[MeasuredLink]:
             )
 
 
-def blamed(
-    member: MemberEvidence, evidence: Evidence, bad: Callable[[MeasuredLink], bool]
+def blamed_links(
+    member: MemberEvidence, evidence: Evidence, is_bad: Callable[[MeasuredLink], bool]
 ) -> list[MeasuredLink]:
     """Return the bad links whose fault lies at this member's end.
 
     The fault lies at the end with more bad links. In a tie, it lies at the end with less traffic on good links:
     followers hardly talk to each other, so a follower's second link proves little.
     """
-    by_node = {each.node: list(links(each, evidence)) for each in evidence.members}
+    by_node = {peer.node: list(links(peer, evidence)) for peer in evidence.members}
 
     def suspicion(node: str) -> tuple[int, float, str]:
-        bad_links = sum(map(bad, by_node[node]))
-        good_traffic = sum(link.sent for link in by_node[node] if not bad(link))
-        return bad_links, -good_traffic, node
+        bad_count = sum(map(is_bad, by_node[node]))
+        good_traffic = sum(link.sent for link in by_node[node] if not is_bad(link))
+        return bad_count, -good_traffic, node
 
-    return [
-        link for link in by_node[member.node] if bad(link) and suspicion(member.node) > suspicion(link.other)
-    ]
+    bad_links = filter(is_bad, by_node[member.node])
+    return [link for link in bad_links if suspicion(member.node) > suspicion(link.other)]
 
 
 def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
@@ -97,9 +96,9 @@ def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
             )
             # A member that was itself away finds, when it returns, that all its peers have been silent.
             if not restarted and began > known_from and ended - lost.at > 1:
-                yield Absence(began, ended, other.node, logged(member, began + 0.5, ended - 1))
+                yield Absence(began, ended, other.node, has_logged(member, began + 0.5, ended - 1))
 
 
-def logged(member: MemberEvidence, began: float, ended: float) -> bool:
+def has_logged(member: MemberEvidence, began: float, ended: float) -> bool:
     """Whether a member wrote any event in this time, and so was running."""
     return any(began < event.at < ended for event in member.log.events)

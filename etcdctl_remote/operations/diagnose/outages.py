@@ -77,7 +77,7 @@ def _outage(state: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None
         return FIRST_IDENTITY, row.error
     if host is None:
         return UNREACHABLE, row.error
-    if _crashing(host.unit):
+    if _is_crashing(host.unit):
         return CRASHING, f"etcd has failed, and systemd has restarted it {counted(host.unit.crashes, 'time')}"
     if not host.unit.running:
         return STOPPED, row.error
@@ -88,7 +88,7 @@ def _outage(state: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None
     return None
 
 
-def _crashing(unit: UnitState) -> bool:
+def _is_crashing(unit: UnitState) -> bool:
     """Whether etcd keeps crashing. Between two crashes, a young process may be running."""
     if unit.running:
         return unit.crashes > 1 and unit.age is not None and unit.age < YOUNG

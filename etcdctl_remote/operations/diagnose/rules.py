@@ -20,7 +20,7 @@ from ...preflight import latency
 from ...values import untrusted
 from ...values.quantities import counted, seconds, size
 from .evidence import Evidence, MemberEvidence, far_end
-from .links import MeasuredLink, absences, blamed, logged
+from .links import MeasuredLink, absences, blamed_links, has_logged
 
 SAME_TIME = 30.0
 """Seconds within which two signs on one host may have one cause."""
@@ -56,7 +56,7 @@ def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Find a lack of memory. The page cache fills any limit, which harms only if etcd then waits for its own pages."""
     host = member.host
     limits = (host[f"memory.{name}"] for name in ("max", "high", "limit_in_bytes"))
-    limit = min((each for each in limits if 0 < each < 1 << 50), default=0)
+    limit = min((cap for cap in limits if 0 < cap < 1 << 50), default=0)
     used = host["memory.current"] or host["memory.usage_in_bytes"]
     free = 1024 * host["MemAvailable:"]
     help = f"{wording_of(evidence.cluster).say(Remedy.RAISE_MEMORY_LIMIT)}, add memory, or see `usage`"
@@ -86,7 +86,7 @@ def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
         yield Sign(description + _pressure(member, "cpu"), help)
 
 
-def paused(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+def paused_process(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if member.frozen or member.host["stopped"]:
         yield Sign("its process is stopped or frozen now", "`status` shows how to continue it")
     help = "a VM snapshot or migration does that, or a signal: do those to one member at a time, and never to the leader"
@@ -98,7 +98,7 @@ def paused(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
             yield Sign(f"{description}, in which it logged nothing and did not restart", help, absence.ended)
     for late in member.log.of(EventKind.LATE_HEARTBEAT):
         synced = any(abs(sync.at - late.at) < 1 for sync in member.log.of(EventKind.SLOW_SYNC))
-        if late.seconds >= 2 and not synced and not logged(member, late.at - late.seconds, late.at - 0.5):
+        if late.seconds >= 2 and not synced and not has_logged(member, late.at - late.seconds, late.at - 0.5):
             yield Sign(f"it sent no heartbeat and logged nothing for {seconds(late.seconds)}", help, late.at)
 
 
@@ -113,7 +113,7 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if allows(evidence.cluster, "check"):
         help += "; `check` measures a disk"
     if metrics.ratio("sync_seconds", "syncs") >= 0.05:
-        sync_ms = {each.node: each.metrics.ratio("sync_seconds", "syncs") * 1000 for each in evidence.members}
+        sync_ms = {peer.node: peer.metrics.ratio("sync_seconds", "syncs") * 1000 for peer in evidence.members}
         on_other_nodes = ", ".join(
             f"{node} {took:.1f} ms" for node, took in sync_ms.items() if took and node != member.node
         )
@@ -126,7 +126,7 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
             f"etcd waited for the disk in both samples, and finished no sync between them{other_load}", help
         )
     if slow := member.log.of(EventKind.SLOW_SYNC):
-        longest = seconds(max(each.seconds for each in slow))
+        longest = seconds(max(sync.seconds for sync in slow))
         yield Sign(
             f"it logged {counted(len(slow), 'sync')} of over a second, up to {longest}", help, slow[-1].at
         )
@@ -171,7 +171,7 @@ def many_logins(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    """Find very many watches. One with a stream of its own costs far more memory than one that shares a stream."""
+    """Find very many watches. A watch with its own stream costs far more memory than one that shares a stream."""
     metrics = member.metrics
     if metrics["watches"] >= 3000 or metrics["streams"] >= 1000:
         streams = counted(int(metrics["streams"]), "stream")
@@ -187,8 +187,8 @@ def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 def client_rejected(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Find the clients that etcd turns away. For them the cluster is down, however healthy it is."""
-    logged = rejected_clients.rejections(evidence.cluster, member.node, member.log)
-    if clients := rejected_clients.group_by_client(logged)[: rejected_clients.SHOWN]:
+    rejections = rejected_clients.rejections(evidence.cluster, member.node, member.log)
+    if clients := rejected_clients.group_by_client(rejections)[: rejected_clients.SHOWN]:
         described = "; ".join(client.describe(evidence.now) for client in clients)
         lasts = any(client.goes_on(evidence.now) for client in clients)
         yield Sign(
@@ -212,7 +212,8 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    if far_links := blamed(member, evidence, lambda link: latency.is_too_far(evidence.cluster, link.least)):
+    far_links = blamed_links(member, evidence, lambda link: latency.is_too_far(evidence.cluster, link.least))
+    if far_links:
         link = max(far_links, key=lambda link: link.least)
         heartbeat, election = latency.timeouts(evidence.cluster)
         better_heartbeat = latency.heartbeat_for(link.least)
@@ -229,7 +230,7 @@ def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if allows(evidence.cluster, "check"):
         help += "; `check` tests the ports"
     for bad, describe in _LINK_FAULTS:
-        if bad_links := blamed(member, evidence, bad):
+        if bad_links := blamed_links(member, evidence, bad):
             yield Sign("; ".join(map(describe, bad_links)), help)
     while_running = [absence for absence in absences(member, evidence) if absence.running]
     witnesses = {absence.witness for absence in while_running}
@@ -261,8 +262,6 @@ def _pressure(member: MemberEvidence, resource: str) -> str:
 
 @dataclass(frozen=True)
 class CauseKind:
-    """A kind of finding."""
-
     code: str
     title: str
 
@@ -283,7 +282,7 @@ RULES = (
     Rule("cpu-limit", "a CPU limit", cpu_limit),
     Rule("memory-limit", "too little memory", memory_limit),
     Rule("busy-neighbour", "a busy neighbour", busy_neighbour, ("cpu-limit",)),
-    Rule("paused", "a paused process", paused, _STARVED),
+    Rule("paused", "a paused process", paused_process, _STARVED),
     Rule("large-lists", "a client that lists a large prefix", large_lists),
     Rule("many-logins", "clients that log in again and again", many_logins),
     Rule("slow-disk", "a slow disk", slow_disk, (*_STARVED, "paused")),
