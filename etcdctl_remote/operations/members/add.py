@@ -51,7 +51,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     desired = apply.with_archives(
         session, desired, new_hosts.with_only_hosts(state, names), dry_run=consent.dry_run
     )
-    task_plan = with_unsigned(_recorded(plan(desired, state, names), state, names), desired)
+    task_plan = with_unsigned(_with_join_notes(plan(desired, state, names), state, names), desired)
     task_plan = with_package_warnings(task_plan, desired.cluster, session.fleet, names)
     if not named:
         task_plan = with_unreachable(task_plan, session.cluster, state)
@@ -61,34 +61,34 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     if consent.dry_run:
         return task_plan
     if not task_plan:
-        _keep(session, state, names)
+        _cancel_leaving(session, state, names)
         return task_plan
 
-    def run(session: ConfirmedSession) -> None:
+    def sign_and_join(session: ConfirmedSession) -> None:
         nonlocal desired
         desired = new_hosts.issue_certificates(session, desired)
-        signed_plan = _recorded(plan(desired, state, names), state, names)
+        signed_plan = _with_join_notes(plan(desired, state, names), state, names)
         session.execute(node_users.with_missing_users(session, state, desired.generation, names, signed_plan))
 
     new_hosts.run_preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
-    confirm_and_execute(session, consent, task_plan, state, run)
+    confirm_and_execute(session, consent, task_plan, state, sign_and_join)
 
     state = apply.observe(session, desired)
     membership.verify_done(plan(desired, state, names), "not every node has become a member")
-    _keep(session, state, names)
+    _cancel_leaving(session, state, names)
     return task_plan
 
 
-def _recorded(task_plan: Plan, state: ClusterState, names: Sequence[str]) -> Plan:
-    """Begin the plan with a note on each node that is no voter, unless a note already says that it joins."""
+def _with_join_notes(task_plan: Plan, state: ClusterState, names: Sequence[str]) -> Plan:
+    """Begin the plan by writing a note on each node that is not a voter, unless a note already says that it joins."""
     needless = [note.joining for note in pending_change.read(state)] + [voter.name for voter in state.voters]
     notes = (PendingChange(name, Task.ADD, name) for name in names if name not in needless)
     stages = (pending_change.recording(note, state) for note in notes)
     return replace(task_plan, stages=(*stages, *task_plan.stages))
 
 
-def _keep(session: Session, state: ClusterState, names: Sequence[str]) -> None:
-    """Give up the changes that would take these voters away: the operator has asked for them by name."""
+def _cancel_leaving(session: Session, state: ClusterState, names: Sequence[str]) -> None:
+    """Cancel the pending removal or replacement of these voters, because the operator has asked to add them."""
     pending_change.delete(
         session, state, [note for note in pending_change.read(state) if note.leaving in names]
     )
@@ -135,7 +135,7 @@ def plan(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> Pl
         stages += join(joiner, state)
         members = joiner.members_after
         joined[name] = joiner.host_after
-    stages.append(initial_cluster.updating(cluster, state, members, joined))
+    stages.append(initial_cluster.update_stage(cluster, state, members, joined))
     voters = sum(not member.learner for member in members)
     return Plan(
         f"add {', '.join(names) or 'nodes'} to {cluster.name}",

@@ -17,7 +17,6 @@ def readdress(path: Path, name: str, address: str) -> None:
 
 
 def _move_mistakes(cluster: ClusterSpec, name: str, address: str) -> Iterator[UsageError]:
-    """Yield what is wrong with moving a node to an address."""
     yield from _unknown_names(cluster, [name])
     if address:
         yield from _address_mistakes(cluster, address)

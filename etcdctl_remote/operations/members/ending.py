@@ -13,9 +13,9 @@ from ...plan.step import Plan
 
 
 class MemberNotesPart(Part):
-    """Closes every member change that has reached its result, whichever task began it.
+    """Deletes the note of every member change that is complete, whichever task began it.
 
-    A client or a schedule that was left out does not keep it open: that part has named the command which helps.
+    It does so even if a client or the schedule was left out: their own parts have already named the command to run.
     """
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
@@ -27,8 +27,8 @@ def close_notes(session: Session) -> None:
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
     state = observe_stable(session, paths, within=SHORT_SETTLE)
     cluster = reader.load(session.cluster.source)  # the task may have removed a node
-    done = [note for note in pending_change.read(state) if note.has_result(cluster, state)]
-    pending_change.delete(session, state, done)
+    finished = [note for note in pending_change.read(state) if note.has_result(cluster, state)]
+    pending_change.delete(session, state, finished)
     absent = [node.name for node in cluster.nodes if node.name in state.unreachable]
     if absent and has_store(cluster):
         session.ui.warn(

@@ -36,7 +36,7 @@ def value(cluster: ClusterSpec, members: Sequence[Member]) -> str:
     return ",".join(f"{name}={url}" for name, url in sorted(pairs))
 
 
-def updating(
+def update_stage(
     cluster: ClusterSpec, state: ClusterState, members: Sequence[Member], joined: Mapping[str, HostState]
 ) -> Stage:
     """Plan to write `initial-cluster` into the units of these members, and of the hosts that have `joined` by then.
@@ -44,7 +44,7 @@ def updating(
     No member is restarted: etcd ignores the flag as long as it has its data.
     """
     nodes = nodes_by_id(cluster, state)
-    wanted = value(cluster, members)
+    flag_value = value(cluster, members)
     staying = {nodes[member.id].name for member in members if member.id in nodes}
     hosts = {name: host for name, host in state.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []
@@ -52,13 +52,13 @@ def updating(
         unit = None if host.old_unit else host.paths.get(Layout.UNIT)
         if not (unit and unit.text):
             continue
-        text = in_unit(unit.text, wanted)
+        text = in_unit(unit.text, flag_value)
         if text != unit.text:
             steps.append(unit_step(name, FileSpec(Layout.UNIT, text.encode()), host))
     return Stage("Write the new member list into all units; no restart", tuple(steps))
 
 
-def in_unit(unit: str, wanted: str) -> str:
+def in_unit(unit: str, flag_value: str) -> str:
     """Return the unit with another `initial-cluster`, and nothing else changed."""
-    line = escape_argument(f"--initial-cluster={wanted}")
+    line = escape_argument(f"--initial-cluster={flag_value}")
     return _FLAG.sub(lambda match: f"  {line}{match[2] or ''}", unit)

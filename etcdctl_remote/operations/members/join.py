@@ -94,13 +94,12 @@ def join(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
         yield from _install_and_add(joiner, state)
     else:
         yield from _record_ids(joiner)
-    yield catching_up(StartEtcd(name), _listed(joiner))
+    yield catch_up_stage(StartEtcd(name), _listed_gate(joiner))
     if member is None or member.learner:
         yield from promoting(state, name, joiner.url)
 
 
-def catching_up(start: StartEtcd, gate: Gate) -> Stage:
-    """Start a new member, and wait until it has caught up."""
+def catch_up_stage(start: StartEtcd, gate: Gate) -> Stage:
     title = f"Start {start.host}, and let it catch up"
     return Stage(title, (start,), gate=gate, until=CatchUp(start.host), deadline=CATCH_UP)
 
@@ -127,11 +126,8 @@ def _set_aside(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     name = joiner.node.name
     joiner_state = replace(state, hosts={name: joiner.host})
     stopping = failing(joiner_state, [name]) if joiner.member else started_without_log(joiner_state)
-    yield from (
-        stage
-        for stage in set_aside_stages(cluster, joiner_state, stopping, _without_log(name))
-        if stage.steps
-    )
+    stages = set_aside_stages(cluster, joiner_state, stopping, _no_log_gate(name))
+    yield from (stage for stage in stages if stage.steps)
 
 
 def _install_and_add(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
@@ -140,7 +136,8 @@ def _install_and_add(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     spec = joiner.spec()
     install = (*installing(joiner.desired, spec, joiner.host), first_trial_start(joiner.desired, state, spec))
     added_by_hand = joiner.member is not None and not joiner.member.learner
-    gate = _blank(name) if added_by_hand else conditions.all_gates(_blank(name), _addable(joiner))
+    is_blank = _blank_gate(name)
+    gate = is_blank if added_by_hand else conditions.all_gates(is_blank, _addable_gate(joiner))
     yield Stage(f"Install on {name}", install, gate=gate)
     title = (
         f"Set up {name} as the voter that was already added" if added_by_hand else f"Add {name} as a learner"
@@ -159,9 +156,7 @@ def _add_step(joiner: Joiner, state: ClusterState) -> JoinAsLearner:
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, cluster.paths.identity, etcdctl)
 
 
-def _without_log(name: str) -> Gate:
-    """Require that the host's etcd has not written a log yet."""
-
+def _no_log_gate(name: str) -> Gate:
     def gate(state: ClusterState) -> str | None:
         host = state.hosts.get(name)
         if host is None:
@@ -171,7 +166,7 @@ def _without_log(name: str) -> Gate:
     return gate
 
 
-def _blank(name: str) -> Gate:
+def _blank_gate(name: str) -> Gate:
     """Require that no etcd runs on the host, and that its data directory holds no log."""
 
     def gate(state: ClusterState) -> str | None:
@@ -187,7 +182,7 @@ def _blank(name: str) -> Gate:
     return gate
 
 
-def _addable(joiner: Joiner) -> Gate:
+def _addable_gate(joiner: Joiner) -> Gate:
     """Require that etcd would accept the node as a new member."""
     advice = ": fix that, or replace a lost voter with `replace-node --name NODE`, which removes it first"
     return lambda state: why_not_addable(joiner.desired.cluster, joiner.node, state, advice)
@@ -221,7 +216,7 @@ def why_not_addable(
 
 
 def _ways_to_end_join(cluster: ClusterSpec, state: ClusterState, learner: Member) -> str:
-    """Name the command that finishes the change which has added a learner, and the one that gives it up."""
+    """Name the command that finishes a learner's join, and the one that cancels it."""
     node = membership.nodes_by_id(cluster, state).get(learner.id)
     if node is None:
         return f"`remove-node --name {learner.name or f'{learner.id:x}'}`"
@@ -254,7 +249,7 @@ def _needs_all_voters(version: str) -> bool:
     return running < fixed_in if fixed_in else running.line == "3.4"
 
 
-def _listed(joiner: Joiner) -> Gate:
+def _listed_gate(joiner: Joiner) -> Gate:
     """Require that the node is in the member list: otherwise its etcd would find no cluster to join."""
 
     def gate(state: ClusterState) -> str | None:

@@ -52,7 +52,6 @@ class Leaver:
 
     @property
     def removal(self) -> Intent:
-        """The removal, as an intent for the quorum gate to judge."""
         return Intent(Act.REMOVE, self.target.name)
 
     def owns(self, host: HostState) -> bool:
@@ -60,7 +59,6 @@ class Leaver:
         return self.generation is not None and may_change(self.cluster, host, self.generation.token)
 
     def remaining_members(self, members: Sequence[Member]) -> tuple[Member, ...]:
-        """Return a member list without the member that leaves."""
         leaving = self.target.member
         return tuple(member for member in members if leaving is None or member.id != leaving.id)
 
@@ -92,30 +90,30 @@ def uninstall_stages(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
     host = state.hosts.get(node.name) if node else None
     if host and leaver.owns(host):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
-        yield from once_stopped(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
+        yield from stop_then_run(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
     elif host and Layout.PENDING_CHANGE in host.paths and identity_of(cluster, host) is None:
         # An addition writes its note before any file that makes the host ours.
         yield Stage(f"Give up the addition of {host.node}", (pending_change.deleting(host.node),))
 
 
-def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
+def stop_then_run(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
     """Stop the host's etcd, then run these steps there. Both happen only while it is not in the member list."""
     if not host.unit.idle:
-        yield stopping(leaver, StopEtcd(host.node, runner=require_runner(host)))
+        yield stop_stage(leaver, StopEtcd(host.node, runner=require_runner(host)))
     stopped = conditions.all_gates(
-        conditions.none_runs([host.node]), _unlisted(leaver.target.member, host.node)
+        conditions.none_runs([host.node]), _unlisted_gate(leaver.target.member, host.node)
     )
     yield Stage(title, (*replace_old_unit(host), *steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
 
 
-def stopping(leaver: Leaver, stop: StopEtcd) -> Stage:
+def stop_stage(leaver: Leaver, stop: StopEtcd) -> Stage:
     """Stop an etcd, but only while it is not in the member list."""
-    gate = permit(Intent(Act.STOP, stop.host), also=_unlisted(leaver.target.member, stop.host))
+    gate = permit(Intent(Act.STOP, stop.host), also=_unlisted_gate(leaver.target.member, stop.host))
     return Stage(f"Stop {stop.host}", (stop,), gate=gate, kind=StageKind.STOP_REMOVED)
 
 
-def _unlisted(member: Member | None, node: str) -> Gate:
-    """Require that the member list has neither this member nor any that the node's host claims to be."""
+def _unlisted_gate(member: Member | None, node: str) -> Gate:
+    """Require that neither this member, nor any id that the node's host claims, is in the member list."""
 
     def gate(state: ClusterState) -> str | None:
         if member and (reason := membership.absent(member, node)(state)):
@@ -136,9 +134,8 @@ def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec)
     """
     name = node.name
     source = session.cluster.source
-    if reason := membership.why_unconfirmed(
-        state, partial(listed_as, session.cluster, state, node), but=name
-    ):
+    find_member = partial(listed_as, session.cluster, state, node)
+    if reason := membership.why_unconfirmed(state, find_member, but=name):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
     generation = session.certs.load()
     if generation and any(owner == name for owner, _ in generation.credentials):
@@ -176,7 +173,7 @@ def alarm_notes(target: Target, state: ClusterState) -> Iterator[str]:
 
 
 def member_notes(target: Target, state: ClusterState) -> Iterator[str]:
-    """Say what outlasts the member: its alarms, and a process that cannot be stopped."""
+    """Say what remains after the removal: the member's alarms, and a process that cannot be stopped."""
     yield from alarm_notes(target, state)
     member_id = target.member.id if target.member else None
     if target.node is None or target.node.name not in state.unreachable:

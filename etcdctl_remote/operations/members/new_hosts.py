@@ -106,12 +106,8 @@ def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) 
             if host and host.data is not Data.MEMBER
             else advise_peer_url(desired.cluster, node, own_member),
         )
-    if (
-        holder
-        and holder.started
-        and holder.name != node.name
-        and holder.id not in membership.claimed_ids(host)
-    ):
+    claimed_ids = membership.claimed_ids(host)
+    if holder and holder.started and holder.name != node.name and holder.id not in claimed_ids:
         raise Refused(
             f"{peer} is the address of member {holder.id:x} ({holder.name}), not of {node.name}; nothing was changed",
             f"see `members`; remove that member first with `remove-node --name {holder.id:x}`, or give the node another "
@@ -129,8 +125,8 @@ def run_preflight(
 ) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
-    A fault of a node that leaves is no reason to refuse: it may be why the node leaves. Neither is that of a member that
-    is down: the safety check counts it as down, and its repair may have to wait for this task.
+    Faults of a leaving node are tolerated: they may be why it leaves. So are faults of a member that is down: the safety
+    check counts it as down, and its repair may have to wait for this task.
     A replacement also tolerates healthy members whose data is not in the inventory's directories: such members are moved
     by replacing them in turn.
     """

@@ -51,11 +51,8 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     session = session.among(_members(cluster, state))
     if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):
         return readdress_rebuild(session, consent, folder)
-    if (
-        not state.has_quorum
-        and outdated_binds(cluster, state)
-        and not (name or readdressed_nodes(cluster, state))
-    ):
+    is_stuck_on_old_binds = not state.has_quorum and outdated_binds(cluster, state)
+    if is_stuck_on_old_binds and not (name or readdressed_nodes(cluster, state)):
         return deploy(session, consent)  # the member list has names, and stays as it is
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)

@@ -44,7 +44,6 @@ NOTHING_LOST = (
 
 
 def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
-    """Rebuild the cluster at the inventory's addresses."""
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
     if in_place.has_quorum and (note := installation.unfinished(in_place)):
@@ -82,7 +81,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
 
 
 def _finish_with_units(session: Session, consent: Consent, end_of_switch: Stage, state: ClusterState) -> Plan:
-    """Finish a move that serves, although a member still has the unit for its old address. A start would not help it."""
+    """Finish a move after which the cluster serves, but a member still has its old unit. `start` would not help it."""
     task_plan = Plan(f"finish the move of {session.cluster.name}", (end_of_switch,))
     task_plan = task_plan.with_notes(
         ["a second plan follows, which gives the remaining members their new units"]

@@ -40,13 +40,8 @@ from .target import refuse_ambiguous
 
 def lacks_address(session: Session, name: str, address: str) -> bool:
     """Whether a host reports that it does not have an address."""
-    command = Command(
-        scripts.load("observe/has_address"),
-        (address,),
-        about="look for the address",
-        writes=False,
-        root=False,
-    )
+    script = scripts.load("observe/has_address")
+    command = Command(script, (address,), about="look for the address", writes=False, root=False)
     return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
@@ -55,13 +50,12 @@ class Move:
     """The members that move, and the addresses that the inventory and the certificates must name."""
 
     moving: frozenset[str]
-    """The nodes whose members move."""
     after: ClusterSpec
     """The cluster after the move. The other members stay where they run."""
     during: ClusterSpec
     """The cluster during the move. Former addresses are extra names: peers use them until a member restarts."""
     edited: frozenset[str]
-    """The nodes whose address and names the inventory takes from `after`."""
+    """The nodes whose `address` and `names` are copied from `after` into the inventory."""
     notes: tuple[str, ...]
 
 
@@ -92,7 +86,7 @@ def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     desired = apply.with_archives(moving_session, desired, state, dry_run=consent.dry_run)
     plan = _plan(moving_session, desired, state, move)
 
-    def run(session: ConfirmedSession) -> None:
+    def move_members(session: ConfirmedSession) -> None:
         signed, signed_plan = _sign_and_plan(session, desired, state, risks(plan))
         # The inventory is edited first, so that after an interruption every task advises `readdress` to finish the move.
         for edit in edits:
@@ -103,7 +97,7 @@ def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
 
     if plan and not consent.dry_run:
         apply.check(moving_session, desired, state, plan)
-    confirm_and_execute(moving_session, consent, plan, state, run)
+    confirm_and_execute(moving_session, consent, plan, state, move_members)
     return plan
 
 
@@ -175,13 +169,9 @@ def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str
 
     def ask(host: Host) -> tuple[str, ...]:
         peer_addresses = tuple(node.bind for node in cluster.nodes if node.name != host.name)
-        command = Command(
-            scripts.load("observe/source_addresses"),
-            peer_addresses,
-            about="find the source address of connections to peers",
-            writes=False,
-            root=False,
-        )
+        script = scripts.load("observe/source_addresses")
+        about = "find the source address of connections to peers"
+        command = Command(script, peer_addresses, about=about, writes=False, root=False)
         new_names = node_profiles(cluster, cluster.node(host.name))[Kind.PEER].names
         addresses = set(host.run(command).text.split()) & _certified_names(generation, host.name)
         return tuple(sorted(addresses - new_names))
@@ -194,7 +184,6 @@ def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str
 
 
 def _certified_names(generation: Generation | None, name: str) -> frozenset[str]:
-    """Return what a node's peer certificate names."""
     leaf = generation.leaves.get((name, Kind.PEER)) if generation else None
     return leaf.names if leaf else frozenset()
 
@@ -226,7 +215,6 @@ def keep_running_address(
 
 
 def _with_names(cluster: ClusterSpec, extra_names: Mapping[str, tuple[str, ...]]) -> ClusterSpec:
-    """Return the cluster with these addresses appended to the `names` of its nodes."""
     nodes = (replace(node, names=(*node.names, *extra_names.get(node.name, ()))) for node in cluster.nodes)
     return replace(cluster, nodes=tuple(nodes))
 

@@ -27,7 +27,6 @@ from . import readdress_rolling, ssh_address
 
 
 def readdress_to_address(session: Session, consent: Consent, name: str, address: str) -> Plan:
-    """Move a member to an address that the inventory does not have yet."""
     cluster = require_addresses(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
     state = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
@@ -72,7 +71,6 @@ def refuse_non_voter(cluster: ClusterSpec, state: ClusterState, name: str) -> No
 
 
 def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:
-    """Refuse an address that the host does not have."""
     if readdress_rolling.lacks_address(session, name, address):
         raise Refused(
             f"{name} does not have the address {address}; nothing was changed",

@@ -97,10 +97,10 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     _refuse_only_voter(leaver, state)
     remaining = leaver.remaining_members(state.members)
     stages = (
-        *_recording(target, state),
+        *_note_stages(target, state),
         *leave.removal_stages(leaver, state, planned_permit(leaver.removal, state=state)),
         *leave.uninstall_stages(leaver, state),
-        initial_cluster.updating(cluster, state, remaining, {}),
+        initial_cluster.update_stage(cluster, state, remaining, {}),
     )
     notes = (*_notes(remaining), *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))
     return Plan(
@@ -118,7 +118,7 @@ def _refuse_only_voter(leaver: Leaver, state: ClusterState) -> None:
         )
 
 
-def _recording(target: Target, state: ClusterState) -> Iterator[Stage]:
+def _note_stages(target: Target, state: ClusterState) -> Iterator[Stage]:
     """Record the removal on a voter that stays: the node's own host may be dead, or its disk full."""
     if target.node and target.member:
         voter, _ = membership.choose_voter(state, but=[target.node.name])

@@ -36,7 +36,7 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     state = observe_members(session)
     target = find(cluster, state, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
-    if sign_of_life := _dead(target.name)(state):
+    if sign_of_life := _dead_gate(target.name)(state):
         raise mark_unchanged(
             Refused(
                 f"{sign_of_life}, and only a dead member of an attached cluster is removed",
@@ -60,7 +60,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
         return Plan(title, notes=(Fact(f"{target.name} is not in the member list"),))
     stages = tuple(
         leave.removal_stages(
-            leaver, state, planned_permit(leaver.removal, state=state, also=_dead(target.name))
+            leaver, state, planned_permit(leaver.removal, state=state, also=_dead_gate(target.name))
         )
     )
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
@@ -78,7 +78,7 @@ def _dangers(state: ClusterState, node: str) -> Iterator[Coded]:
         )
 
 
-def _dead(name: str) -> Gate:
+def _dead_gate(name: str) -> Gate:
     """Require that the member shows no sign of life. If its host cannot be asked, the others must report their links."""
 
     def gate(state: ClusterState) -> str | None:

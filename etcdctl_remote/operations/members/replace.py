@@ -45,7 +45,7 @@ from .hosts.choice import observe_hosts
 from .hosts.interface import MemberHosts
 from .join import why_not_addable
 from .leave import Leaver
-from .replaced_member import Replacement
+from .replaced_member import Replacement, is_started_voter
 
 
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
@@ -62,18 +62,18 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     refuse(hosts, state, change)
 
     hosts = hosts.with_release(session, new_hosts.with_only_hosts(state, [new]), dry_run=consent.dry_run)
-    task_plan = hosts.completed(session, state, change, membership.with_risks(plan(hosts, state, change)))
+    task_plan = hosts.complete_plan(session, state, change, membership.with_risks(plan(hosts, state, change)))
 
-    def run(session: ConfirmedSession) -> None:
-        hosts.execute(session, state, change, lambda ready: plan(ready, state, change))
+    def replace_member(session: ConfirmedSession) -> None:
+        hosts.plan_and_apply(session, state, change, lambda signed: plan(signed, state, change))
 
     if task_plan and not consent.dry_run:
         hosts.preflight(session, state, task_plan, new_hosts.Turnover([new], [old]))
     leaving_node = None if change.same_host else leaver.target.node
-    if task_plan and confirm_and_execute(session, consent, task_plan, state, run):
+    if task_plan and confirm_and_execute(session, consent, task_plan, state, replace_member):
         state = observe_stable(session)
     elif leaving_node:
-        consent.obtain(task_plan)  # a part that asked later would find the inventory edited
+        consent.obtain(task_plan)  # ask now: a later part would ask only after the inventory is edited
     if consent.dry_run:
         return task_plan
 
@@ -88,8 +88,8 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 def _joins_first(change: Replacement, state: ClusterState) -> bool:
     """Whether the new member joins before the old one is removed: on another host, while all voters are healthy.
 
-    Once etcd has added it, only the old member must be healthy. The repair of another has to wait for the promotion,
-    because etcd has one learner at a time.
+    Once etcd has added the new member, only the old one must be healthy. The repair of any other member has to wait for
+    the promotion, because etcd allows only one learner at a time.
     """
     old = change.member_to_remove
     if old is None or change.same_host or change.odd:
@@ -115,9 +115,7 @@ def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None
         if old in state.hosts and runs_without_data(cluster, state.hosts[old]):
             fix = f"run {rescue_commands(cluster, state, old)}"
         raise Refused(f"{old} is the only voter of {cluster.name}; nothing was changed", fix)
-    if not (change.same_host or change.resumed) and replaced_member.is_started_voter(
-        cluster, state, change.new
-    ):
+    if not (change.same_host or change.resumed) and is_started_voter(cluster, state, change.new):
         raise Refused(
             f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",
             f"name a node that is not a member yet; to remove {old} anyway, run `remove-node --name {old}`",
@@ -152,20 +150,20 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
     cluster = hosts.cluster
     old = change.old
     new = change.new
-    clearing = hosts.clearing(state, change)
+    clearing = hosts.clearing_stages(state, change)
     if _joins_first(change, state):
         members = state.members
         removal = leave.removal_stages(old, state, _permit_after_join(change, state))
-        stages = [*hosts.joining(state, change, members), *removal, *clearing]
+        stages = [*hosts.join_stages(state, change, members), *removal, *clearing]
     else:
         members = old.remaining_members(state.members)
         removal = leave.removal_stages(old, state, planned_permit(old.removal, state=state))
         stages = [
             *removal,
             *clearing,
-            *hosts.joining(once_handed_over(old.target.name, state), change, members),
+            *hosts.join_stages(once_handed_over(old.target.name, state), change, members),
         ]
-    stages += hosts.afterwards(state, change, members)
+    stages += hosts.final_stages(state, change, members)
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
         note = PendingChange(
@@ -173,7 +171,7 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
         )
         stages.insert(0, pending_change.recording(note, state))
     if not _joins_first(change, state):
-        stages = [*hosts.trials(state, change), *_release_first(stages)]
+        stages = [*hosts.trial_stages(state, change), *_release_first(stages)]
     by = "" if change.same_host else f" by {new.name}"
     dangers = (*coded("healthy-voter", _dangers(change, state)), *hosts.dangers(state, change))
     notes = (*cluster.warnings, *_notes(change, state), *dangers)
@@ -207,11 +205,7 @@ def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
         yield "the new member joins before the old one is removed, so the number of voters never drops"
     elif change.member_to_remove:
         yield "the old member is removed first: the cluster has one voter fewer until the new one is promoted"
-    elif (
-        change.same_host
-        and change.resumed
-        and replaced_member.is_started_voter(change.old.cluster, state, change.new)
-    ):
+    elif change.same_host and change.resumed and is_started_voter(change.old.cluster, state, change.new):
         yield (
             "an interrupted run already added the new member, and it is kept; "
             "to replace that one too, run the task again afterwards"
@@ -242,5 +236,5 @@ def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
 def _verify(change: Replacement, state: ClusterState) -> None:
     """Fail unless the old member is removed from the cluster and the new node is a voter."""
     still_listed = change.old.remaining_members(state.members) != state.members
-    if still_listed or not replaced_member.is_started_voter(change.old.cluster, state, change.new):
+    if still_listed or not is_started_voter(change.old.cluster, state, change.new):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

@@ -1,4 +1,4 @@
-"""Which member a replacement removes, also after an interrupted run, and the state of its host afterwards."""
+"""Find the member that a replacement removes, also after an interrupted run, and predict the state without it."""
 
 from __future__ import annotations
 
@@ -33,7 +33,6 @@ class Replacement:
 
     @property
     def member_to_remove(self) -> Member | None:
-        """The member that is still to be removed."""
         return self.old.target.member
 
     @property
@@ -43,7 +42,6 @@ class Replacement:
 
     @property
     def same_host(self) -> bool:
-        """Whether the new member runs where the old one did."""
         return self.old.target.node is not None and self.old.target.node.name == self.new.name
 
 
@@ -111,7 +109,6 @@ def _has_joined(state: ClusterState, node: NodeSpec) -> bool:
 
 
 def is_started_voter(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> bool:
-    """Whether the node is a voter that has started."""
     member = member_of(cluster, state, node)
     return member is not None and member.started and not member.learner
 

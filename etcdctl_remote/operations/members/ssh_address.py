@@ -16,15 +16,14 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 
 
-def host_written(cluster: ClusterSpec, name: str) -> bool:
+def sets_ssh_host(cluster: ClusterSpec, name: str) -> bool:
     """Whether the inventory sets `host` for the node. Otherwise SSH connects to the node's address."""
     node = editing.read_document(cluster.source).data["nodes"].get(name)
     return isinstance(node, dict) and bool(node.get("host"))
 
 
 def ssh_uses_new_address(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> bool:
-    """Whether SSH connects to the new address after the move."""
-    return node.host == old and old != new and not host_written(cluster, node.name)
+    return node.host == old and old != new and not sets_ssh_host(cluster, node.name)
 
 
 def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) -> None:
@@ -47,21 +46,21 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
 _BOOT = Command(scripts.load("observe/boot_id"), about="read the boot id", writes=False, root=False)
 
 
-def refuse_other_machine(known: Host, reached: Host, address: str) -> None:
+def refuse_other_machine(current: Host, reached: Host, address: str) -> None:
     """Refuse if the machine at an address is not the node's: its boot id differs."""
-    known_id = untrusted.line(known.run(_BOOT).text, 100)
+    current_id = untrusted.line(current.run(_BOOT).text, 100)
     reached_id = untrusted.line(reached.run(_BOOT).text, 100)
-    if known_id != reached_id:
+    if current_id != reached_id:
         raise Refused(
-            f"SSH to {address} reaches a different machine than {known.name}; nothing was changed",
-            f"its boot id is {reached_id}, and that of {known.name} is {known_id}: check which machine has {address}, "
+            f"SSH to {address} reaches a different machine than {current.name}; nothing was changed",
+            f"its boot id is {reached_id}, and that of {current.name} is {current_id}: check which machine has {address}, "
             "and your SSH configuration",
         )
 
 
 def notes(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> Iterator[str]:
     """Say which address SSH uses after the move."""
-    if host_written(cluster, node.name):
+    if sets_ssh_host(cluster, node.name):
         stays = f"SSH keeps using {node.host}, the `host` of {node.name} in {cluster.source.name}"
         warning = f": {old} must not be removed from its host while SSH uses it" if node.host == old else ""
         yield stays + warning

@@ -53,7 +53,7 @@ from ....values.codes import Coded
 from ....values.quantities import size
 from ...recovery.newer_data_part import NewerDataPart
 from .. import leave
-from ..join import catching_up, why_not_addable
+from ..join import catch_up_stage, why_not_addable
 from ..promote import promoting
 from ..replaced_member import Replacement
 from .interface import MemberHosts
@@ -71,7 +71,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
     """Observe the members and the host of `new`. Refused if the member cannot be replaced on that host."""
     session = installation.session
     if old != new:
-        raise _unsupported("a member of an attached cluster is replaced only on its own host")
+        raise _not_managed_error("a member of an attached cluster is replaced only on its own host")
     if new in session.unreachable:
         raise mark_unchanged(gather({new: session.unreachable[new]}, "look for etcd"))
     member = installation.members[new]
@@ -79,7 +79,9 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
     if new not in state.hosts:
         raise mark_unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
     if not can_rejoin(state.hosts[new]):
-        raise _unsupported(f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it")
+        raise _not_managed_error(
+            f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it"
+        )
     surroundings = stop_checks.read_surroundings(session.fleet.hosts[new], member)
     cluster = replace(
         session.cluster, version=installation.observer.version(state) or session.cluster.version
@@ -88,7 +90,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
     return AttachedHost(installation, new, require_runner(state.hosts[new]), surroundings), state
 
 
-def _unsupported(why: str) -> Refused:
+def _not_managed_error(why: str) -> Refused:
     return mark_unchanged(Refused(Coded("not-managed", why), "use the tool that installed the cluster"))
 
 
@@ -147,21 +149,21 @@ class AttachedHost(MemberHosts):
         uploads_nothing = dry_run or self._has_wal_dir
         return replace(self, installation=self.installation.with_release(state, dry_run=uploads_nothing))
 
-    def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
+    def trial_stages(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
         """Plan a trial start of a member that has data: if only a setting is wrong, a new member would fail too."""
         has_data = self.node in state.serving or state.hosts[self.node].data is Data.MEMBER
         return self.installation.trial_stages([self.node]) if change.member_to_remove and has_data else ()
 
-    def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
+    def clearing_stages(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
         """Plan to stop the old member, even if it has no process: systemd or kubelet may be about to restart it."""
         if self._successor(state, change):
             return
         if self._stops_api_server(state, change):
             yield Stage(f"Stop the API server on {self.node}", (StopApiServer(self.node),))
-        stop = leave.stopping(change.old, StopEtcd(self.node, replaced=True, runner=self.runner))
+        stop = leave.stop_stage(change.old, StopEtcd(self.node, replaced=True, runner=self.runner))
         yield replace(stop, until=conditions.none_runs([self.node]), deadline=SECONDS)
 
-    def joining(
+    def join_stages(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
         """Plan the join. The promotion comes last: after it, `status` no longer reports the run as unfinished."""
@@ -172,7 +174,7 @@ class AttachedHost(MemberHosts):
         urls = self._peer_urls(state, change)
         if successor is None:
             yield from self._first_start(state, change, members, urls)
-        yield catching_up(StartEtcd(node, runner=self.runner), membership.listed_at(urls[0], node, state))
+        yield catch_up_stage(StartEtcd(node, runner=self.runner), membership.listed_at(urls[0], node, state))
         working_files = (*self.installation.temporary_tools, f"{self.located.data}/{PREPARED}")
         yield Stage(f"Clean up on {node}", (Remove(node, "remove this task's working files", working_files),))
         api_server_is_stopped = self.surroundings.get("api_server") == API_SERVER.stopped_manifest
@@ -193,7 +195,7 @@ class AttachedHost(MemberHosts):
                 f"cluster: it stays in {aside} on {self.node}. Afterwards, restart the clients that have used it",
             )
 
-    def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
+    def complete_plan(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         if self._has_wal_dir and not self._successor(state, change):
             refuse_unfinishable(session, plan, state)
             plan = plan.then(NewerDataPart(session).forecast(plan))  # no part sees a plan that is refused
@@ -269,10 +271,9 @@ class AttachedHost(MemberHosts):
         etcd = self.located.etcd
         # If the run is killed after the removal, the next run can only take the peer URLs from the settings.
         advertised = etcd.flags.get(_PEER_URLS, "").lower().split(",")
-        if change.member_to_remove and {url.lower() for url in change.member_to_remove.peer_urls} != set(
-            advertised
-        ):
-            listed = ",".join(change.member_to_remove.peer_urls)
+        old = change.member_to_remove
+        if old and {url.lower() for url in old.peer_urls} != set(advertised):
+            listed = ",".join(old.peer_urls)
             yield f"the member list has it at {listed}: set {_PEER_URLS} to that in {etcd.source_of(_PEER_URLS)}"
         disk = state.hosts[self.node].disk
         needed = state.largest_database + MARGIN

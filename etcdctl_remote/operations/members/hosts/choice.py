@@ -11,7 +11,7 @@ from .interface import MemberHosts
 
 
 def observe_hosts(session: Session, old: str, new: str) -> tuple[MemberHosts, ClusterState]:
-    """Observe all that the replacement of the member `old` by one on the node `new` depends on."""
+    """Observe the hosts for a replacement of the member `old` by a new member on the node `new`."""
     installation = installation_of(session)
     if isinstance(installation, AttachedInstallation):
         return attached.observe(installation, old, new)

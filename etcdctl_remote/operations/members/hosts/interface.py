@@ -37,23 +37,23 @@ class MemberHosts(ABC):
 
     @abstractmethod
     def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
-        """Get the archives that `joining` uploads to the observed hosts."""
+        """Get the archives that `join_stages` uploads to the observed hosts."""
 
-    def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
+    def trial_stages(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
         """Plan what is tried before the old member is removed."""
         return ()
 
     @abstractmethod
-    def clearing(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
+    def clearing_stages(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
         """Plan what follows the removal on the old member's host."""
 
     @abstractmethod
-    def joining(
+    def join_stages(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterable[Stage]:
         """Plan what is left to do until the new member votes."""
 
-    def afterwards(
+    def final_stages(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterable[Stage]:
         """Plan what follows once the old member is removed and the new one votes."""
@@ -62,7 +62,7 @@ class MemberHosts(ABC):
     def dangers(self, state: ClusterState, change: Replacement) -> Iterable[Coded]:
         return ()
 
-    def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
+    def complete_plan(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         """Add this installation's own notes and steps to the plan, before the operator confirms it."""
         return plan
 
@@ -70,7 +70,7 @@ class MemberHosts(ABC):
         """Run the checks that a dry run leaves out."""
         return
 
-    def execute(
+    def plan_and_apply(
         self,
         session: ConfirmedSession,
         state: ClusterState,

@@ -70,24 +70,24 @@ class OurHosts(MemberHosts):
     def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
         return replace(self, desired=apply.with_archives(session, self.desired, state, dry_run=dry_run))
 
-    def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
+    def clearing_stages(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
         return _clear_host(change, state) if change.same_host else leave.uninstall_stages(change.old, state)
 
-    def joining(
+    def join_stages(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
         return join(self._joiner(state, change, members), state)
 
-    def afterwards(
+    def final_stages(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
         joiner = self._joiner(state, change, members)
         final_members = change.old.remaining_members(joiner.members_after)
-        yield initial_cluster.updating(
+        yield initial_cluster.update_stage(
             self.cluster, state, final_members, {change.new.name: joiner.host_after}
         )
 
-    def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
+    def complete_plan(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         nodes = [change.new.name]
         plan = with_package_warnings(with_unsigned(plan, self.desired), self.cluster, session.fleet, nodes)
         if not plan:
@@ -97,7 +97,7 @@ class OurHosts(MemberHosts):
     def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
         new_hosts.run_preflight(session, self.desired, state, plan, turnover)
 
-    def execute(
+    def plan_and_apply(
         self,
         session: ConfirmedSession,
         state: ClusterState,
@@ -141,11 +141,11 @@ def _clear_host(change: Replacement, state: ClusterState) -> Iterator[Stage]:
         Remove(host.node, f"remove {', '.join(marks)}", marks),
     ]
     title = f"Move the old member's data on {host.node} aside"
-    yield from leave.once_stopped(change.old, host, title, steps)
+    yield from leave.stop_then_run(change.old, host, title, steps)
 
 
 def _data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
-    """Name the directories on a host that hold something of its member."""
+    """Name the directories on a host that hold data of its member."""
     return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former_directories)
 
 
