@@ -27,7 +27,7 @@ def stop_plan(state: ClusterState, others: Sequence[OtherEtcd]) -> Plan:
 
 
 def start_plan(others: Sequence[OtherEtcd]) -> Plan:
-    """The units start as they ran: an edit that systemd has not loaded stays so."""
+    """Plan to start the units as they ran before. An edit that systemd has not loaded is not loaded now either."""
     steps = tuple(StartEtcd(other.node, runner=_unit(other)) for other in others if other.is_started)
     return Plan("start the other installation again", (Stage("Start its units again", steps),))
 
@@ -35,7 +35,7 @@ def start_plan(others: Sequence[OtherEtcd]) -> Plan:
 def move_plan(
     cluster: ClusterSpec, state: ClusterState, examined: Sequence[ExaminedEtcd], stamp: str
 ) -> Plan:
-    """The units go only after all data, because the next run finds the data and its members through them."""
+    """Plan to move the data aside, and only then the units: the next run finds the data and its members through them."""
 
     def still_stopped(later: ClusterState) -> str | None:
         running = (
@@ -45,8 +45,8 @@ def move_plan(
         )
         return "; ".join((*later.unreachable.values(), *running)) or None
 
-    others = [each.other for each in examined]
-    with_data = (each.other for each in examined if each.contents.has_files or each.other.is_started)
+    others = [etcd.other for etcd in examined]
+    with_data = (etcd.other for etcd in examined if etcd.contents.has_files or etcd.other.is_started)
     data = [step for other in with_data for step in _move_data(other, stamp)]
     units = [
         RetireUnit(other.node, _unit(other).name, _files(cluster, state.hosts[other.node], other), stamp)
@@ -64,7 +64,7 @@ def _unit(other: OtherEtcd) -> Unit:
 
 
 def _move_data(other: OtherEtcd, stamp: str) -> Iterator[Step]:
-    """The log goes first. A database without a log still shows the next run that it has no keys."""
+    """Move the log first. A database without its log still shows the next run that it has no keys."""
     etcd = other.etcd
     wal = etcd.flags.get("wal-dir", "")
     if wal and not _is_below(wal, f"{etcd.data}/member"):
@@ -74,7 +74,7 @@ def _move_data(other: OtherEtcd, stamp: str) -> Iterator[Step]:
 
 
 def _files(cluster: ClusterSpec, host: HostState, other: OtherEtcd) -> tuple[str, ...]:
-    """List the programs in the place of ours, the unit, its settings, and our `paths.config` if it has its files.
+    """List what to move: programs at our paths, the unit, its settings, and `paths.config` if this etcd has files there.
 
     A path without "etcd", such as /etc/environment, may be shared. So is a drop-in for all services.
     """
@@ -96,8 +96,8 @@ def _is_below(path: str, directory: str) -> bool:
     return PurePosixPath(path).is_relative_to(directory)
 
 
-def after(cluster: ClusterSpec, state: ClusterState, moving: Plan) -> ClusterState:
-    """Forecast the hosts after this plan. It only serves the question: the deploy is planned again."""
+def state_after(cluster: ClusterSpec, state: ClusterState, moving: Plan) -> ClusterState:
+    """Forecast the hosts after this plan. Only the confirmation uses the forecast: the deploy is planned again."""
     hosts = dict(state.hosts)
     for name in moving.hosts:
         steps = [step for step in moving.steps if step.host == name]
@@ -109,7 +109,7 @@ def after(cluster: ClusterSpec, state: ClusterState, moving: Plan) -> ClusterSta
 
 def _without(layout: Layout, host: HostState, moved: Sequence[str]) -> HostState:
     def is_moved(path: str) -> bool:
-        return any(_is_below(path, each) for each in moved)
+        return any(_is_below(path, root) for root in moved)
 
     return HostState(
         host.node,
@@ -119,7 +119,7 @@ def _without(layout: Layout, host: HostState, moved: Sequence[str]) -> HostState
         user_exists=host.user_exists,
         releases=host.releases,
         builds=host.builds,
-        paths={path: found for path, found in host.paths.items() if not is_moved(path)},
+        paths={path: file for path, file in host.paths.items() if not is_moved(path)},
         data=Data.ABSENT if is_moved(layout.data) else host.data,
         wal=Data.ABSENT if is_moved(layout.wal or layout.data) else host.wal,
         systemd=host.systemd,

@@ -39,8 +39,6 @@ class ListedMember:
 
 @dataclass(frozen=True)
 class MemberContents:
-    """What a member's files show."""
-
     use: str = ""
     """Why it may have been used; empty if it never was."""
     member_id: int = 0

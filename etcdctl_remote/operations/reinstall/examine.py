@@ -19,7 +19,7 @@ from .contents import MemberContents, read_contents
 from .obstacles import ExaminedEtcd
 
 MOST_BYTES = 16 << 20
-"""The most that is downloaded of one member. The files of an unused etcd take less than 1 MiB when they are compressed."""
+"""The download limit for one member. The compressed files of an unused etcd take less than 1 MiB."""
 
 
 def examine_all(fleet: Fleet, others: Sequence[OtherEtcd]) -> list[ExaminedEtcd]:
@@ -32,7 +32,7 @@ def examine_all(fleet: Fleet, others: Sequence[OtherEtcd]) -> list[ExaminedEtcd]
 
 
 def _examine(host: Host, other: OtherEtcd) -> MemberContents:
-    """Root lists the files first, because their owner, who copies them, may not see them all."""
+    """Copy and read a member's files. Root lists them first, because their owner, who copies them, may not see all."""
     places = (other.etcd.data, other.etcd.flags.get("wal-dir", ""))
     look = Command(scripts.load("adoption/other_data"), places, "look at the other etcd's data", writes=False)
     sections = scripts.sections(host.run(look).text)
@@ -45,8 +45,8 @@ def _examine(host: Host, other: OtherEtcd) -> MemberContents:
     try:
         return _read_copy(host, places, data)
     except (Failed, Refused) as problem:
-        seen = message_without_host(host.name, Problem(problem.what))
-        return MemberContents(f"{seen} ({problem.hint})" if problem.hint else seen)
+        reason = message_without_host(host.name, Problem(problem.what))
+        return MemberContents(f"{reason} ({problem.hint})" if problem.hint else reason)
 
 
 def _read_copy(host: Host, places: tuple[str, str], data: Data) -> MemberContents:

@@ -16,13 +16,11 @@ from ..deploy.other_units import OtherEtcd
 from .contents import ListedMember, MemberContents
 
 Obstacles = Iterator[tuple[str, str]]
-"""Each with its node."""
+"""Pairs of a node and a reason."""
 
 
 @dataclass(frozen=True)
 class ExaminedEtcd:
-    """An etcd, with what its files show."""
-
     other: OtherEtcd
     contents: MemberContents
 
@@ -35,7 +33,7 @@ class ExaminedEtcd:
 
 
 def in_installation(cluster: ClusterSpec, state: ClusterState, others: Sequence[OtherEtcd]) -> Obstacles:
-    """Find every etcd that we could not stop and move aside for good, or should not."""
+    """Find every etcd that we cannot, or should not, stop and move aside for good."""
     for other in others:
         etcd = other.etcd
         if not isinstance(etcd.runner, Unit) or etcd.is_wrapped:
@@ -43,10 +41,8 @@ def in_installation(cluster: ClusterSpec, state: ClusterState, others: Sequence[
         elif not other.in_the_way(cluster):
             yield other.node, f"{etcd.runner} is a second etcd here, which may need the same files"
         elif etcd.undeclared:
-            yield (
-                other.node,
-                f"{etcd.runner} does not show the {join_words(etcd.undeclared)} that its etcd runs with",
-            )
+            undeclared = join_words(etcd.undeclared)
+            yield other.node, f"{etcd.runner} does not show the {undeclared} that its etcd runs with"
         elif not all(
             REMOTE_PATH.fullmatch(path) for path in (etcd.data, etcd.flags.get("wal-dir", etcd.data))
         ):
@@ -65,15 +61,15 @@ def in_installation(cluster: ClusterSpec, state: ClusterState, others: Sequence[
 
 def in_data(cluster: ClusterSpec, examined: Sequence[ExaminedEtcd]) -> Obstacles:
     """Find every etcd that may have been used, or whose cluster has members that were not examined."""
-    for each in examined:
-        etcd = each.other.etcd
-        node = each.other.node
-        hosts = _hosts_of_members(cluster, each.members, examined)
-        if each.contents.use:
-            yield node, f"{etcd.runner} with {etcd.data}: {each.contents.use}"
+    for entry in examined:
+        etcd = entry.other.etcd
+        node = entry.other.node
+        hosts = _hosts_of_members(cluster, entry.members, examined)
+        if entry.contents.use:
+            yield node, f"{etcd.runner} with {etcd.data}: {entry.contents.use}"
         elif elsewhere := [member for member, host in hosts if not host]:
             yield node, f"{etcd.runner} has members on other hosts: {join_words(elsewhere)}"
-        elif each.contents.had_leader and (unseen := _unseen_majority(hosts, examined)):
+        elif entry.contents.had_leader and (unseen := _unseen_majority(hosts, examined)):
             yield (
                 node,
                 f"{etcd.runner} has had a leader, and no etcd of its members on {join_words(unseen)} was found",
@@ -84,31 +80,30 @@ def _unseen_majority(
     hosts: Sequence[tuple[ListedMember, str]], examined: Sequence[ExaminedEtcd]
 ) -> list[str]:
     """Name the members' hosts without an examined etcd, if these could have committed a write by themselves."""
-    unseen = [host for _, host in hosts if all(each.other.node != host for each in examined)]
+    unseen = [host for _, host in hosts if all(entry.other.node != host for entry in examined)]
     return unseen if len(unseen) >= quorum(len(hosts)) else []
 
 
 def _hosts_of_members(
     cluster: ClusterSpec, members: Sequence[ListedMember], examined: Sequence[ExaminedEtcd]
 ) -> list[tuple[ListedMember, str]]:
-    """Find each member's node; none if it is on another host.
+    """Pair each member with its node; the node is empty if the member is on another host.
 
-    A wrong address is a common mistake. So a member also counts as here by its ID, or else by the name of an etcd that no
-    other member accounts for.
+    A wrong address is a common mistake. So a member is also matched by its ID, or else by its name, if no other member
+    has matched the etcd of that name.
     """
     addresses = {node.name: set(names_in_inventory(node)) for node in cluster.nodes}
-    for each in examined:
-        addresses[each.other.node] |= each.other.addresses
+    for etcd in examined:
+        addresses[etcd.other.node] |= etcd.other.addresses
 
     def host_of(member: ListedMember) -> str:
-        by_id = (each.other.node for each in examined if member.id and each.contents.member_id == member.id)
+        by_id = (etcd.other.node for etcd in examined if member.id and etcd.contents.member_id == member.id)
         by_url = (node for node, own in addresses.items() if any(url.host in own for url in member.urls))
         return next(chain(by_url, by_id), "")
 
     taken = set(map(host_of, members))
-    free = {
-        each.other.node: each.other.etcd.flags["name"] for each in examined if each.other.node not in taken
-    }
+    unmatched = [etcd.other for etcd in examined if etcd.other.node not in taken]
+    free = {other.node: other.etcd.flags["name"] for other in unmatched}
     hosts = []
     for member in members:
         host = host_of(member) or next((node for node, name in free.items() if name == member.name), "")

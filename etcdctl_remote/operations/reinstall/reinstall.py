@@ -2,7 +2,7 @@
 
 Dangers, and what is done about them:
 
-- It has data, or belongs to a cluster that has. Database and log of every host must show the opposite.
+- It has data, or belongs to a cluster that has. The database and the log on every host must show that it is unused.
 - A client writes between that check and the stop. So the check is repeated, and the units start again if it fails.
 - The deploy is refused once the old installation is gone. So its plan is made beforehand, and the hosts are checked
   as far as the old installation allows.
@@ -58,7 +58,7 @@ def reinstall(session: Session, consent: Consent) -> Plan:
 
     stopping = clearing.stop_plan(state, others)
     moving = clearing.move_plan(cluster, state, examined, f"{datetime.now(UTC):%Y%m%dT%H%M%S}")
-    cleared = clearing.after(cluster, state, moving)
+    cleared = clearing.state_after(cluster, state, moving)
     apply.refuse(desired, cleared)
     desired = apply.with_archives(session, desired, cleared, dry_run=consent.dry_run)
     package_notes = package_warnings(cluster, session.fleet)
@@ -68,13 +68,13 @@ def reinstall(session: Session, consent: Consent) -> Plan:
         scope = checks.Scope(network=False, ignored=dict.fromkeys(moving.hosts, IN_THE_WAY))
         checks.refuse_failing(cluster, desired.generation, session.fleet, scope)
 
-    def run(session: ConfirmedSession) -> None:
+    def clear_and_deploy(session: ConfirmedSession) -> None:
         signed = apply.sign_certificates(session, desired)
         _stop_unless_used(session, stopping, others)
         session.execute(moving)
         _deploy(session, signed)
 
-    confirm_and_execute(session, consent, plan, cleared, run, canary=False)
+    confirm_and_execute(session, consent, plan, cleared, clear_and_deploy, canary=False)
     return plan
 
 
@@ -86,14 +86,14 @@ def _danger(others: Sequence[OtherEtcd]) -> Coded:
     )
 
 
-def _refuse(session: Session, found: Iterable[tuple[str, str]]) -> None:
-    if refusal := _refusal(session, found):
+def _refuse(session: Session, node_reasons: Iterable[tuple[str, str]]) -> None:
+    if refusal := _refusal(session, node_reasons):
         raise mark_unchanged(refusal)
 
 
-def _refusal(session: Session, found: Iterable[tuple[str, str]]) -> Refused | None:
+def _refusal(session: Session, node_reasons: Iterable[tuple[str, str]]) -> Refused | None:
     reasons: dict[str, list[str]] = {}
-    for node, reason in found:
+    for node, reason in node_reasons:
         reasons.setdefault(node, []).append(reason)
     if not reasons:
         return None
@@ -105,7 +105,7 @@ def _refusal(session: Session, found: Iterable[tuple[str, str]]) -> Refused | No
 
 
 def _stop_unless_used(session: ConfirmedSession, stopping: Plan, others: Sequence[OtherEtcd]) -> None:
-    """Stop the units. Start them again unless their files still show that nothing has arrived."""
+    """Stop the units, and check their files again. If they have been used meanwhile, or anything fails, start them again."""
     try:
         session.execute(stopping)
         examined = examine_all(session.fleet, others)
