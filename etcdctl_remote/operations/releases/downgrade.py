@@ -76,14 +76,14 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     whole_plan = plan(change, preparation, state)
     change = replace(change, agreed=risks(whole_plan))
 
-    def run(session: ConfirmedSession) -> None:
+    def downgrade_members(session: ConfirmedSession) -> None:
         with add_versions_to_errors(session, cluster, state):
             release_change.refuse_different_data(session, state)
             session.execute(preparation)
             restart_members(session, change, target)
             verify(session, change, target)
 
-    if whole_plan and confirm_and_execute(session, consent, whole_plan, state, run):
+    if whole_plan and confirm_and_execute(session, consent, whole_plan, state, downgrade_members):
         record_version(session, target)
     return whole_plan
 

@@ -48,7 +48,7 @@ def record_version(session: Session, version: Version) -> None:
 
 
 def record_v2_off(session: Session) -> None:
-    """Keep other tasks from turning the v2 API on again, should the upgrade be interrupted."""
+    """Remove `enable-v2` from the inventory, so that no task turns the v2 API on again if the upgrade is interrupted."""
     path = session.cluster.source
     if editing.set_version(path, reader.load(path).version, without=V2):
         session.ui.tell(f"{path} no longer has `{V2}`")

@@ -26,7 +26,7 @@ from ...values.codes import Coded
 from .inventory_version import record_v2_off
 from .release_change import RERUN, ReleaseChange, v2_checks
 from .restarts import observe_serving, restart_members
-from .v2_usage import V2Usage, named, read_v2_files
+from .v2_usage import V2Usage, format_keys, read_v2_files
 
 
 def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Version) -> Plan:
@@ -52,8 +52,8 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
     return Plan("leave the v2 API", tuple(stages), (*notes, danger), dangers=(danger,))
 
 
-def execute(session: ConfirmedSession, change: ReleaseChange, usage: V2Usage, running: Version) -> None:
-    """Do what `plan` has announced. An error says which settings it leaves behind."""
+def remove_v2(session: ConfirmedSession, change: ReleaseChange, usage: V2Usage, running: Version) -> None:
+    """Carry out what `plan` has announced. An error says which temporary settings the members may still have."""
     try:
         _remove_keys_and_turn_off(session, change, usage, running)
     except (Failed, Refused) as problem:
@@ -87,11 +87,11 @@ def _remove_keys_and_turn_off(
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())
         session.execute(Plan("remove the v2 keys", (_removal_stage(usage, keys),)))
-        session.ui.tell(f"{usage.into} has the removed keys: {named(keys)}")
+        session.ui.tell(f"{usage.into} has the removed keys: {format_keys(keys)}")
     record_v2_off(session)
     if remaining_keys := restart_and_read_keys(change.nodes, enabled=False):
         raise Refused(
-            f"a client has written {named(remaining_keys)} just before the v2 API was turned off",
+            f"a client has written {format_keys(remaining_keys)} just before the v2 API was turned off",
             "move it to the v3 API. If it needs the v2 API until then, set `enable-v2: true` and run `deploy`",
         )
     session.execute(Plan("check for v2 data", (_check_stage(change, running),)))

@@ -48,7 +48,6 @@ class Fallback:
 
     @property
     def node(self) -> str:
-        """The member's node."""
         return self.spec.node
 
 
@@ -78,7 +77,7 @@ def put_back(
             rerun=True,
         ) from problem
     _start_old(session, change, way_back, state, problem)
-    raise _rolled_back(way_back, problem) from problem
+    raise _rolled_back_error(way_back, problem) from problem
 
 
 def find_stranded(
@@ -143,12 +142,13 @@ def put_back_stranded(
     change = replace(change, agreed=risks(rollback))
     problem = Failed(f"`logs --node {node}` shows why")
 
-    def run(ready: ConfirmedSession) -> None:
-        _start_old(ready, change, way_back, state, problem)
+    def roll_back(confirmed: ConfirmedSession) -> None:
+        _start_old(confirmed, change, way_back, state, problem)
         if not is_half_written:
-            raise _rolled_back(way_back, problem)
+            raise _rolled_back_error(way_back, problem)
 
-    return resume() if confirm_and_execute(session, consent, rollback, state, run, canary=False) else rollback
+    rolled_back = confirm_and_execute(session, consent, rollback, state, roll_back, canary=False)
+    return resume() if rolled_back else rollback
 
 
 def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan:
@@ -156,13 +156,8 @@ def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan
     node = way_back.node
     stayed = data_unchanged(change.desired(way_back.old), state, [node])
     restarted = conditions.has_restarted(node, lambda unit: unit.digest != way_back.spec.digest)
-    stages = restart_stages(
-        node,
-        state,
-        files(way_back.spec, state.hosts[node], ["the former version of etcd"]),
-        stayed,
-        restarted,
-    )
+    file_steps = files(way_back.spec, state.hosts[node], ["the former version of etcd"])
+    stages = restart_stages(node, state, file_steps, stayed, restarted)
     return Plan(f"roll {node} back to etcd {way_back.old}", tuple(stage for stage in stages if stage.steps))
 
 
@@ -193,7 +188,7 @@ def _start_old(
         ) from problem
 
 
-def _rolled_back(way_back: Fallback, problem: Problem) -> Failed:
+def _rolled_back_error(way_back: Fallback, problem: Problem) -> Failed:
     return Failed(
         f"{way_back.node} was rolled back to {way_back.old} and is healthy. It did not come back with etcd "
         f"{way_back.new}: {problem.message}",
@@ -236,10 +231,10 @@ def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
     return f"`logs --node {node}` shows why. Fix the host and run `start`, or {alternative}. Then {RERUN}"
 
 
-def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
+def _tried(host: HostState, new: Version, spec: HostSpec) -> bool:
     """Whether a start with the new version was tried on this host: that version runs, or no process is left."""
     ended = host.unit.program is None or host.unit.digest is None
-    return ended or f"/v{new}/" in (host.unit.program or "") or not stale(wanted, host.unit)
+    return ended or f"/v{new}/" in (host.unit.program or "") or not stale(spec, host.unit)
 
 
 def _why_too_late(state: ClusterState, way_back: Fallback) -> str:
@@ -266,22 +261,22 @@ def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec
     """
     observed = host.paths
     files = []
-    for wanted_file in spec.files:
-        present = observed.get(wanted_file.path)
+    for new_file in spec.files:
+        present = observed.get(new_file.path)
         if present and present.text is not None:
             files.append(
-                FileSpec(wanted_file.path, present.text.encode(), present.mode, present.owner, present.group)
+                FileSpec(new_file.path, present.text.encode(), present.mode, present.owner, present.group)
             )
     links = []
-    for wanted_link in spec.links:
-        present = observed.get(wanted_link.path)
+    for new_link in spec.links:
+        present = observed.get(new_link.path)
         if present and present.target:
-            links.append(LinkSpec(wanted_link.path, present.target))
+            links.append(LinkSpec(new_link.path, present.target))
     dirs = []
-    for wanted_dir in spec.dirs:
-        present = observed.get(wanted_dir.path)
+    for new_dir in spec.dirs:
+        present = observed.get(new_dir.path)
         if present and present.kind == "directory":
-            dirs.append(DirSpec(wanted_dir.path, present.mode, present.owner, present.group))
+            dirs.append(DirSpec(new_dir.path, present.mode, present.owner, present.group))
     digest = host.unit.digest
     unit = observed.get(Layout.UNIT)
     started_from_unit = (

@@ -57,11 +57,9 @@ class ReleaseChange:
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The names of all nodes."""
         return tuple(node.name for node in self.cluster.nodes)
 
     def desired(self, version: Version) -> DesiredState:
-        """Return the desired state at a release."""
         archives = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
         cluster = settings.at_release(self.cluster, version)
         nodes = tuple(replace(node, settings={**node.settings, **self.temporary}) for node in cluster.nodes)
@@ -228,9 +226,8 @@ def plan_snapshot(cluster: ClusterSpec, state: ClusterState, now: datetime) -> S
     for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.apart(name))):
         host = state.hosts[node]
         if host.installed and host.endpoint and host.health.serves_reads:
-            path = (
-                snapshot_folder(cluster) / f"{now:{STAMP}}-etcd-{installed_versions(cluster, state)[node]}.db"
-            )
+            version = installed_versions(cluster, state)[node]
+            path = snapshot_folder(cluster) / f"{now:{STAMP}}-etcd-{version}.db"
             return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
     raise Refused(
         f"no member of {cluster.name} can provide a snapshot; nothing was changed",

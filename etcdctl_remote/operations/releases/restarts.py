@@ -126,12 +126,7 @@ def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: Clust
         message += f"; current state: {_by_release(installed_versions(cluster, state), state.unreachable)}"
         if downgrade_target:
             message += f", and a downgrade to {downgrade_target} is in progress"
-        raise kind(
-            message,
-            problem.with_rerun(RERUN),
-            problem.hosts,
-            rerun=True,
-        ) from problem
+        raise kind(message, problem.with_rerun(RERUN), problem.hosts, rerun=True) from problem
 
 
 def _releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, tuple[Version | None, str | None]]:

@@ -51,8 +51,6 @@ from .v2_usage import V2Usage
 
 @dataclass(frozen=True)
 class UpgradeRequest:
-    """What the operator asks for."""
-
     target: Version
     pause: bool = False
     """Whether to stop after each member."""
@@ -95,7 +93,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     change = replace(change, agreed=risks(whole_plan))
     finished = True
 
-    def run(session: ConfirmedSession) -> None:
+    def upgrade_members(session: ConfirmedSession) -> None:
         nonlocal finished
         with add_versions_to_errors(session, cluster, state):
             release_change.refuse_different_data(session, state)  # as late as possible: it compares live data
@@ -103,12 +101,12 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
             finished = _run_releases(session, change, usage)
 
     if whole_plan:
-        confirm_and_execute(session, consent, whole_plan, state, run)
+        confirm_and_execute(session, consent, whole_plan, state, upgrade_members)
     if finished and not consent.dry_run:
         record_version(session, target)
         if usage:
             _tell_paused_patroni(session)
-    return whole_plan if finished else _paused(whole_plan)
+    return whole_plan if finished else _mark_paused(whole_plan)
 
 
 def _has_former_unit(change: ReleaseChange, state: ClusterState, target: Version) -> bool:
@@ -124,10 +122,8 @@ def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState)
     running = set(release_change.require_running_releases(change.cluster, state).values())
     if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
         return None
-    into = (
-        release_change.snapshot_folder(change.cluster)
-        / f"{datetime.now(UTC):{release_change.STAMP}}{v2_usage.SUFFIX}"
-    )
+    file_name = f"{datetime.now(UTC):{release_change.STAMP}}{v2_usage.SUFFIX}"
+    into = release_change.snapshot_folder(change.cluster) / file_name
     usage = v2_usage.find_usage(session, state, into)
     if usage and len(running) > 1 and change.releases[0].line == "3.6":
         raise Refused(
@@ -236,7 +232,7 @@ def _prepare_minor_version(
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
         if usage:
-            leave_v2.execute(session, change, usage, max(running))
+            leave_v2.remove_v2(session, change, usage, max(running))
         session.execute(_rewrite_members(state))
     if checkpoint.check_if_needed(release, running):
         state = observe_serving(session, change, release)
@@ -264,5 +260,5 @@ def _pass_intermediate(session: Session, change: ReleaseChange, release: Version
     return not change.pause
 
 
-def _paused(whole_plan: Plan) -> Plan:
+def _mark_paused(whole_plan: Plan) -> Plan:
     return replace(whole_plan, title=f"{whole_plan.title} (paused: run the same command to continue)")

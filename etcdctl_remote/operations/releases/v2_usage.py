@@ -1,4 +1,4 @@
-"""Find out what a cluster has of the v2 API, and refuse while clients still write through it."""
+"""Find out how a cluster uses the v2 API, and refuse while clients still write through it."""
 
 from __future__ import annotations
 
@@ -53,11 +53,11 @@ class V2Usage:
         else:
             yield "the v2 API is off, so no client writes through it, but the members' files still have its data"
         if self.keys:
-            yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {named(self.keys)}"
+            yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {format_keys(self.keys)}"
         if earlier := sorted(path.name for path in self.into.parent.glob(f"*{SUFFIX}")):
             yield f"keys that an earlier run removed are only in {', '.join(earlier)}: keep that too"
         if expiring := [key for key in self.keys if key.expires and self.enabled]:
-            yield f"these keys have a time to live, so a client may still renew them: {named(expiring)}"
+            yield f"these keys have a time to live, so a client may still renew them: {format_keys(expiring)}"
 
 
 def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
@@ -77,7 +77,6 @@ def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | N
 
 
 def read_v2_files(session: Session, nodes: Iterable[str]) -> list[V2Files]:
-    """Read what the files of these members hold of the v2 API."""
     paths = session.cluster.paths
     read = partial(read_files, data=paths.data, log=paths.log)
     return list(session.fleet.each(read, tuple(nodes), doing="look for v2 data").values())
@@ -95,8 +94,8 @@ def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
         message = (
             f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH} s); "
             "nothing was changed\n"
-            f"  in use: {named({*changed_keys(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
-            f"  listed keys: {named(keys) or 'none'}"
+            f"  in use: {format_keys({*changed_keys(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
+            f"  listed keys: {format_keys(keys) or 'none'}"
         )
         hint = (
             PATRONI if patroni else "move those clients to the v3 API, or stop them. Then run the task again"
@@ -111,7 +110,7 @@ def _patroni_members(keys: Iterable[V2Key]) -> list[V2Key]:
     return [key for key in members if "api_url" in str(key.value)]
 
 
-def named(keys: Collection[V2Key]) -> str:
+def format_keys(keys: Collection[V2Key]) -> str:
     """Name the keys and the empty directories. If they are many, count them by their top directory."""
     parents = {key.key.rpartition("/")[0] for key in keys}
     names = sorted(untrusted.line(key.key, 100).replace("`", "'") for key in keys if key.key not in parents)
