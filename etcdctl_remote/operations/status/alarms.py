@@ -12,8 +12,6 @@ from ...observed.rows import rows
 
 @dataclass(frozen=True)
 class Alarms:
-    """The active alarms of a cluster."""
-
     cluster: str
     standing: tuple[Alarm, ...]
     known: bool

@@ -21,14 +21,14 @@ def check_attached(session: Session) -> tuple[Finding, ...]:
     links = AllLinks(session.fleet.hosts)
     state = session.observer.examine(observe_stable(session, dials=links, within=SHORT_SETTLE))
     test = follow_connections(session, state, nodes_with_own_cause(session.cluster, state))
-    found = [_finding(test, cause) for cause in test.causes]
+    findings = [_finding(test, cause) for cause in test.causes]
     explained = {node for cause in test.causes for node in cause.victims}
-    found += _member_findings(session, state, test, explained)
-    return (*found, *_connection_findings(test, explained | {cause.node for cause in test.causes}))
+    findings += _member_findings(session, state, test, explained)
+    return (*findings, *_connection_findings(test, explained | {cause.node for cause in test.causes}))
 
 
 def _finding(test: Connectivity, cause: ConnectionCause) -> Finding:
-    """A fault on the clients' side may be on purpose, unless the member listens and lets nobody in."""
+    """Grade a cause. A fault of the client port may be intended, so it only warns, unless the member lets no client in."""
     is_fatal = cause.basis.is_decisive and (cause.side is Port.PEER or cause.shuts_out)
     grade = Grade.FAIL if is_fatal else Grade.WARN
     return _port_finding(cause.node, cause.side, grade, test.by_node([cause])[cause.node])
@@ -61,14 +61,15 @@ def _member_findings(
 
 
 def _connection_findings(test: Connectivity, with_cause: set[str]) -> Iterator[Finding]:
-    """Say for each member without a cause who gets in, and who was not seen to."""
+    """For each port of a member without a known cause, report the connections that failed, or else those that worked."""
     by_port: dict[tuple[str, Port], list[Attempt]] = {}
     for attempt in test.evidence.attempts:
         if with_cause.isdisjoint((attempt.path.source, attempt.path.target)):
             by_port.setdefault((attempt.path.target, attempt.path.side), []).append(attempt)
     for (name, side), attempts in by_port.items():
-        failed = [each for each in attempts if not each.works]
+        failed = [attempt for attempt in attempts if not attempt.works]
         message = "; ".join(
-            f"{each.path.url} from {each.path.source}: {each.result}" for each in failed or attempts
+            f"{attempt.path.url} from {attempt.path.source}: {attempt.result}"
+            for attempt in failed or attempts
         )
         yield _port_finding(name, side, Grade.WARN if failed else Grade.PASS, message)

@@ -23,7 +23,7 @@ class AuthFindings:
 
 
 def ask_about_auth(session: Session) -> AuthFindings:
-    """Find that auth is off although the inventory wants it on, or else the old passwords that still work."""
+    """Report if auth is off although the inventory turns it on. Otherwise report the old passwords that still work."""
     cluster = session.cluster
     lacks_store = has_store(cluster) and session.certs.readable() is None
     is_on = ask_first_member(session, auth_is_on) if cluster.auth or lacks_store else None
@@ -35,7 +35,7 @@ def ask_about_auth(session: Session) -> AuthFindings:
 
 
 def not_checked(cluster: ClusterSpec, *, restoring: bool) -> Iterator[Coded]:
-    """Name what may be wrong unnoticed if no member could be asked."""
+    """Name the checks that were skipped because no member could be asked."""
     questions = ["whether etcd's auth is on"] if cluster.auth else []
     if restoring or any(client.kind == "patroni" for client in cluster.clients):
         questions.append("whether a task has left Patroni paused")

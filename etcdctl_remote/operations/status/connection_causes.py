@@ -1,4 +1,4 @@
-"""What the test of the connections adds to `status`: its causes, and the nodes whose trouble they explain. Only observes."""
+"""What the connection test adds to `status`: its causes, and the nodes whose trouble they explain. Only observes."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
 from ...plan import fault_tolerance
 from ...values.codes import Coded
-from .connection_report import ConnectionFaults, Known
+from .connection_report import ConnectionFaults, PriorFindings
 
 
-def find_connection_causes(session: Session, state: ClusterState, known: Known) -> ConnectionFaults:
-    elsewhere = {*known.nodes, *nodes_with_own_cause(session.cluster, state)}
-    test = follow_connections(session, state, elsewhere, revision_fell=known.revision_fell)
+def find_connection_causes(session: Session, state: ClusterState, prior: PriorFindings) -> ConnectionFaults:
+    elsewhere = {*prior.nodes, *nodes_with_own_cause(session.cluster, state)}
+    test = follow_connections(session, state, elsewhere, revision_fell=prior.revision_fell)
     lost_data = {
         node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, test.causes, node)
     }
-    causes = [cause for cause in test.causes if not _would_mislead(cause, known, lost_data)]
-    new = [cause for cause in causes if not _is_said(cause, known)]
+    causes = [cause for cause in test.causes if not _would_mislead(cause, prior, lost_data)]
+    new = [cause for cause in causes if not _is_reported(cause, prior)]
     victims = {node for cause in causes for node in cause.victims if _is_unhealthy(state, node)}
     if victims and not state.has_quorum:
         victims.update(state.stalled)  # they wait for a quorum
@@ -38,7 +38,7 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     urgent = [cause for cause in urgent if cause.basis.is_decisive or not _fails_to_start(state, cause.node)]
     warnings = [cause for cause in new if cause not in urgent]
     proven = {node for cause in causes if cause.basis.is_decisive for node in cause.victims & victims}
-    explained = {*(victims if proven else ()), *elsewhere, *known.expired, *known.readdressed}
+    explained = {*(victims if proven else ()), *elsewhere, *prior.expired, *prior.readdressed}
     leftovers = _without_cause(session.cluster, state, test, explained)
     return ConnectionFaults(
         findings=(
@@ -53,17 +53,17 @@ def find_connection_causes(session: Session, state: ClusterState, known: Known) 
     )
 
 
-def _would_mislead(cause: ConnectionCause, known: Known, lost_data: Collection[str]) -> bool:
+def _would_mislead(cause: ConnectionCause, prior: PriorFindings, lost_data: Collection[str]) -> bool:
     """Whether to leave a cause out. A member that has lost its data must not be helped to start without it."""
     exits_without_data = cause.symptom.code == "unhealthy" and cause.node in lost_data
-    return exits_without_data or (known.restoring and cause.topic in (IDENTITY, DATA_DIR))
+    return exits_without_data or (prior.restoring and cause.topic in (IDENTITY, DATA_DIR))
 
 
-def _is_said(cause: ConnectionCause, known: Known) -> bool:
-    """Whether other advice has this cause already, with the command that renews a certificate or replaces an address."""
+def _is_reported(cause: ConnectionCause, prior: PriorFindings) -> bool:
+    """Whether other advice already covers this cause, with the command that renews a certificate or replaces an address."""
     if cause.symptom.code == "certificate-expired":
-        return cause.node in known.expired
-    return cause.node in known.readdressed and cause.symptom.code != "needs-repair"
+        return cause.node in prior.expired
+    return cause.node in prior.readdressed and cause.symptom.code != "needs-repair"
 
 
 def _fails_to_start(state: ClusterState, node: str) -> bool:
@@ -77,13 +77,10 @@ def _is_unhealthy(state: ClusterState, node: str) -> bool:
 def _may_have_lost_data(
     cluster: ClusterSpec, evidence: ConnectionEvidence, causes: Collection[ConnectionCause], node: str
 ) -> bool:
-    """Whether a node without data may have been a member. That must be said too, whatever else is wrong there."""
+    """Whether a node without data may have been a member. `status` must report that, whatever else is wrong there."""
     member = evidence.members.get(node)
-    if (
-        member is None
-        or member.has_data
-        or any((cause.node, cause.topic) == (node, DATA_DIR) for cause in causes)
-    ):
+    has_data_dir_cause = any((cause.node, cause.topic) == (node, DATA_DIR) for cause in causes)
+    if member is None or member.has_data or has_data_dir_cause:
         return False
     entry = member.entry_in(evidence.stored)
     return entry.started if entry else cluster.cluster_id is not None
@@ -92,7 +89,7 @@ def _may_have_lost_data(
 def _without_cause(
     cluster: ClusterSpec, state: ClusterState, test: Connectivity, explained: Collection[str]
 ) -> list[StatusFinding]:
-    """Report the members and links that fail although enough members run, and nothing was found."""
+    """Report the members and links that fail without a known cause, although enough members run."""
     if explained or any(cause.side is Port.PEER and cause.basis.is_decisive for cause in test.causes):
         return []
     verb = "confirmed" if any(cause.side is Port.PEER for cause in test.causes) else "found"
@@ -112,14 +109,17 @@ def _links(test: Connectivity) -> dict[tuple[str, str], str]:
     """Take the best outcome for each pair: a member may have several peer URLs."""
     to_peers = [attempt for attempt in test.evidence.attempts if attempt.path.side is Port.PEER]
     links = {
-        (attempt.path.source, attempt.path.target): _as_for_etcd(test, attempt)
+        (attempt.path.source, attempt.path.target): _outcome_for_etcd(test, attempt)
         for attempt in sorted(to_peers, key=lambda attempt: attempt.works)
     }
     return {} if set(links.values()) <= {Reach.OK, Reach.UNTRIED} else dict(links)
 
 
-def _as_for_etcd(test: Connectivity, attempt: Attempt) -> Reach:
-    """Our own connection accepts any certificate, and etcd rejects some by closing after the handshake."""
+def _outcome_for_etcd(test: Connectivity, attempt: Attempt) -> Reach:
+    """Return the outcome that etcd itself would get.
+
+    Our connection accepts any certificate, and etcd rejects some by closing after the handshake.
+    """
     path = attempt.path
     ends = (path.source, path.target)
     if not any(cause.tls and cause.side is Port.PEER and cause.node in ends for cause in test.causes):

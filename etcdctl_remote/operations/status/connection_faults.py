@@ -1,6 +1,6 @@
 """What `status` says of certificates, addresses and connections. Only observes.
 
-A cluster that looks healthy gets one connection to each client URL. The whole test is loaded only if there is a doubt.
+A cluster that looks healthy gets one connection to each client URL. The full test is imported and run only in doubt.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan import fault_tolerance
-from .connection_report import ConnectionFaults, Known
+from .connection_report import ConnectionFaults, PriorFindings
 from .former_addresses import address_faults
 
 
 def connection_faults(
-    session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], known: Known
+    session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], prior: PriorFindings
 ) -> ConnectionFaults:
     survey = Survey(session.cluster, session.certs.readable(), on_disk, {}, datetime.now(UTC))
     if any(host.copy_of for host in state.hosts.values()):
@@ -34,7 +34,7 @@ def connection_faults(
     if has_store(session.cluster):
         wrong = dict(uncertified_addresses(session.cluster, state, on_disk)) if survey.generation else {}
         wrong |= certificate_causes(survey)
-        tested = _test(session, state, replace(known, nodes={*known.nodes, *wrong}))
+        tested = _test_if_in_doubt(session, state, replace(prior, nodes={*prior.nodes, *wrong}))
         findings = (
             StatusFinding(
                 line, Layer.CONNECTION, Basis.CERTAIN, tuple(name for name in wrong if wrong[name] == line)
@@ -43,7 +43,7 @@ def connection_faults(
         )
         return replace(tested, findings=(*findings, *tested.findings), wrong_certificates=tuple(wrong))
     former = address_faults(session, state, on_disk)
-    tested = _test(session, state, replace(known, readdressed={fault.node for fault in former}))
+    tested = _test_if_in_doubt(session, state, replace(prior, readdressed={fault.node for fault in former}))
     blamed = {node for node, _ in tested.files}
     former = [
         fault for fault in former if not (fault.node in blamed and fault.advice.code == "wrong-certificate")
@@ -62,13 +62,13 @@ def connection_faults(
     )
 
 
-def _test(session: Session, state: ClusterState, known: Known) -> ConnectionFaults:
+def _test_if_in_doubt(session: Session, state: ClusterState, prior: PriorFindings) -> ConnectionFaults:
     if describe_split(state):
         return ConnectionFaults()  # the members serve, but their answers are left out
     unhealthy = any(host.installed and not host.health.ok for host in state.hosts.values())
-    broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or known.revision_fell
-    if not (broken or doubts_client_urls(state, known.working_urls)):
+    broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or prior.revision_fell
+    if not (broken or doubts_client_urls(state, prior.working_urls)):
         return ConnectionFaults()
     from .connection_causes import find_connection_causes  # noqa: PLC0415 (a healthy cluster needs none of this)
 
-    return find_connection_causes(session, state, known)
+    return find_connection_causes(session, state, prior)

@@ -1,4 +1,4 @@
-"""What the test of the connections is told, and what it reports to `status`."""
+"""The input and the result of the connection test in `status`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class ConnectionFaults:
     """The advice, and what it means for the rest of the report."""
 
     findings: tuple[StatusFinding, ...] = ()
-    """The causes, what was tested in vain, and the warnings about clients."""
+    """The causes, the tests that found no cause, and the warnings about clients."""
     explained: frozenset[str] = frozenset()
     """The unhealthy nodes that need no other advice."""
     wrong_certificates: tuple[str, ...] = ()
@@ -28,8 +28,8 @@ class ConnectionFaults:
 
 
 @dataclass(frozen=True)
-class Known:
-    """What `status` has found in other ways."""
+class PriorFindings:
+    """What `status` has found before the connection test."""
 
     working_urls: WorkingUrls
     nodes: Collection[str] = ()

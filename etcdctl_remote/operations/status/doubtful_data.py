@@ -1,4 +1,4 @@
-"""What `status` and `health` add if the members may not have the best copy of the data, or not the same."""
+"""What `status` and `health` add if the members may not have the best copy of the data, or have different data."""
 
 from __future__ import annotations
 
@@ -56,11 +56,11 @@ def _with_fix(fault: Coded, fix: str) -> Coded:
 
 
 def _has_lost_data(host: HostState) -> bool:
-    """Whether its marker shows the loss. The advice for that also thinks of a disk that is not mounted."""
+    """Whether the host has a marker but no data. The advice for that case also covers a disk that is not mounted."""
     return host.marker is not None and host.data is not Data.MEMBER
 
 
 def _never_had_keys(session: Session, ranking: CopyRanking | None) -> bool:
-    """Whether these are only the files of a failed first start, of which none is better or worse."""
+    """Whether the members have only the files of a failed first start, so that no copy is better than another."""
     never_formed = not allows(session.cluster, "deploy") and session.cluster.cluster_id is None
     return never_formed and not any((copy.revision or 0) > 1 for copy in (ranking.copies if ranking else ()))

@@ -31,16 +31,16 @@ def advise_during_restore(
     cluster_ids = mixed(cluster, state)
     if state.has_quorum and not cluster_ids:
         # Every rebuilt member is listed before its first start, so that is no failed join.
-        kept = (finding for finding in usual if finding.advice.code != "never-started")
-        return [replace(finding, advice=_postponed(finding.advice)) for finding in kept]
+        relevant = (finding for finding in usual if finding.advice.code != "never-started")
+        return [replace(finding, advice=_postpone(finding.advice)) for finding in relevant]
     in_use = {cluster_ids.get(name) for name in state.serving}
     outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in in_use]
     other_data = (Coded("wrong-data", f"{name} has other data than the running cluster") for name in outside)
     return seen_findings(Layer.MEMBER, (*other_data, *_host_faults(cluster, state)))
 
 
-def _postponed(advice: Coded) -> Coded:
-    """Tasks that repair are refused until the run has ended. Auth is a part of that ending."""
+def _postpone(advice: Coded) -> Coded:
+    """Reword advice for after the unfinished run, as repairs are refused until then. Ending that run also turns auth on."""
     if advice.code == "auth-off":
         return Coded("auth-off", f"{AUTH_OFF}: run `start`, which ends the unfinished task")
     return cast(Coded, with_code_of(advice, f"after that: {advice}"))
@@ -53,4 +53,4 @@ def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
             yield Coded("disk-unmounted", f"{name}: {fix}")
         elif in_the_way := obstacles(host):
             advice = Coded("needs-repair", f"{name} would not start: {in_the_way[0]}")
-            yield _postponed(advice) if in_the_way[0].by_deploy else advice
+            yield _postpone(advice) if in_the_way[0].by_deploy else advice

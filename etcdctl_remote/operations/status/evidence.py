@@ -30,17 +30,17 @@ class StatusEvidence:
     def added_to(self, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
         """Put each member's evidence into the first finding about it.
 
-        Members that only wait for the others have no finding. The first of them stands for all, beside the cause.
+        Members that only wait for the others have no finding. The evidence of the first one is shown with the cause.
         """
         named = {node for finding in findings for node in finding.nodes}
         waiting = [node for node in self.not_serving if node not in named]
-        left = dict(self.clues)
+        unplaced = dict(self.clues)
         completed = []
         for finding in findings:
-            nodes = [node for node in finding.nodes if node in left]
+            nodes = [node for node in finding.nodes if node in unplaced]
             if not nodes and _keeps_others_waiting(finding):
-                nodes = [node for node in waiting if node in left]
-            evidence = [left.pop(node) for node in nodes]
+                nodes = [node for node in waiting if node in unplaced]
+            evidence = [unplaced.pop(node) for node in nodes]
             is_unclear = nodes and not finding.advice.startswith((f"{nodes[0]} ", f"{nodes[0]}:"))
             where = (Clue("seen on", nodes[0]),) if is_unclear else ()
             completed.append(replace(finding, evidence=(*where, *evidence[0])) if nodes else finding)
@@ -48,21 +48,18 @@ class StatusEvidence:
 
 
 def _keeps_others_waiting(finding: StatusFinding) -> bool:
-    return finding.layer is Layer.CONNECTION or (finding.layer, finding.advice.code) == (
-        Layer.MEMBER,
-        "no-quorum",
-    )
+    is_lost_quorum = finding.layer == Layer.MEMBER and finding.advice.code == "no-quorum"
+    return finding.layer is Layer.CONNECTION or is_lost_quorum
 
 
 def read_evidence(session: Session, state: ClusterState, suspects: Collection[str]) -> StatusEvidence:
-    """Read all members, because those that work are the measure. A host that fails meanwhile is left out."""
+    """Read all members, to compare the suspects with those that work. A host that fails meanwhile is left out."""
 
     def read(observed: HostState) -> HostEvidence:
         host = session.fleet.hosts[observed.node]
         setup = session.observer.member_setup(observed.node, observed)
-        member = (gather.read_failing if observed.node in suspects else gather.read_working)(
-            host, observed, setup
-        )
+        read_member = gather.read_failing if observed.node in suspects else gather.read_working
+        member = read_member(host, observed, setup)
         if not any(member.flags):
             return member
         as_written = replace(observed, unit=replace(observed.unit, flags=member.flags))
@@ -71,13 +68,16 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
     installed = {name: host for name, host in state.hosts.items() if host.installed}
     members, _ = split_answers(session.fleet.spread(installed, read), "read the evidence")
     working = [member for name, member in members.items() if name not in suspects]
-    found = {name: clues(member, working) for name, member in members.items() if name in suspects}
+    by_node = {name: clues(member, working) for name, member in members.items() if name in suspects}
     failing = [member for _, member in sorted(members.items()) if not member.observed.health.ok]
-    return StatusEvidence(found, tuple(_causes(session, failing)), [member.node for member in failing])
+    return StatusEvidence(by_node, tuple(_causes(session, failing)), [member.node for member in failing])
 
 
 def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[StatusFinding]:
-    """What forbids a start comes first. For our own installation, the rules that know the inventory have the better fix."""
+    """Yield the causes in the evidence, except where another rule has better advice.
+
+    That is so if something forbids the start, and for our own installation, whose rules know the inventory.
+    """
     for member in members:
         host = member.observed
         has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)

@@ -110,8 +110,8 @@ def _describe_clusters(statuses: Mapping[str, Endpoint]) -> str:
     members: dict[int, list[str]] = {}
     for name, status in statuses.items():
         members.setdefault(status.cluster_id, []).append(name)
-    shown = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
-    return f"the members are in different clusters ({shown})" if len(members) > 1 else ""
+    listing = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
+    return f"the members are in different clusters ({listing})" if len(members) > 1 else ""
 
 
 def _describe_twins(statuses: Mapping[str, Endpoint], node: str) -> str:
@@ -135,9 +135,8 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
         raise
     except Problem as problem:
         endpoint = session.cluster.client_url(node)
-        return EndpointHealth(
-            node.name, endpoint, False, None, message_without_host(node.name, problem)
-        ), None
+        why = message_without_host(node.name, problem)
+        return EndpointHealth(node.name, endpoint, False, None, why), None
     answer, _, status = result.text.partition(_STATUS)
     parsed = _parse_health(session, node, answer, result.stderr.decode("utf-8", "replace"))
     return replace(parsed, asked=result.exit != _NOT_INSTALLED), _parse_status(status)
@@ -150,7 +149,7 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     port = running.ports.client
     connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
     endpoint = session.cluster.client_url(session.cluster.node(host.name))
-    asked = EndpointHealth(host.name, endpoint, False, asked_at=session.observer.asked_url(host.name))
+    read = EndpointHealth(host.name, endpoint, False, asked_at=session.observer.asked_url(host.name))
     began = time.monotonic()
     try:
         with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
@@ -158,10 +157,10 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     except Unreachable:
         raise
     except ERRORS as error:
-        return replace(asked, error=Coded("unhealthy", error_text(host.name, error))), None
+        return replace(read, error=Coded("unhealthy", error_text(host.name, error))), None
     took = round(1000 * (time.monotonic() - began), 3)
     why = Coded("unhealthy", "a learner serves no reads") if reply.endpoint.learner else ""
-    return replace(asked, healthy=not why, took_ms=took, error=why), reply.endpoint
+    return replace(read, healthy=not why, took_ms=took, error=why), reply.endpoint
 
 
 def _parse_status(answer: str) -> Endpoint | None:

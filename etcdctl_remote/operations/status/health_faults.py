@@ -50,9 +50,8 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     if gap := comparing.result():
         skipping = {fault.node for fault in no_writes if fault.skips_entries}
         faults |= {name: gap.advice for name in gap.minority if name not in skipping}
-    if state.has_quorum and (
-        state.serving.keys() != state.hosts.keys() or remembered(session.cluster, state)
-    ):
+    all_serve = state.serving.keys() == state.hosts.keys()
+    if state.has_quorum and (not all_serve or remembered(session.cluster, state)):
         from .doubtful_data import newer_data_faults  # noqa: PLC0415 (a healthy cluster needs none of this)
 
         faults |= newer_data_faults(session, state)

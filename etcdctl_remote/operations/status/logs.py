@@ -27,8 +27,6 @@ SEARCHED_LINES = 20_000
 
 @dataclass(frozen=True)
 class LogFilter:
-    """Which lines are wanted."""
-
     lines: int = 100
     """How many of the last matching lines are shown."""
     follow: bool = False
@@ -37,12 +35,12 @@ class LogFilter:
     """How many seconds to look back; 0 for no limit."""
 
 
-def streams(session: Session, wanted: LogFilter, node: str = "") -> Mapping[str, Iterator[Entry]]:
+def streams(session: Session, log_filter: LogFilter, node: str = "") -> Mapping[str, Iterator[Entry]]:
     """Open the journal of one node, or of all that can be reached."""
     first = choose(session, node)
     names = [first] if node else list(session.fleet.hosts)
     return {
-        name: entries(session.fleet.hosts[name], wanted, session.observer.placement(name).runner)
+        name: entries(session.fleet.hosts[name], log_filter, session.observer.placement(name).runner)
         for name in names
     }
 
@@ -54,16 +52,16 @@ def log_file_notes(session: Session, names: Iterable[str]) -> Iterator[str]:
             yield f"{name}: etcd logs to {', '.join(files)} on that host (`log-outputs`), not to the journal"
 
 
-def entries(host: Host, wanted: LogFilter, runner: Runner = OUR_UNIT) -> Iterator[Entry]:
+def entries(host: Host, log_filter: LogFilter, runner: Runner = OUR_UNIT) -> Iterator[Entry]:
     """Read one node's journal, oldest first."""
-    searching = bool(wanted.level) and not wanted.follow
-    lines = max(wanted.lines, SEARCHED_LINES) if searching else wanted.lines
+    searching = bool(log_filter.level) and not log_filter.follow
+    lines = max(log_filter.lines, SEARCHED_LINES) if searching else log_filter.lines
     with attribute_to_host(host.name):
-        log = runner.log(host, lines, follow=wanted.follow, since=wanted.since)
+        log = runner.log(host, lines, follow=log_filter.follow, since=log_filter.since)
         matching = (entry for line in log if (entry := _entry(host.name, line)))
-        if wanted.level:
-            matching = (entry for entry in matching if LogEntry.read(entry[2]).reaches(wanted.level))
-        yield from deque(matching, wanted.lines) if searching else matching
+        if log_filter.level:
+            matching = (entry for entry in matching if LogEntry.read(entry[2]).reaches(log_filter.level))
+        yield from deque(matching, log_filter.lines) if searching else matching
 
 
 def _entry(node: str, line: str) -> Entry | None:
@@ -71,10 +69,7 @@ def _entry(node: str, line: str) -> Entry | None:
         fields = json.loads(line)
         message = fields.get("MESSAGE") or ""
         text = bytes(message).decode("utf-8", "replace") if isinstance(message, list) else str(message)
-        return (
-            untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), MAX_TIMESTAMP),
-            node,
-            without_secrets(text),
-        )
+        timestamp = untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), MAX_TIMESTAMP)
+        return timestamp, node, without_secrets(text)
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return None

@@ -16,8 +16,6 @@ CERTIFICATE = TlsFiles("ca.crt", "prometheus.crt", "prometheus.key")
 
 @dataclass(frozen=True)
 class MonitoringFiles:
-    """What was written."""
-
     folder: Path
     names: tuple[str, ...]
     lacks_certificate: bool
@@ -33,9 +31,8 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
     texts = files(cluster, endpoints, CERTIFICATE)
     try:
         present = [name for name in texts if (folder / name).exists()]
-        for_this_cluster = CONFIG in present and (folder / CONFIG).read_bytes().startswith(
-            header(cluster).encode()
-        )
+        own_header = header(cluster).encode()
+        for_this_cluster = CONFIG in present and (folder / CONFIG).read_bytes().startswith(own_header)
         if present and not for_this_cluster:
             raise Refused(
                 f"{folder / present[0]} was not written for {cluster.name}; nothing was changed",

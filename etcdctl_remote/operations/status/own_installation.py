@@ -88,11 +88,9 @@ def _rotation_reminders(generation: Generation | None) -> tuple[str, ...]:
 
     There is no reminder once the new CAs sign, because the old ones may be kept on purpose.
     """
-    return (
-        unfinished_ca_notes(generation)
-        if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
-        else ()
-    )
+    if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH:
+        return unfinished_ca_notes(generation)
+    return ()
 
 
 def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:

@@ -21,22 +21,22 @@ def rejected_clients(session: Session, state: ClusterState, logs: Mapping[str, L
 def still_rejected(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[RejectedClient]:
     """List the clients that are still rejected, the most frequent first.
 
-    What happened before our last task ended is left out: that task may have caused it, or mended it. Without a suspect,
-    no host is asked for that time.
+    Rejections from before our last task ended are left out: that task may have caused or mended them. The hosts are
+    asked for the time of that task only if some client is still rejected.
     """
-    logged = (each for node, log in logs.items() for each in rejections(session.cluster, node, log))
-    suspects = [each for client in _lasting(logged, state) for each in client.rejections]
+    logged = (entry for node, log in logs.items() for entry in rejections(session.cluster, node, log))
+    suspects = [entry for client in _lasting_clients(logged, state) for entry in client.rejections]
     if not suspects:
         return []
-    hosts = {each.node: session.fleet.hosts[each.node] for each in suspects}
+    hosts = {entry.node: session.fleet.hosts[entry.node] for entry in suspects}
     last_tasks, _ = split_answers(session.fleet.spread(hosts, last_task), "read when a task last ran")
-    since_task = (each for each in suspects if each.at > last_tasks.get(each.node, 0.0) + TASK_DELAY)
-    return _lasting(since_task, state)
+    since_task = (entry for entry in suspects if entry.at > last_tasks.get(entry.node, 0.0) + TASK_DELAY)
+    return _lasting_clients(since_task, state)
 
 
-def _lasting(found: Iterable[Rejection], state: ClusterState) -> list[RejectedClient]:
+def _lasting_clients(rejected: Iterable[Rejection], state: ClusterState) -> list[RejectedClient]:
     return [
-        client for client in group_by_client(found) if client.goes_on(state.hosts[client.last.node].clock)
+        client for client in group_by_client(rejected) if client.goes_on(state.hosts[client.last.node].clock)
     ]
 
 

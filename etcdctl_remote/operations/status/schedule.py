@@ -30,12 +30,7 @@ def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
         yield Coded("schedule-failed", f"{message}. Once the cause is gone, run `backup.schedule`")
     schedule = most_common_schedule(on_nodes)
     all_answered = len(on_nodes) == len(session.cluster.nodes)
-    if (
-        schedule
-        and serving
-        and all_answered
-        and not failed
-        and is_late(on_nodes, schedule, datetime.now(UTC))
-    ):
+    should_have_backup = serving and all_answered and not failed
+    if schedule and should_have_backup and is_late(on_nodes, schedule, datetime.now(UTC)):
         message = f"no node has a scheduled backup from the last {LATE_AFTER_INTERVALS} intervals"
         yield Coded("schedule-failed", f"{message}: `backup.schedule` takes one, or shows why it cannot")

@@ -39,7 +39,7 @@ from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .connection_faults import connection_faults
-from .connection_report import ConnectionFaults, Known
+from .connection_report import ConnectionFaults, PriorFindings
 from .during_restore import advise_during_restore
 from .own_installation import not_ours, with_own_advice
 from .rejected_clients import rejected_clients
@@ -50,15 +50,15 @@ if TYPE_CHECKING:
     from .evidence import StatusEvidence
 
 IN_PASSING = ("even-voters", "schedule-incomplete")
-"""The codes of faults that a member change has on its way, and mends at its end."""
+"""The codes of temporary faults during a member change, which that change mends at its end."""
 LEFTOVERS = ("restore-leftovers", "version-change-unfinished")
 """The codes of unfinished changes that no other advice shows."""
 SLOW_EVENTS = 10
-"""So many slow events in a minute are worth a note. A few are normal, for example after a start."""
+"""The number of slow events in a minute that is worth a note. A few are normal, for example after a start."""
 
 
 @dataclass(frozen=True)
-class _Findings:
+class _StatusFacts:
     """All that `status` has read and tested."""
 
     generation: Generation | None
@@ -81,43 +81,43 @@ class _Findings:
 def status(session: Session) -> Status:
     """Describe every member, including unreachable nodes and members that the inventory lacks."""
     session.require_a_host()
-    found = _look(session)
-    state = found.state
-    network = found.network
+    facts = _gather_facts(session)
+    state = facts.state
+    network = facts.network
     result = report(
         session.cluster,
         state,
-        cert_days=found.cert_days,
-        served=_formed_record(found.generation, state),
-        pending=(*pending_change.advice(session.cluster, state), *found.doubt.nodes, *network.explained),
+        cert_days=facts.cert_days,
+        served=_formed_record(facts.generation, state),
+        pending=(*pending_change.advice(session.cluster, state), *facts.doubt.nodes, *network.explained),
         explained=network.wrong_certificates,
     )
     result = _with_connection_faults(result, state, network)
-    _mention_slow_work(session, state, found.logs)
-    told_to_stop = find_told_to_stop(session, state, found.logs)
-    no_writes = [fault.node for fault in found.write_faults]
+    _mention_slow_work(session, state, facts.logs)
+    told_to_stop = find_told_to_stop(session, state, facts.logs)
+    no_writes = [fault.node for fault in facts.write_faults]
     findings = select(
         [
-            *_about_data(session.cluster, found),
-            *_about_writes(found.write_faults, told_to_stop),
-            *seen_findings(Layer.UNFINISHED, _urgent_changes(state, found.unfinished)),
-            *_about_members(session, found, result.findings),
+            *_about_data(session.cluster, facts),
+            *_about_writes(facts.write_faults, told_to_stop),
+            *seen_findings(Layer.UNFINISHED, _urgent_changes(state, facts.unfinished)),
+            *_about_members(session, facts, result.findings),
         ]
     )
-    in_doubt = (*(found.gap.minority if found.gap else ()), *found.doubt.nodes)
+    in_doubt = (*(facts.gap.minority if facts.gap else ()), *facts.doubt.nodes)
     return replace(
         result,
-        findings=found.evidence.added_to(findings) if found.evidence else findings,
+        findings=facts.evidence.added_to(findings) if facts.evidence else findings,
         unhealthy=tuple(dict.fromkeys((*in_doubt, *no_writes, *told_to_stop, *result.unhealthy))),
         writes_fail=state.has_quorum and state.serving.keys() <= set(no_writes),
         last_change=session.records.last,
-        copies=found.doubt.copies,
-        revision_fell=bool(found.fall),
+        copies=facts.doubt.copies,
+        revision_fell=bool(facts.fall),
     )
 
 
-def _look(session: Session) -> _Findings:
-    """Read and test. Whatever needs no earlier result runs in the background."""
+def _gather_facts(session: Session) -> _StatusFacts:
+    """Read the hosts and run the tests. Work that needs no earlier result runs in the background."""
     cluster = session.cluster
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     generation = session.certs.readable()
@@ -142,16 +142,16 @@ def _look(session: Session) -> _Findings:
         remember_fall(session, "status", reading_baselines.result(), fall)
     judging_data = start_in_background(_judge_data, session, state, revision_fell=bool(fall))
     unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
-    known = Known(
+    prior = PriorFindings(
         trying_urls.result(),
         nodes=pending_change.advice(cluster, state),
         expired=[name for name, days in cert_days.items() if (days or 0) < 0],
         revision_fell=bool(fall),
         restoring=_is_restoring(unfinished),
     )
-    return _Findings(
+    return _StatusFacts(
         generation,
-        network=connection_faults(session, state, certificates, known),
+        network=connection_faults(session, state, certificates, prior),
         doubt=judging_data.result(),
         cert_days=cert_days,
         unfinished=unfinished,
@@ -183,41 +183,41 @@ def _is_restoring(unfinished: Iterable[Coded]) -> bool:
 
 
 def _about_members(
-    session: Session, found: _Findings, on_members: Sequence[StatusFinding]
+    session: Session, facts: _StatusFacts, on_members: Sequence[StatusFinding]
 ) -> list[StatusFinding]:
     """Collect the causes, the advice on single members, and the warnings."""
-    state = found.state
+    state = facts.state
     cluster = session.cluster
-    restoring = _is_restoring(found.unfinished)
+    restoring = _is_restoring(facts.unfinished)
     member_changes = list(pending_change.unfinished(cluster, state, session.records.removed_nodes))
-    findings = _with_open_changes(cluster, found, _with_quorum_explained(cluster, found, on_members))
+    findings = _with_open_changes(cluster, facts, _with_quorum_explained(cluster, facts, on_members))
     if has_store(cluster):
-        learners = (change for change in found.unfinished if change.code == "learner")
+        learners = (change for change in facts.unfinished if change.code == "learner")
         findings = seen_findings(Layer.MEMBER, not_ours(session, state)) or findings
         findings += seen_findings(Layer.MEMBER, learners)
     changing = pending_change.advice(cluster, state)
-    causes = found.evidence.causes if found.evidence and not restoring else ()
+    causes = facts.evidence.causes if facts.evidence and not restoring else ()
     causes = tuple(cause for cause in causes if changing.keys().isdisjoint(cause.nodes))
-    findings = [*causes, *found.network.findings, *seen_findings(Layer.CONNECTION, member_changes), *findings]
+    findings = [*causes, *facts.network.findings, *seen_findings(Layer.CONNECTION, member_changes), *findings]
     if has_store(cluster):
-        findings = with_own_advice(session, found.generation, state, findings)
+        findings = with_own_advice(session, facts.generation, state, findings)
     if member_changes:
         findings = [finding for finding in findings if finding.advice.code not in IN_PASSING]
-    if found.auth.unasked:
+    if facts.auth.unasked:
         findings += seen_findings(Layer.WARNING, not_checked(cluster, restoring=restoring))
-    if found.network.files or any(finding.layer is Layer.CONNECTION for finding in found.network.findings):
+    if facts.network.files or any(finding.layer is Layer.CONNECTION for finding in facts.network.findings):
         return findings  # a member's own certificate may be the rejected one
-    return [*findings, *seen_findings(Layer.WARNING, rejected_clients(session, state, found.logs))]
+    return [*findings, *seen_findings(Layer.WARNING, rejected_clients(session, state, facts.logs))]
 
 
 def _with_quorum_explained(
-    cluster: ClusterSpec, found: _Findings, findings: Sequence[StatusFinding]
+    cluster: ClusterSpec, facts: _StatusFacts, findings: Sequence[StatusFinding]
 ) -> list[StatusFinding]:
-    """Put a lost quorum after its causes. Unless data is lacking, it needs no advice, but scripts look for its code."""
-    state = found.state
+    """Put a lost quorum after its causes. It needs advice only if data is missing, but scripts look for its code."""
+    state = facts.state
     silent = [host for host in state.hosts.values() if not host.unit.running]
     all_fail = silent and not state.unreachable and all(map(fails_to_start, silent))
-    is_explained = found.network.explained or (all_fail and quorum_has_data(cluster, state))
+    is_explained = facts.network.explained or (all_fail and quorum_has_data(cluster, state))
 
     def after_causes(finding: StatusFinding) -> StatusFinding:
         waiting = Coded("no-quorum", "there is no quorum until that is corrected")
@@ -225,38 +225,38 @@ def _with_quorum_explained(
 
     is_consequence = is_explained or (all_fail and not state.formed)
     return [
-        after_causes(each) if is_consequence and each.advice.code == "no-quorum" else each
-        for each in findings
+        after_causes(finding) if is_consequence and finding.advice.code == "no-quorum" else finding
+        for finding in findings
     ]
 
 
 def _with_open_changes(
-    cluster: ClusterSpec, found: _Findings, findings: list[StatusFinding]
+    cluster: ClusterSpec, facts: _StatusFacts, findings: list[StatusFinding]
 ) -> list[StatusFinding]:
-    state = found.state
-    leftovers = (change for change in found.unfinished if change.code in LEFTOVERS)
-    findings = [*findings, *seen_findings(Layer.MEMBER, (*found.auth.faults, *leftovers))]
-    if _is_restoring(found.unfinished):
+    state = facts.state
+    leftovers = (change for change in facts.unfinished if change.code in LEFTOVERS)
+    findings = [*findings, *seen_findings(Layer.MEMBER, (*facts.auth.faults, *leftovers))]
+    if _is_restoring(facts.unfinished):
         findings = advise_during_restore(cluster, state, findings)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
         # Otherwise the members that answer show mixed versions themselves.
         findings += seen_findings(
-            Layer.MEMBER, (change for change in found.unfinished if change.code == "mixed-versions")
+            Layer.MEMBER, (change for change in facts.unfinished if change.code == "mixed-versions")
         )
     return findings
 
 
-def _about_data(cluster: ClusterSpec, found: _Findings) -> Iterator[StatusFinding]:
-    doubt = found.doubt
+def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[StatusFinding]:
+    doubt = facts.doubt
     yield from seen_findings(Layer.DATA, doubt.choice, *doubt.ahead)
-    if found.fall:
+    if facts.fall:
         yield from seen_findings(
-            Layer.DATA, [found.fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
+            Layer.DATA, [facts.fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
         )
-    if found.gap:
-        skipping = {fault.node for fault in found.write_faults if fault.skips_entries}
-        follows_skipping = skipping and skipping.issuperset(found.gap.minority)
-        yield from seen_findings(Layer.MEMBER if follows_skipping else Layer.DATA, [found.gap.advice])
+    if facts.gap:
+        skipping = {fault.node for fault in facts.write_faults if fault.skips_entries}
+        follows_skipping = skipping and skipping.issuperset(facts.gap.minority)
+        yield from seen_findings(Layer.MEMBER if follows_skipping else Layer.DATA, [facts.gap.advice])
     for name, advice in doubt.replacements.items():
         yield from seen_findings(Layer.DATA, [advice], name)
 
@@ -272,9 +272,8 @@ def _about_writes(
 
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
-    if state.serving.keys() == state.hosts.keys() and not (
-        revision_fell or remembered(session.cluster, state)
-    ):
+    all_serve = state.serving.keys() == state.hosts.keys()
+    if all_serve and not (revision_fell or remembered(session.cluster, state)):
         return DataDoubt(state)
     from .doubtful_data import judge_data  # noqa: PLC0415 (a healthy cluster needs none of this)
 
@@ -323,11 +322,9 @@ def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str,
 
 def _formed_record(generation: Generation | None, state: ClusterState) -> str:
     """Return this computer's record that the cluster had formed, if no host knows of the cluster any more."""
-    return (
-        str(generation.formed)
-        if generation and generation.formed and not (state.formed or state.unreachable)
-        else ""
-    )
+    if generation and generation.formed and not (state.formed or state.unreachable):
+        return str(generation.formed)
+    return ""
 
 
 def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
@@ -335,12 +332,7 @@ def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
     used_files = {
         f"{kind.stem}.crt" for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off"
     }
-    leaves = [
-        leaf
-        for name, file in on_node.files.items()
-        if name in used_files
-        for leaf in parse_bundle(file.pem)[:1]
-    ]
-    expiries = [leaf.not_after for leaf in leaves]
+    pems = [file.pem for name, file in on_node.files.items() if name in used_files]
+    expiries = [leaf.not_after for pem in pems for leaf in parse_bundle(pem)[:1]]
     expiries += [file.leaf.not_after for file in on_node.owners if file.leaf and file.is_used]
     return (min(expiries) - datetime.now(UTC)).days if expiries else None

@@ -21,7 +21,7 @@ from ...values import untrusted
 
 MINUTE = 60
 RECENT_LOG = 11 * MINUTE
-"""Seconds that hold two starts of a client that keeps crashing: kubelet waits up to five minutes before each."""
+"""Seconds of log to read: enough for two starts of a crashing client, as kubelet waits up to five minutes before each."""
 TASK_DELAY = 5.0
 """Seconds from the start of a task's command to the stop that it causes."""
 

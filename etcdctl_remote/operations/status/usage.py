@@ -21,7 +21,7 @@ from ...observed.data.wal_size import WalSize
 BRANCHES = 10
 """How many prefixes the tree keeps below each prefix. It keeps the largest."""
 TOP = 5
-"""Keys in each list of single keys."""
+"""The length of the lists of the largest and the most rewritten keys."""
 
 _BY_KEY = """
 CREATE TABLE keys AS
@@ -89,7 +89,7 @@ def _measure(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) -
     revisions = Revisions(path)
     table.executescript("PRAGMA journal_mode = OFF; PRAGMA cache_size = -32768")
     table.execute("CREATE TABLE revisions (key BLOB, deleted, size, number)")
-    table.executemany("INSERT INTO revisions VALUES (?, ?, ?, ?)", (each[:4] for each in revisions))
+    table.executemany("INSERT INTO revisions VALUES (?, ?, ?, ?)", (row[:4] for row in revisions))
     table.execute(_BY_KEY)
     live, whole = map(int, table.execute("SELECT total(live), total(whole) FROM keys").fetchone())
 

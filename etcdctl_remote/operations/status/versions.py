@@ -22,8 +22,6 @@ from ...values.codes import Coded, coded
 
 @dataclass(frozen=True)
 class NodeVersion:
-    """The version of etcd on one node."""
-
     name: str
     runs: Version | None
     """None: nothing runs or is installed, or the host is unreachable."""
@@ -36,8 +34,6 @@ class NodeVersion:
 
 @dataclass(frozen=True)
 class Versions:
-    """What is known of the releases of a cluster."""
-
     cluster: str
     wanted: Version
     nodes: tuple[NodeVersion, ...]
@@ -159,13 +155,13 @@ def _for_owner(running: dict[str, Version]) -> Iterator[Coded]:
         )
 
 
-def _upgrade_advice(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
+def _upgrade_advice(running: dict[str, Version], desired: Version) -> Iterator[Coded]:
     """Say how to get to a version without known vulnerabilities."""
-    in_use = sorted(set(running.values())) or [wanted]
-    if in_use != [wanted]:
+    in_use = sorted(set(running.values())) or [desired]
+    if in_use != [desired]:
         listing = " and ".join(map(str, in_use))
-        fix = advise_one_version(in_use, wanted) if len(in_use) > 1 else _command_for(running, wanted)
-        yield Coded("other-version", f"the inventory asks for {wanted}, but members run {listing}: {fix}")
+        fix = advise_one_version(in_use, desired) if len(in_use) > 1 else _command_for(running, desired)
+        yield Coded("other-version", f"the inventory asks for {desired}, but members run {listing}: {fix}")
     if in_use[-1].line not in versions.minor_versions():
         message = f"etcdctl-remote does not know the minor version of etcd {in_use[-1]}"
         yield Coded("unknown-version", f"{message}; a newer etcdctl-remote may")

@@ -1,7 +1,7 @@
 """Test whether the members that answer reads also take writes. No key changes.
 
 The test write is a request for the list of alarms. It goes through the log like any write, but needs no permission on a
-key, and works under an alarm. It costs a log entry and a sync, so the observations of the gate do not make it.
+key, and works under an alarm. It costs a log entry and a sync, so the gate's observations do not send it.
 """
 
 from __future__ import annotations
