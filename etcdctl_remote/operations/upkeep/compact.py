@@ -45,10 +45,10 @@ class CompactRequest:
     older_than: timedelta | None = None
 
 
-def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
+def compact(session: Session, consent: Consent, request: CompactRequest) -> Plan:
     """Compact to a revision, or to what was current at an age; return what was planned."""
     state = observe_members(session)
-    current, revision, source = _choose_revision(session, state, wanted)
+    current, revision, source = _choose_revision(session, state, request)
     plan = Plan(f"compact {session.cluster.name} to revision {revision}{source}")
     if is_compacted(session, state, revision):
         return plan.with_notes([Fact(f"the history before revision {revision} is already compacted")])
@@ -98,7 +98,6 @@ def stage(state: ClusterState, revision: int) -> Stage:
 
 
 def describe_discarded(revision: int, current: int) -> str:
-    """Describe what a compaction discards."""
     later_history = "" if revision == current else f" The later history, up to revision {current}, is kept."
     return LossNote(
         f"clients that watch or read from before revision {revision} must list their keys again (Kubernetes does that "

@@ -42,11 +42,9 @@ class Thresholds:
     """MiB of the file."""
 
     def __str__(self) -> str:
-        """Format the thresholds for the note on a skipped member."""
         return f"at least {self.size} MiB and {self.free} % free"
 
     def reached_by(self, host: HostState) -> bool:
-        """Whether this member's database reaches both thresholds."""
         if host.endpoint is None:
             return False
         file_bytes = host.endpoint.db_size
@@ -55,20 +53,20 @@ class Thresholds:
 
 
 def defrag(
-    session: Session, consent: Consent, worth: Thresholds, budget: float, nodes: Collection[str] = ()
+    session: Session, consent: Consent, thresholds: Thresholds, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
     """Defragment the members that reach the thresholds, among all or those named; return what was planned."""
     state = observe_members(session)
-    asked = nodes or [node.name for node in session.cluster.nodes]
-    databases = defrag_steps.observe_databases(session, state, asked, DefragLimits.of(session, budget))
-    defrag_plan = membership.with_risks(plan(session.cluster, databases, worth, asked))
+    selected = nodes or [node.name for node in session.cluster.nodes]
+    databases = defrag_steps.observe_databases(session, state, selected, DefragLimits.of(session, budget))
+    defrag_plan = membership.with_risks(plan(session.cluster, databases, thresholds, selected))
     if due := defrag_steps.steps(defrag_plan):
         defrag_steps.refuse_risky_release(state)
         defrag_steps.refuse_no_room(databases, defrag_plan)
         defrag_steps.refuse_beyond_probe(due, state)
         defrag_steps.refuse_long(due, databases.limits)
 
-    def run(session: ConfirmedSession) -> None:
+    def defragment_members(session: ConfirmedSession) -> None:
         if cleanup := Plan(defrag_plan.title, tuple(defrag_steps.remove_leftover_copies(databases))):
             session.execute(cleanup)
         names = [step.host for step in due]
@@ -77,17 +75,17 @@ def defrag(
         )
 
     if defrag_plan:
-        confirm_and_execute(session, consent, defrag_plan, state, run)
+        confirm_and_execute(session, consent, defrag_plan, state, defragment_members)
     return defrag_plan
 
 
 def plan(
-    cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds, asked: Collection[str]
+    cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds, selected: Collection[str]
 ) -> Plan:
     """Plan a turn for each member that is due, and explain why the others are skipped."""
     due = _due(cluster, databases, thresholds)
     bases = dict.fromkeys(defrag_time.estimate(name, 0, databases.limits.measurements).by for name in due)
-    unavailable = {name: why for name in asked if (why := _why_unavailable(databases.state, name))}
+    unavailable = {name: why for name in selected if (why := _why_unavailable(databases.state, name))}
     return Plan(
         f"defragment {', '.join(due) or 'no member'} of {cluster.name}",
         (
@@ -98,7 +96,7 @@ def plan(
             *(f"the downtime of each member is estimated from {basis}" for basis in bases),
             *defrag_steps.api_server_notes(databases.state, due),
             *_not_worth_notes(
-                databases, [name for name in asked if name not in (*due, *unavailable)], thresholds
+                databases, [name for name in selected if name not in (*due, *unavailable)], thresholds
             ),
             *(f"{name} is skipped: {why}" for name, why in unavailable.items()),
         ),

@@ -82,9 +82,8 @@ def observe_databases(
     copies = session.fleet.each(
         lambda host: find_copies(host, state.installed[host.name].data), healthy, doing="checking free space"
     )
-    if not allows(
-        cluster, "deploy"
-    ):  # the owner of an attached cluster may be defragmenting with such a copy
+    if not allows(cluster, "deploy"):
+        # The owner of an attached cluster may be defragmenting with such a copy.
         copies = {name: replace(on_host, left=0) for name, on_host in copies.items()}
     return DefragState(state, copies, limits)
 
@@ -145,8 +144,7 @@ def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
 
 
 def steps(plan: Plan) -> list[Defragment]:
-    """List the defragmentation steps of a plan."""
-    return [each for each in plan.steps if isinstance(each, Defragment)]
+    return [step for step in plan.steps if isinstance(step, Defragment)]
 
 
 def refuse_no_room(databases: DefragState, plan: Plan) -> None:

@@ -52,11 +52,7 @@ class Estimate:
 
 def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estimate:
     """Use this node's last measurement, or else the slowest of the others' last ones, or else `MIN_BYTES_PER_SECOND`."""
-    last = {
-        measurement.node: measurement
-        for measurement in measurements
-        if measurement.copied >= MIN_SAMPLE_BYTES
-    }
+    last = {sample.node: sample for sample in measurements if sample.copied >= MIN_SAMPLE_BYTES}
     if not last:
         basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, a little below the slowest speed seen"
         return Estimate(START + used / MIN_BYTES_PER_SECOND, basis)

@@ -48,7 +48,7 @@ _AFTERWARDS = (
 
 @dataclass(frozen=True)
 class RebootRequest:
-    """What the operator asked for. `within` is the seconds that a host has to return."""
+    """The flags of `reboot`. `within` is the seconds that a host has to return."""
 
     nodes: Sequence[str] = ()
     command: str = ""
@@ -64,7 +64,7 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
     state = session.observer.with_unusable(apply.observe(session, desired, links=True))
     reboot_plan = plan(session, desired, state, request, boots)
 
-    def run(session: ConfirmedSession) -> None:
+    def reboot_hosts(session: ConfirmedSession) -> None:
         try:
             session.execute(reboot_plan, state)
         except Problem as problem:
@@ -77,7 +77,7 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
 
     if reboot_plan:
         reboot_plan = reboot_plan.with_notes(tokens.restart_notes(session))
-        confirm_and_execute(session, consent, reboot_plan, state, run)
+        confirm_and_execute(session, consent, reboot_plan, state, reboot_hosts)
     return reboot_plan
 
 
@@ -99,11 +99,11 @@ def plan(
     boots: Mapping[str, Boot],
 ) -> Plan:
     """Plan the turn of each host. With `if_needed` and no command, skip the hosts that ask for no reboot."""
-    wanted = [node.name for node in desired.cluster.nodes if not request.nodes or node.name in request.nodes]
-    unreachable = [name for name in wanted if name not in state.hosts]
+    names = [node.name for node in desired.cluster.nodes if not request.nodes or node.name in request.nodes]
+    unreachable = [name for name in names if name not in state.hosts]
     reboot_all = request.command or not request.if_needed
     due = order(
-        (name for name in wanted if name not in unreachable and (reboot_all or boots[name].needs_reboot)),
+        (name for name in names if name not in unreachable and (reboot_all or boots[name].needs_reboot)),
         state,
     )
     _refuse_unknown_need(boots if request.if_needed else {})
@@ -116,7 +116,7 @@ def plan(
     for name in due:
         stages += _plan_turn(session, desired, state, request, name=name, due=due)
     notes: list[str] = []
-    if spared := [name for name in wanted if name not in (*due, *unreachable)]:
+    if spared := [name for name in names if name not in (*due, *unreachable)]:
         notes.append(Fact(f"the system asks for no reboot on {', '.join(spared)}"))
     notes += _client_notes(desired, due)
     notes += [f"{name} is left out: {state.unreachable[name]}" for name in unreachable]

@@ -83,7 +83,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if case.full:
         defrag_steps.refuse_risky_release(state)
 
-    def run(session: ConfirmedSession) -> None:
+    def shrink_and_disarm(session: ConfirmedSession) -> None:
         if preparation := Plan(resolve_plan.title, tuple(_preparing_stages(databases, case))):
             session.execute(preparation)
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
@@ -95,12 +95,11 @@ def resolve(session: Session, consent: Consent) -> Plan:
         if not_compared:
             session.ui.tell(not_compared)
 
-    confirm_and_execute(session, consent, resolve_plan, state, run, canary=False)
+    confirm_and_execute(session, consent, resolve_plan, state, shrink_and_disarm, canary=False)
     return resolve_plan
 
 
 def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> Case:
-    """Find the active alarms, and the members whose databases must shrink."""
     kinds = frozenset(kind for alarms in alarms_by_member(state).values() for kind in alarms)
     full = [
         node.name

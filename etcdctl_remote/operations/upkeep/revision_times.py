@@ -61,11 +61,8 @@ def _backup_marks(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_
     for folder in folders:
         with suppress(Problem):
             listing = read_listing(folder, cluster.name, provenance)
-            trusted = [
-                candidate
-                for candidate in listing.manifests
-                if candidate.name not in provenance.unproven(listing.doubts)
-            ]
+            unproven = provenance.unproven(listing.doubts)
+            trusted = [manifest for manifest in listing.manifests if manifest.name not in unproven]
             for manifest in trusted:
                 if manifest.content and manifest.cluster_id == cluster_id:
                     taken = manifest.taken_at + timedelta(seconds=manifest.seconds)
