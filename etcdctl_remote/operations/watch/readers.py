@@ -50,7 +50,7 @@ class NodeReader:
         self.latest: MemberReading | None = None
         self.certificate_days: int | None = None
 
-    def run(self) -> None:
+    def keep_reading(self) -> None:
         """Use the session's connection to the host, and new ones once that is lost."""
         cluster = self._session.cluster
         problem = self._session.unreachable.get(self._name)

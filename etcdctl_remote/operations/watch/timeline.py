@@ -37,7 +37,6 @@ class Counters:
 
     @classmethod
     def read(cls, text: str, at: float) -> Counters:
-        """Read the counters from an answer to /metrics."""
         return cls(
             at=at,
             started=metrics.total(text, "process_start_time_seconds"),
@@ -119,8 +118,8 @@ class Timeline:
         furthest = max((status.raft_index for status in statuses.values()), default=0)
         alarms = tuple(sorted({kind for status in statuses.values() for _, kind in status.alarms}))
         rows = [self._member(name, reading, furthest) for name, reading in fresh.items()]
-        shown = {*fresh, *(status.member_id for status in statuses.values())}
-        not_in_inventory = (member for member in self._listed if not shown & {member.name, member.id})
+        names_and_ids = {*fresh, *(status.member_id for status in statuses.values())}
+        not_in_inventory = (member for member in self._listed if not names_and_ids & {member.name, member.id})
         rows += [
             MemberNow(member.name or f"{member.id:x}", None, "not in the inventory")
             for member in not_in_inventory

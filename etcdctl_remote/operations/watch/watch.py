@@ -91,14 +91,14 @@ def watch_members(session: Session, password: Callable[[str], Secret]) -> Iterat
                 watch.backups = Listings(cluster.name, datetime.now(UTC), cluster.backup.max_age, unread)
             stop.wait(BACKUPS)
 
-    def run(work: Callable[[], None]) -> None:
+    def record_crash(work: Callable[[], None]) -> None:
         try:
             work()
         except Exception as error:  # a bug; without its thread the view would show old facts
             watch.crash = error
 
-    for work in (read_backups, *(reader.run for reader in watch.readers.values())):
-        start_thread("watch", run, work)
+    for work in (read_backups, *(reader.keep_reading for reader in watch.readers.values())):
+        start_thread("watch", record_crash, work)
     try:
         deadline = time.monotonic() + 2 * STALE
         while time.monotonic() < deadline and not all(reader.latest for reader in watch.readers.values()):
