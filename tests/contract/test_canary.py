@@ -62,7 +62,7 @@ def final_report(events: list[Event]) -> CanaryReport:
 @pytest.fixture(autouse=True)
 def long_read_back(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give the canary enough time to read its writes back, also on a slow machine."""
-    monkeypatch.setattr(operation, "END", PATIENCE)
+    monkeypatch.setattr(operation, "FINISH_SECONDS", PATIENCE)
 
 
 def current_report(canary: Canary) -> CanaryReport:
@@ -126,7 +126,7 @@ def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember)
 def test_member_paused_until_the_end_leaves_lost_writes_unknown(
     etcd: TlsMember, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(operation, "END", 0.5)
+    monkeypatch.setattr(operation, "FINISH_SECONDS", 0.5)
     events: list[Event] = []
     with with_canary(etcd.session(events), RESTARTS) as canary:
         await_writes(canary)
@@ -137,7 +137,7 @@ def test_member_paused_until_the_end_leaves_lost_writes_unknown(
         monkeypatch.setattr(canary._writer, "join", lambda seconds: (waited.append(seconds), join(seconds)))
     etcd.process.send_signal(signal.SIGCONT)
     report = final_report(events)
-    assert waited == [operation.END + 1]
+    assert waited == [operation.FINISH_SECONDS + 1]
     assert report.lost is None
     assert "n1: " in report.why
     assert report.longest_gap >= 0.6
@@ -191,8 +191,8 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
         return ask(connection, path, body)
 
     monkeypatch.setattr(Gateway, "ask", record_use)
-    monkeypatch.setattr(operation, "READ", 600.0)
-    monkeypatch.setattr(operation, "END", 0.5)  # no member is left to read from
+    monkeypatch.setattr(operation, "READ_PAUSE", 600.0)
+    monkeypatch.setattr(operation, "FINISH_SECONDS", 0.5)  # no member is left to read from
     with with_canary(etcd.session([]), RESTARTS) as canary:
         (member,) = canary._members
         until(lambda: member.open("read"))
@@ -222,9 +222,9 @@ def test_canary_reports_a_refused_connection_without_waiting(
         None,
         UserInterface(listen=events.append, canary=True),
     )
-    monkeypatch.setattr(operation, "FIRST", 0.1)
+    monkeypatch.setattr(operation, "START_SECONDS", 0.1)
     began = time.monotonic()
     with with_canary(session, RESTARTS) as canary:
         until(lambda: canary.trouble)
-    assert time.monotonic() - began < operation.END / 2
+    assert time.monotonic() - began < operation.FINISH_SECONDS / 2
     assert "refused" in final_report(events).why

@@ -20,7 +20,7 @@ from ..rollout import apply, restore_state
 from ..rollout.checks.safety import refuse_non_members, refuse_unrestorable
 from ..rollout.desired_state import DesiredState
 from ..rollout.host_notes import HostNote, missed_endings
-from ..rollout.install import installing
+from ..rollout.install import install_steps
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import MovedAside, RestoreNote
@@ -140,7 +140,7 @@ class OurInstallation(Installation):
         host = state.hosts[node]
         spec = self.cluster.node(node)
         membership = replace(self.desired.membership(spec), identity=identity)
-        return installing(self.desired, self.desired.spec_as(spec, host, membership), host)
+        return install_steps(self.desired, self.desired.spec_as(spec, host, membership), host)
 
 
 def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]:

@@ -20,7 +20,7 @@ from .checks.member_list import moving_voters
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
 from .stability import observe_stable
-from .switch_certificates import refuse_lost_revocations, restarted_members, switching
+from .switch_certificates import refuse_lost_revocations, restarted_members, switched_members
 from .trials.new_certificates import refuse_rejected_leaves
 from .trials.new_settings import refuse_unstartable
 from .trials.peer_links import refuse_partitioned
@@ -79,7 +79,7 @@ def check_leaves(session: Session, desired: DesiredState, state: ClusterState, p
     Unsigned stand-ins cannot be tested, so call this again after `sign_certificates`.
     """
     if not desired.generation.pending:
-        refuse_rejected_leaves(session, desired, state, switching(plan), restarted_members(plan))
+        refuse_rejected_leaves(session, desired, state, switched_members(plan), restarted_members(plan))
 
 
 def sign_certificates(session: Session, desired: DesiredState) -> DesiredState:

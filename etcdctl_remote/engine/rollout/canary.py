@@ -35,17 +35,17 @@ from ..session.session import Session
 PREFIX = "/etcdctl-remote/canary/"
 PAUSE = 0.05
 """Seconds between two writes."""
-READ = 0.2
+READ_PAUSE = 0.2
 """Seconds between two reads."""
-LOOK = 0.05
+STATUS_PAUSE = 0.05
 """Seconds between two status requests, over all members together."""
 SLOW_DOWN_AT_WRITES = 20_000
 """Writes slow down around this count, so that a task of several hours does not fill the database."""
 TTL = 300
 """Seconds by which the lease outlives a run that was killed."""
-FIRST = 2.0
+START_SECONDS = 2.0
 """Seconds to wait for the first write and each member's first answer. Nothing before that is measured."""
-END = 5.0
+FINISH_SECONDS = 5.0
 """Seconds for reading back and cleaning up."""
 PAGE = 1000
 """Keys read back at once."""
@@ -138,7 +138,7 @@ class Canary:
         start_thread("canary-read", self._read)
         for member in self._members:
             start_thread(f"canary-{member.name}", self._watch, member)
-        end = time.monotonic() + FIRST
+        end = time.monotonic() + START_SECONDS
         while time.monotonic() < end and not self._has_results():
             time.sleep(PAUSE / 5)
 
@@ -151,7 +151,7 @@ class Canary:
         """Stop, read back and clean up. An interrupted run has no connections left, so it only stops."""
         self._plan_ended.set()
         if self._writer and not self._session.fleet.stopping.is_set():
-            self._writer.join(END + 1)
+            self._writer.join(FINISH_SECONDS + 1)
         self._stopped.set()
         why = ""
         if self._lost_writes is None:
@@ -194,7 +194,7 @@ class Canary:
 
     def _read(self) -> None:
         """Keep reading the last acknowledged write, and renew the lease."""
-        while not self._plan_ended.wait(READ):
+        while not self._plan_ended.wait(READ_PAUSE):
             number = self._tally.acknowledged
             if not number:
                 continue
@@ -211,7 +211,7 @@ class Canary:
 
     def _watch(self, member: MemberClient) -> None:
         """Keep asking one member for its status, and reopen the connections to it."""
-        pause = LOOK * max(2, len(self._members))
+        pause = STATUS_PAUSE * max(2, len(self._members))
         while not self._stopped.is_set():
             try:
                 member.reconnect("look")
@@ -264,7 +264,7 @@ class Canary:
 
     def _finish(self, written: int) -> None:
         """Read back the acknowledged writes, then revoke their lease."""
-        end = time.monotonic() + END
+        end = time.monotonic() + FINISH_SECONDS
         while time.monotonic() < end and not self._stopped.is_set():
             try:
                 if self._lost_writes is None:

@@ -23,7 +23,7 @@ from ...plan.steps.data import SetAside
 from ...plan.steps.node import StartEtcd, StopEtcd
 from .checks.data_unchanged import data_unchanged
 from .desired_state import DesiredState
-from .install import deploy_plan, installing, start_or_restart
+from .install import deploy_plan, install_steps, start_or_restart
 from .trials.new_settings import first_trial_start
 
 START_DEADLINE = 60.0
@@ -42,7 +42,7 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     hosts = state.hosts
     specs = {node.name: desired.spec(node, hosts[node.name], formed=False) for node in desired.cluster.nodes}
     starts = {name: start_or_restart(spec, hosts[name]) for name, spec in specs.items()}
-    install = [step for spec in specs.values() for step in installing(desired, spec, hosts[spec.node])]
+    install = [step for spec in specs.values() for step in install_steps(desired, spec, hosts[spec.node])]
     install += [
         first_trial_start(desired, state, spec)
         for name, spec in specs.items()
@@ -130,7 +130,7 @@ def started_without_log(state: ClusterState) -> tuple[str, ...]:
     )
 
 
-def failing(state: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
+def failing_first_starts(state: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
     """Name the nodes in `waiting` that keep failing to start. A running one is left alone: it only needs a quorum."""
     hosts = {name: state.hosts[name] for name in waiting}
     return tuple(

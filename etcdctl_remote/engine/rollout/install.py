@@ -13,10 +13,10 @@ from ...plan.steps.node import CreateUser, RestartEtcd, StartEtcd
 from ...releases.acquire import Archive
 from ...values.quantities import counted
 from .desired_state import DesiredState, stale
-from .switch_certificates import other_bundle
+from .switch_certificates import has_other_bundle
 
 
-def installing(desired: DesiredState, spec: HostSpec, host: HostState) -> list[Step]:
+def install_steps(desired: DesiredState, spec: HostSpec, host: HostState) -> list[Step]:
     """Return the steps that bring a host's user, release and files to what is wanted."""
     steps: list[Step] = []
     if not host.user_exists:
@@ -28,7 +28,7 @@ def _new_at_start(desired: DesiredState, host: HostState) -> Iterator[str]:
     version = str(desired.cluster.version)
     if release_steps(desired, host) or (host.endpoint and str(host.endpoint.version) != version):
         yield f"etcd {version}"
-    if other_bundle(desired, host.node, host):
+    if has_other_bundle(desired, host.node, host):
         yield "the new list of trusted CAs"
 
 

@@ -120,7 +120,7 @@ def read(state: ClusterState) -> Iterator[PendingChange]:
             yield from (PendingChange(node, Task(note[1]), note[2], int(note[3], 16)) for note in notes)
 
 
-def recording(change: PendingChange, state: ClusterState) -> Stage:
+def record_stage(change: PendingChange, state: ClusterState) -> Stage:
     """Plan to write the note, and to delete those that it overrules: their advice would undo this change.
 
     The host that leaves may be broken, so its notes are deleted only when that host is cleared.
@@ -134,7 +134,7 @@ def recording(change: PendingChange, state: ClusterState) -> Stage:
     return Stage(f"Record on {change.host} that {change.command} has started", steps)
 
 
-def records(stage: Stage) -> bool:
+def writes_note(stage: Stage) -> bool:
     writes = (step for step in stage.steps if isinstance(step, WriteFiles))
     return any(file.path == Layout.PENDING_CHANGE for step in writes for file in step.files)
 
@@ -145,7 +145,7 @@ def delete(session: Session, state: ClusterState, notes: Collection[PendingChang
         _write_step(host, _other_notes(state, host, notes)).run(session.fleet.hosts[host], ignore_progress)
 
 
-def deleting(host: str) -> Remove:
+def delete_step(host: str) -> Remove:
     return Remove(host, f"remove {Layout.PENDING_CHANGE}", (Layout.PENDING_CHANGE,), parents=(Layout.OWN,))
 
 
@@ -156,7 +156,7 @@ def _other_notes(state: ClusterState, host: str, deleted: Collection[PendingChan
 def _write_step(host: str, notes: Sequence[PendingChange]) -> Step:
     """Return the step that leaves exactly these notes on a host."""
     if not notes:
-        return deleting(host)
+        return delete_step(host)
     path = Layout.PENDING_CHANGE
     text = "".join(f"{note.task} {note.name} {note.member_id:x}\n" for note in notes)
     file = FileSpec(path, text.encode(), 0o600)

@@ -18,7 +18,7 @@ from ...pki.store import Store
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan
 from .desired_state import DesiredState
-from .switch_certificates import other_bundle
+from .switch_certificates import has_other_bundle
 
 SEALED = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
@@ -48,7 +48,7 @@ def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterStat
 
 
 def _hosts_with_other_cas(desired: DesiredState, state: ClusterState) -> list[str]:
-    return [name for name, host in state.hosts.items() if other_bundle(desired, name, host)]
+    return [name for name, host in state.hosts.items() if has_other_bundle(desired, name, host)]
 
 
 def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:

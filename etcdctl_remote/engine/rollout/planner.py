@@ -24,7 +24,7 @@ from .checks.quorum_refusals import lost_quorum, stop_by_hand
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
 from .first_start import as_stopped, bootstrap
-from .install import deploy_plan, installing, start_or_restart
+from .install import deploy_plan, install_steps, start_or_restart
 from .restart_member import RESTART_DEADLINE
 from .rolling import plan_rolling
 
@@ -56,7 +56,7 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     state = as_stopped(state, stopping)
     hosts = state.hosts
     specs = {node.name: desired.spec(node, hosts[node.name], formed=True) for node in desired.cluster.nodes}
-    install = [step for name, spec in specs.items() for step in installing(desired, spec, hosts[name])]
+    install = [step for name, spec in specs.items() for step in install_steps(desired, spec, hosts[name])]
     start = [step for name, spec in specs.items() for step in start_or_restart(spec, hosts[name])]
     needs_restart = any(isinstance(step, RestartEtcd) for step in start)
     data_missing = any(host.data is not Data.MEMBER for host in hosts.values())

@@ -300,7 +300,7 @@ def advise_rerun(note: RestoreNote) -> str:
     return f"run `{note.task}{node}` to finish it"
 
 
-def mixed(cluster: ClusterSpec, state: ClusterState) -> dict[str, int]:
+def mixed_cluster_ids(cluster: ClusterSpec, state: ClusterState) -> dict[str, int]:
     """Return each host's cluster id if the hosts are marked for several clusters of this name; else nothing."""
     markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     marked = {name: marker.cluster_id for name, marker in markers.items() if marker.cluster == cluster.name}

@@ -18,10 +18,10 @@ from ...plan.steps.node import RestartAsUser
 from . import membership, switch_certificates
 from .checks.data_unchanged import data_unchanged
 from .checks.member_list import moving_voters
-from .checks.quorum_refusals import denied
+from .checks.quorum_refusals import auth_refusal
 from .desired_state import DesiredState, stale
-from .first_start import awaits_first_start, failing, set_aside_stages, still_awaited
-from .install import deploy_plan, installing
+from .first_start import awaits_first_start, failing_first_starts, set_aside_stages, still_awaited
+from .install import deploy_plan, install_steps
 from .plan_notes import notes, with_stalled
 from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
 
@@ -38,11 +38,11 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
     specs = {
         name: desired.spec(cluster.node(name), hosts[name], formed=name not in waiting) for name in hosts
     }
-    stopping = failing(state, waiting)
+    stopping = failing_first_starts(state, waiting)
     down = [name for name in hosts if not hosts[name].unit.running]
     restart = [name for name in hosts if name not in down + waiting and stale(specs[name], hosts[name].unit)]
     if restart and state.denied:
-        raise denied(desired, state)
+        raise auth_refusal(desired, state)
     not_restarting = [specs[name] for name in hosts if name not in restart]
     writes, switches = _without_restart(desired, state, not_restarting)
     rewritten = [step.host for step in writes if step.host not in state.serving]
@@ -76,7 +76,7 @@ def _without_restart(
         if host.health.serves_reads and (steps := switch_certificates.write_steps(desired, spec, host)):
             switches.append(switch_certificates.switch(desired, node, steps, list(state.serving)))
             _, spec = switch_certificates.split_off_pki(desired, spec)
-        writes += installing(desired, spec, host)
+        writes += install_steps(desired, spec, host)
     return writes, switches
 
 
@@ -95,7 +95,7 @@ def _rolling_restart_stages(
     repaired = [*fixed_earlier, *restart_order, *movers]
     for number, name in enumerate(restart_order, 1):
         spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
-        writes = installing(desired, spec, state.hosts[name])
+        writes = install_steps(desired, spec, state.hosts[name])
         stayed = data_unchanged(desired, state, [name])
         back = conditions.has_restarted(name, partial(stale, spec))
         prepare, restarting = restart_stages(

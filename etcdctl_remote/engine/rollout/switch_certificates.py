@@ -84,7 +84,7 @@ def titled_for_lists(plan: Plan) -> Plan:
     )
 
 
-def switching(plan: Plan) -> tuple[str, ...]:
+def switched_members(plan: Plan) -> tuple[str, ...]:
     """Name the members whose leaves a plan changes while they run."""
     return tuple(
         host for stage in plan.stages if stage.kind is StageKind.SWITCH_CERTIFICATES for host in stage.hosts
@@ -106,7 +106,7 @@ def shows(desired: DesiredState, node: str) -> Gate:
     return conditions.shows(node, *_fingerprints(desired, node))
 
 
-def not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
+def why_not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
     """Say why a member does not serve the desired certificates; empty if it does."""
     return conditions.why_not_shown(state, node, *_fingerprints(desired, node))
 
@@ -129,7 +129,7 @@ def linked_to(desired: DesiredState, spec: HostSpec, host: HostState) -> bool:
     return current in host.paths and host.paths[current].target == target
 
 
-def damaged(desired: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str]:
+def file_faults(desired: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str]:
     """Describe each file of the desired certificates that is missing or differs from the issued one."""
     if linked_to(desired, spec, host):
         certificates, _ = split_off_pki(desired, spec)
@@ -161,7 +161,7 @@ def with_deployed_auth(desired: DesiredState, state: ClusterState) -> DesiredSta
     return replace(desired, cluster=replace(desired.cluster, auth=modes == {0o600}))
 
 
-def other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
+def has_other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known and differ from the desired ones."""
     current = desired.cluster.paths.certificates
     contents = desired.generation.node_files(node)
@@ -182,7 +182,7 @@ def running_with_other_cas(desired: DesiredState, state: ClusterState) -> tuple[
         for name, host in state.hosts.items()
         if host.unit.running
         and host.unit.digest != desired.spec(desired.cluster.node(name), host, formed=True).digest
-        and (desired.generation.rotation is not None or other_bundle(desired, name, host))
+        and (desired.generation.rotation is not None or has_other_bundle(desired, name, host))
     )
 
 
@@ -316,7 +316,7 @@ def bundle_paths(desired: DesiredState) -> tuple[str, ...]:
 def _title(desired: DesiredState, spec: HostSpec, host: HostState) -> str:
     current = desired.cluster.paths.certificates
     target = {link.path: link.target for link in spec.links}[current]
-    faults = list(damaged(desired, spec, host))
+    faults = list(file_faults(desired, spec, host))
     certificates, _ = split_off_pki(desired, spec)
     if faults and not any(file.path in host.paths for file in certificates.files):
         # The files may just not have been observed: a plan with several sets of certificates looks only at the first.

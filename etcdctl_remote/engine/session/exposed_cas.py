@@ -11,7 +11,7 @@ from ...pki.generation import Generation
 from .session import Session
 
 
-def trusted(generation: Generation) -> list[Authority]:
+def trusted_cas(generation: Generation) -> list[Authority]:
     """List the CAs that hosts trust with these certificates."""
     authorities = [*generation.authorities.distinct.values()]
     if generation.rotation:
@@ -26,7 +26,7 @@ def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
 
 def trusts_exposed_ca(generation: Generation, record: Record) -> bool:
     """Whether members trust a CA that the hosts' record lists as exposed."""
-    return not set(record.exposed).isdisjoint(hashes(trusted(generation)))
+    return not set(record.exposed).isdisjoint(hashes(trusted_cas(generation)))
 
 
 def removed_recipient_has_access(session: Session) -> bool:

@@ -43,7 +43,7 @@ def _unwritable(path: Path, why: str) -> UsageError:
     return UsageError(f"--metrics {path}: {why}", "give a .prom file in a directory that you can write to")
 
 
-def rendered(helps: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:
+def render(helps: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:
     """Render every metric with its help and its type. Of samples with the same name and labels, the lowest is kept."""
     lines: list[str] = []
     metrics = {name: dict[str, float]() for name in helps}

@@ -14,7 +14,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...engine import tokens
 from ...engine.confirmation import confirm_and_execute
-from ...engine.rollout.pending_change import records
+from ...engine.rollout.pending_change import writes_note
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
@@ -58,7 +58,7 @@ def with_missing_users(
 ) -> Plan:
     """Put a stage that creates the missing users of `nodes` into `plan`, right after the change is recorded."""
     users = plan_missing(session, state, generation, nodes).stages
-    place = max((number for number, stage in enumerate(plan.stages, 1) if records(stage)), default=0)
+    place = max((number for number, stage in enumerate(plan.stages, 1) if writes_note(stage)), default=0)
     return replace(plan, stages=(*plan.stages[:place], *users, *plan.stages[place:]))
 
 

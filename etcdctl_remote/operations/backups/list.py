@@ -162,7 +162,7 @@ def read_listings(
 
 def write_metrics(path: Path, report: Listings) -> None:
     """Write the textfile for Prometheus."""
-    prometheus.write(path, prometheus.rendered(_HELP, report.cluster, _samples(report)))
+    prometheus.write(path, prometheus.render(_HELP, report.cluster, _samples(report)))
 
 
 def _samples(report: Listings) -> Iterator[Sample]:

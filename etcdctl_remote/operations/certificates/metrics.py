@@ -25,7 +25,7 @@ def write(path: Path, report: CertReport) -> None:
 
 def exposition(report: CertReport) -> str:
     """Render the report in Prometheus' text format."""
-    return prometheus.rendered(_HELP, report.cluster, _samples(report))
+    return prometheus.render(_HELP, report.cluster, _samples(report))
 
 
 def _samples(report: CertReport) -> Iterator[Sample]:

@@ -263,7 +263,9 @@ def _verify(session: Session, desired: DesiredState) -> None:
     def not_shown() -> dict[str, str]:
         state = session.observe(dials=tuple(session.fleet.hosts))
         return {
-            name: why for name in state.hosts if (why := switch_certificates.not_shown(desired, state, name))
+            name: why
+            for name in state.hosts
+            if (why := switch_certificates.why_not_shown(desired, state, name))
         }
 
     if mismatches := look_again(not_shown, switch_certificates.describe_not_shown, session.ui.tell):

@@ -225,7 +225,7 @@ def _notes(desired: DesiredState, state: ClusterState, unhealthy: list[str], now
     for name, host in state.hosts.items():
         spec = desired.spec(desired.cluster.node(name), host, formed=True)
         issued = rolls_back or any(renewal.node == name for renewal in renewals(desired.generation.issued))
-        if damaged := list(switch_certificates.damaged(desired, spec, host)):
+        if damaged := list(switch_certificates.file_faults(desired, spec, host)):
             yield f"{name}: {', '.join(damaged)}"
         elif not issued and not switch_certificates.linked_to(desired, spec, host):
             yield (
@@ -267,7 +267,9 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
 
     def not_shown(state: ClusterState) -> dict[str, str]:
         running = (name for name, host in state.hosts.items() if host.unit.running)
-        return {name: why for name in running if (why := switch_certificates.not_shown(desired, state, name))}
+        return {
+            name: why for name in running if (why := switch_certificates.why_not_shown(desired, state, name))
+        }
 
     state = look_again(
         lambda: observe_stable(session, paths_to_observe(desired), tuple(session.fleet.hosts)),

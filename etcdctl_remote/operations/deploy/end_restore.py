@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from ...engine.installation.interface import Installation
 from ...engine.rollout.restart_member import require_runner
-from ...engine.rollout.restore_state import advise_rerun, mixed
+from ...engine.rollout.restore_state import advise_rerun, mixed_cluster_ids
 from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis.data_loss import readdressed_nodes
 from ...observed.state import ClusterState
@@ -24,7 +24,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
         return
     message = f"{note} has not reached every host"
     rerun = advise_rerun(note)
-    cluster_ids = mixed(installation.cluster, state)
+    cluster_ids = mixed_cluster_ids(installation.cluster, state)
     if cluster_ids and not state.has_quorum:
         hint = (
             f"{rerun}. If a majority of the hosts has served clients since then, keep their data instead: start etcd on "
@@ -65,7 +65,7 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
     outsider_notes = [
         f"{name} is not in the running cluster: {require_runner(state.hosts[name]).advise_stop(name)}, then "
         f"`replace-node --name {name}`"
-        for name, id in mixed(installation.cluster, state).items()
+        for name, id in mixed_cluster_ids(installation.cluster, state).items()
         if id not in ids_in_use
     ]
     # With a quorum the run is ended first. Otherwise `replace-node` would stay refused if a member fails to start.

@@ -83,7 +83,7 @@ def _with_join_notes(task_plan: Plan, state: ClusterState, names: Sequence[str])
     """Begin the plan by writing a note on each node that is not a voter, unless a note already says that it joins."""
     needless = [note.joining for note in pending_change.read(state)] + [voter.name for voter in state.voters]
     notes = (PendingChange(name, Task.ADD, name) for name in names if name not in needless)
-    stages = (pending_change.recording(note, state) for note in notes)
+    stages = (pending_change.record_stage(note, state) for note in notes)
     return replace(task_plan, stages=(*stages, *task_plan.stages))
 
 

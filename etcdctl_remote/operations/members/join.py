@@ -15,8 +15,8 @@ from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
 from ...engine.rollout import membership, pending_change
 from ...engine.rollout.desired_state import DesiredState, as_paths
-from ...engine.rollout.first_start import failing, set_aside_stages, started_without_log
-from ...engine.rollout.install import installing
+from ...engine.rollout.first_start import failing_first_starts, set_aside_stages, started_without_log
+from ...engine.rollout.install import install_steps
 from ...engine.rollout.trials.new_settings import first_trial_start
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.health import LAG
@@ -125,7 +125,9 @@ def _set_aside(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     cluster = joiner.desired.cluster
     name = joiner.node.name
     joiner_state = replace(state, hosts={name: joiner.host})
-    stopping = failing(joiner_state, [name]) if joiner.member else started_without_log(joiner_state)
+    stopping = (
+        failing_first_starts(joiner_state, [name]) if joiner.member else started_without_log(joiner_state)
+    )
     stages = set_aside_stages(cluster, joiner_state, stopping, _no_log_gate(name))
     yield from (stage for stage in stages if stage.steps)
 
@@ -134,7 +136,10 @@ def _install_and_add(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     """Install etcd and add the learner. For a voter that was added by hand, only record its id."""
     name = joiner.node.name
     spec = joiner.spec()
-    install = (*installing(joiner.desired, spec, joiner.host), first_trial_start(joiner.desired, state, spec))
+    install = (
+        *install_steps(joiner.desired, spec, joiner.host),
+        first_trial_start(joiner.desired, state, spec),
+    )
     added_by_hand = joiner.member is not None and not joiner.member.learner
     is_blank = _blank_gate(name)
     gate = is_blank if added_by_hand else conditions.all_gates(is_blank, _addable_gate(joiner))

@@ -93,7 +93,7 @@ def uninstall_stages(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
         yield from stop_then_run(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
     elif host and Layout.PENDING_CHANGE in host.paths and identity_of(cluster, host) is None:
         # An addition writes its note before any file that makes the host ours.
-        yield Stage(f"Give up the addition of {host.node}", (pending_change.deleting(host.node),))
+        yield Stage(f"Give up the addition of {host.node}", (pending_change.delete_step(host.node),))
 
 
 def stop_then_run(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:

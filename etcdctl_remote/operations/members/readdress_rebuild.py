@@ -14,7 +14,7 @@ from pathlib import Path
 from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.checks.quota import refuse_beyond_quota
-from ...engine.rollout.restore_state import mixed
+from ...engine.rollout.restore_state import mixed_cluster_ids
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused
@@ -47,7 +47,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
     if in_place.has_quorum and (note := installation.unfinished(in_place)):
-        if readdressed_nodes(cluster, in_place) and not mixed(cluster, in_place):
+        if readdressed_nodes(cluster, in_place) and not mixed_cluster_ids(cluster, in_place):
             return _finish_with_units(session, consent, installation.mark_serving(note), in_place)
         return resume.finish(session, consent, note)
     earlier, state = resume.find_data_to_recover(installation, in_place)

@@ -123,7 +123,7 @@ def _note_stages(target: Target, state: ClusterState) -> Iterator[Stage]:
     if target.node and target.member:
         voter, _ = membership.choose_voter(state, but=[target.node.name])
         note = PendingChange(voter, Task.REMOVE, target.node.name, target.member.id)
-        yield pending_change.recording(note, state)
+        yield pending_change.record_stage(note, state)
 
 
 def _notes(remaining: Sequence[Member]) -> Iterator[str]:

@@ -169,7 +169,7 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
         note = PendingChange(
             new.name, Task.REPLACE, change.name, change.member_to_remove.id if change.member_to_remove else 0
         )
-        stages.insert(0, pending_change.recording(note, state))
+        stages.insert(0, pending_change.record_stage(note, state))
     if not _joins_first(change, state):
         stages = [*hosts.trial_stages(state, change), *_release_first(stages)]
     by = "" if change.same_host else f" by {new.name}"

@@ -238,7 +238,7 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
         steps.append(SwapData(node, places, job.identity(node).decode()))
         steps += job.installation.setup_steps(job.state, node, job.identity(node))
     # The new cluster has the inventory's members, with new ids, so a pending member change no longer applies.
-    steps += [pending_change.deleting(change.host) for change in pending_change.read(job.state)]
+    steps += [pending_change.delete_step(change.host) for change in pending_change.read(job.state)]
     return Stage("Switch to the new data", tuple(steps), gate=conditions.none_runs(job.members))
 
 

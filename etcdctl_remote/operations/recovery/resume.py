@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ...engine.installation.interface import Installation
-from ...engine.rollout.restore_state import MovedAside, RestoreNote, is_back, mixed
+from ...engine.rollout.restore_state import MovedAside, RestoreNote, is_back, mixed_cluster_ids
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...observed.state import ClusterState, Data, quorum
@@ -37,7 +37,7 @@ def is_in_place(session: Session, note: RestoreNote, state: ClusterState) -> boo
     }
     if state.has_quorum:
         return not holders.keys().isdisjoint(state.serving or state.denied)
-    can_start = len(holders) >= quorum(len(state.hosts)) and not mixed(session.cluster, state)
+    can_start = len(holders) >= quorum(len(state.hosts)) and not mixed_cluster_ids(session.cluster, state)
     return can_start and had_leader(session, replace(state, hosts=holders))
 
 
@@ -64,7 +64,9 @@ def note_to_continue(
     if note is None or is_back(note, state):
         return None
     moved_aside = installation.moved_aside(note, state)
-    if mixed(installation.cluster, state) or any(old.started_empty for old in moved_aside.values()):
+    if mixed_cluster_ids(installation.cluster, state) or any(
+        old.started_empty for old in moved_aside.values()
+    ):
         return note
     in_use = any(state.has_quorum or (name in logs and logs[name].had_leader) for name in moved_aside)
     return None if in_use else note

@@ -11,7 +11,7 @@ from ...desired.etcd import settings
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
-from ...engine.rollout.checks.quorum_refusals import denied
+from ...engine.rollout.checks.quorum_refusals import auth_refusal
 from ...engine.rollout.checks.release import version_of
 from ...engine.rollout.checks.safety import refuse_unsafe
 from ...engine.rollout.desired_state import DesiredState
@@ -150,7 +150,7 @@ def refuse_unsafe_change(desired: DesiredState, state: ClusterState) -> None:
     """Refuse whatever makes any change unsafe, except a version that differs from the inventory's."""
     refuse_unsafe(desired, state, any_release=True)
     if state.denied:
-        raise denied(desired, state)
+        raise auth_refusal(desired, state)
     refuse_list_mismatch(desired.cluster, state)
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import cast
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.rollout.restore_state import mixed
+from ...engine.rollout.restore_state import mixed_cluster_ids
 from ...observed.diagnosis.faults import diagnose
 from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.start_obstacles import obstacles
@@ -28,7 +28,7 @@ def advise_during_restore(
     It explains stopped members, and missing or mixed data. The `usual` advice for those would start members with the
     wrong data, so it applies only once the members serve as one cluster. Until then, only the hosts are judged.
     """
-    cluster_ids = mixed(cluster, state)
+    cluster_ids = mixed_cluster_ids(cluster, state)
     if state.has_quorum and not cluster_ids:
         # Every rebuilt member is listed before its first start, so that is no failed join.
         relevant = (finding for finding in usual if finding.advice.code != "never-started")

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
-from ...engine.rollout.checks.host_setup import unguarded
-from ...engine.rollout.checks.member_list import misnamed
+from ...engine.rollout.checks.host_setup import unguarded_starts
+from ...engine.rollout.checks.member_list import misnamed_nodes
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...observed.diagnosis.data_loss import never_deployed
@@ -95,13 +95,15 @@ def _rotation_reminders(generation: Generation | None) -> tuple[str, ...]:
 
 def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
     """Yield the most urgent advice: wrong names, lost certificates, blank hosts with backups."""
-    wrong_names = misnamed(session.cluster, state).items()
+    wrong_names = misnamed_nodes(session.cluster, state).items()
     yield from (
         Coded("wrong-name", f"{name} {problem}")
         for name, problem in wrong_names
         if not describe_clone(state, name)
     )
-    yield from (Coded("start-unguarded", f"{name}: {problem}") for name, problem in unguarded(state).items())
+    yield from (
+        Coded("start-unguarded", f"{name}: {problem}") for name, problem in unguarded_starts(state).items()
+    )
     if state.formed and lost_certificates.store_is_lost(session):
         fix = lost_certificates.advise_restore(session.cluster)
         message = f"the certificates of {session.cluster.name} are missing on this computer"

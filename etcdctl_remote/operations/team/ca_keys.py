@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...engine.session.exposed_cas import removed_recipient_has_access, trusted, trusts_exposed_ca
+from ...engine.session.exposed_cas import removed_recipient_has_access, trusted_cas, trusts_exposed_ca
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, split_answers
@@ -29,7 +29,7 @@ def has_new_key(session: Session, policy: TaskPolicy, generation: Generation, re
     used_before = record.shared or (generation.formed and not policy.adopts)
     if used_before and not bundles:
         return False
-    return any(ca.key is not None and ca.trust not in bundles for ca in trusted(generation))
+    return any(ca.key is not None and ca.trust not in bundles for ca in trusted_cas(generation))
 
 
 def unshared_refusal(policy: TaskPolicy, reason: str) -> Refused:

@@ -115,7 +115,7 @@ class Recorder:
         generation = self._session.certs.readable()
         if generation is None or is_shared(self._session, self._record):
             return
-        cas = exposed_cas.hashes(exposed_cas.trusted(generation))
+        cas = exposed_cas.hashes(exposed_cas.trusted_cas(generation))
         if cas == self._checked_cas:
             return
         if ca_keys.has_new_key(self._session, self._policy, generation, self._record):
@@ -148,7 +148,7 @@ class Recorder:
         self._record = replace(self._record, inventory=self._inventory_entries())
         if self._first_generation and former_recipients - self._record.recipients:
             # A recipient was removed, and still has the CAs from before this run.
-            exposed = exposed_cas.hashes(exposed_cas.trusted(self._first_generation))
+            exposed = exposed_cas.hashes(exposed_cas.trusted_cas(self._first_generation))
             self._record = replace(self._record, exposed=exposed)
         if not (self._policy.installs and (self._started or self._shares)):
             return

@@ -87,10 +87,10 @@ def digest_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]
 
 def guard_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return `unguarded`, with the signature that all checks in `SETUP` have."""
-    return unguarded(state)
+    return unguarded_starts(state)
 
 
-def unguarded(state: ClusterState) -> dict[str, str]:
+def unguarded_starts(state: ClusterState) -> dict[str, str]:
     """Find the drop-ins that would let a member start without its data."""
     reasons = {}
     for name, host in state.hosts.items():

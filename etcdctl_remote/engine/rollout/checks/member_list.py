@@ -74,7 +74,7 @@ def refuse_misplaced(cluster: ClusterSpec, state: ClusterState) -> None:
         )
 
 
-def misnamed(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
+def misnamed_nodes(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     """Find the nodes whose hosts run a member of this cluster with another name."""
     markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     return {

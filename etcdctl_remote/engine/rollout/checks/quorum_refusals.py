@@ -14,7 +14,7 @@ from ....values.codes import Coded
 from ..desired_state import DesiredState
 
 
-def denied(desired: DesiredState, state: ClusterState) -> Refused:
+def auth_refusal(desired: DesiredState, state: ClusterState) -> Refused:
     """Refuse a rolling restart when etcd's auth hides which members have caught up."""
     return Refused(
         f"{desired.cluster.name}: members must restart, but etcd's auth keeps etcdctl-remote from checking their health; "

@@ -126,8 +126,8 @@ def store(monkeypatch: pytest.MonkeyPatch) -> Store:
     store = Store()
     monkeypatch.setattr(operation, "connect", store.connect)
     monkeypatch.setattr(operation, "PAUSE", 0.001)
-    monkeypatch.setattr(operation, "LOOK", 0.001)
-    monkeypatch.setattr(operation, "END", PATIENCE)
+    monkeypatch.setattr(operation, "STATUS_PAUSE", 0.001)
+    monkeypatch.setattr(operation, "FINISH_SECONDS", PATIENCE)
     return store
 
 
@@ -146,7 +146,7 @@ def session(tmp_path: Path) -> Callable[..., Session]:
 @pytest.fixture
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Do not wait for the first write, in tests where none succeeds."""
-    monkeypatch.setattr(operation, "FIRST", 0.0)
+    monkeypatch.setattr(operation, "START_SECONDS", 0.0)
 
 
 def wait_for_writes(canary: Canary, count: int = 5) -> None:
@@ -269,7 +269,7 @@ def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[
 def test_a_read_that_misses_a_write_is_stale(
     store: Store, session: Callable[..., Session], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(operation, "READ", 0.001)
+    monkeypatch.setattr(operation, "READ_PAUSE", 0.001)
     with with_canary(session([]), RESTARTS) as canary:
         wait_for_writes(canary)
         store.blind = True

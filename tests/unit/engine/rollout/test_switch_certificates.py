@@ -52,7 +52,7 @@ def test_correct_certificates_need_no_step(make_deployment: DeploymentFactory) -
     desired, spec, host = desired_and_observed(make_deployment())
     assert switch_certificates.write_steps(desired, spec, host) == ()
     assert switch_certificates.linked_to(desired, spec, host)
-    assert list(switch_certificates.damaged(desired, spec, host)) == []
+    assert list(switch_certificates.file_faults(desired, spec, host)) == []
 
 
 def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFactory) -> None:
@@ -65,7 +65,7 @@ def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFacto
     assert "PRIVATE" not in step.diff
     assert step.diff.count("(private key, not shown)") == 3
     assert not switch_certificates.linked_to(desired, spec, host)
-    assert list(switch_certificates.damaged(desired, spec, host)) == [], (
+    assert list(switch_certificates.file_faults(desired, spec, host)) == [], (
         "other certificates are not damaged ones"
     )
 
@@ -99,7 +99,7 @@ def test_unobserved_files_are_not_reported_as_missing(make_deployment: Deploymen
 def test_different_ca_bundle_is_detected_by_checksum(make_deployment: DeploymentFactory, bundle: str) -> None:
     deployment = make_deployment()
     desired, _, host = desired_and_observed(deployment)
-    assert not switch_certificates.other_bundle(desired, "n1", host)
+    assert not switch_certificates.has_other_bundle(desired, "n1", host)
     generation = desired.generation
     both = generation.ca_bundle + generation.peer_ca_bundle
     wider = (
@@ -108,8 +108,8 @@ def test_different_ca_bundle_is_detected_by_checksum(make_deployment: Deployment
         else replace(generation, peer_ca_bundle=both)
     )
     other = replace(desired, generation=wider)
-    assert switch_certificates.other_bundle(other, "n1", host)
-    assert not switch_certificates.other_bundle(other, "n1", replace(host, paths={}))
+    assert switch_certificates.has_other_bundle(other, "n1", host)
+    assert not switch_certificates.has_other_bundle(other, "n1", replace(host, paths={}))
     unseen = set(switch_certificates.bundle_paths(desired)) - set(host.paths)
     assert {path.rpartition("/")[2] for path in unseen} == {"token.key", "login.key"}, (
         "a cluster without auth has none"
@@ -121,7 +121,9 @@ def test_switching_lists_the_running_nodes_whose_certificates_change(
 ) -> None:
     deployment = make_deployment()
     plan = deployment.rotate(FORCED, dry_run=True)
-    assert set(switch_certificates.switching(plan)) == {"n1", "n2", "n3"}
+    assert set(switch_certificates.switched_members(plan)) == {"n1", "n2", "n3"}
     deployment.world.stop("n2")
     plan = deployment.rotate(FORCED, dry_run=True)
-    assert set(switch_certificates.switching(plan)) == {"n1", "n3"}, "whoever does not serve meets nobody"
+    assert set(switch_certificates.switched_members(plan)) == {"n1", "n3"}, (
+        "whoever does not serve meets nobody"
+    )

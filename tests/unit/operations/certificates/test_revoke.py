@@ -92,7 +92,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     assert [stage.title for stage in plan.stages] == [
         f"Switch {name} to its new list of revoked certificates" for name in ("n1", "n2", "n3")
     ]
-    assert switch_certificates.switching(plan) == ("n1", "n2", "n3"), (
+    assert switch_certificates.switched_members(plan) == ("n1", "n2", "n3"), (
         "known again as what changes under a running member"
     )
     assert all(len(stage.hosts) == 1 for stage in plan.stages)

@@ -29,5 +29,5 @@ def test_the_promotion_is_announced_once_before_it_happens(monkeypatch, shows_pl
     monkeypatch.setattr(module, "with_resume_notes", lambda session, plan: plan.with_notes(["announced"]))
     session = replace(fake_session(), ui=UserInterface(tell=events.append))
     consent = replace(unattended_consent([], confirm="demo"), show=lambda plan: events.extend(plan.notes))
-    ChangeRun(session, consent, [module.PatroniPart(session, revives=True)]).run(start)
+    ChangeRun(session, consent, [module.PatroniPart(session, revives=True)]).run_in_order(start)
     assert events == ["announced", "promoted"]
