@@ -90,14 +90,14 @@ def without_extensions(certificate: x509.Certificate) -> Leaf:
     )
 
 
-def adopted(leaf: Leaf, profile: Profile) -> bool:
+def is_adopted_leaf(leaf: Leaf, profile: Profile) -> bool:
     """Whether a member's leaf comes from another installer. Such a leaf needs only the names in `Profile.needs`."""
     return profile.needs is not None and leaf.subject != profile.common_name
 
 
 def lacking_names(leaf: Leaf, profile: Profile) -> list[str]:
     """List the names that a leaf should be valid for, but is not."""
-    if not adopted(leaf, profile):
+    if not is_adopted_leaf(leaf, profile):
         return sorted(profile.names - leaf.names)
     certified = {name.lower() for name in leaf.names}
     lacking = []

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 
 from . import chain
 from .authority import Authority, plain_name
-from .inspect import Leaf, adopted, lacking_names
+from .inspect import Leaf, is_adopted_leaf, lacking_names
 from .profiles import Kind, Profile
 
 
@@ -89,7 +89,7 @@ def why_renew(
     A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
     common name or lifetime is no reason, because a new default would then renew every user's certificates.
     """
-    is_adopted = adopted(leaf, profile) and not ca.outside
+    is_adopted = is_adopted_leaf(leaf, profile) and not ca.outside
     names = leaf.names | {*lacking_names(leaf, profile)} if is_adopted else profile.names
     signed = ca.signed(leaf.certificate) if is_adopted else _has_complete_chain(leaf, ca)
     texts = {Trigger.EXPIRED: _describe_expired(leaf, now)}

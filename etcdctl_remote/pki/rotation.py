@@ -113,7 +113,7 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
     successors = generation.authorities
     if generation.rotation and generation.rotation.state is State.TRUST_BOTH:
         successors = generation.rotation.other
-    if expired_cas := expired(successors, now):
+    if expired_cas := expired_ports(successors, now):
         successors = _create_successors(successors, cluster, now, expired_cas)
     lines = [
         f"{_describe(ca)} (new, used immediately because the old CA has expired)"
@@ -127,7 +127,7 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
     )
 
 
-def expired(authorities: Authorities, now: datetime) -> frozenset[Which]:
+def expired_ports(authorities: Authorities, now: datetime) -> frozenset[Which]:
     """Name the CAs that have expired."""
     return frozenset(which for which, ca in authorities.by_port.items() if ca.not_after <= now)
 

@@ -27,7 +27,7 @@ def certificate_causes(survey: Survey) -> dict[str, Coded]:
     nodes = {name: on_node for name, on_node in survey.nodes.items() if on_node.files}
     if not survey.generation or not any(_kinds_in_use(survey)):
         return {}
-    if rotation.expired(survey.generation.authorities, survey.now):
+    if rotation.expired_ports(survey.generation.authorities, survey.now):
         end = min(ca.not_after for ca in survey.generation.authorities.by_port.values())
         text = (
             f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "

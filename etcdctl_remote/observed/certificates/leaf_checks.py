@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from ...desired.inventory.durations import duration
 from ...pki import chain
-from ...pki.inspect import Leaf, adopted, lacking_names, read_leaf
+from ...pki.inspect import Leaf, is_adopted_leaf, lacking_names, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
 from .pem_files import parse_bundle
 from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
@@ -64,7 +64,7 @@ def leaf_flaws(
     missing_names = lacking_names(leaf, profile) if profile else []
     if missing_names:
         yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(missing_names)}", fix)
-    needed_usages = profile.usages if profile and not adopted(leaf, profile) else ()
+    needed_usages = profile.usages if profile and not is_adopted_leaf(leaf, profile) else ()
     if missing_usages := [usage for usage in needed_usages if usage not in leaf.usages]:
         yield Flaw(
             Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(missing_usages)} certificate", fix

@@ -46,7 +46,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     """Replace expired CAs, or finish an interrupted replacement; return the plan that was carried out."""
     cluster = session.cluster
     now = datetime.now(UTC)
-    if rotation.expired(generation.authorities, now):
+    if rotation.expired_ports(generation.authorities, now):
         generation = renew_leaves(rotation.replace_at_once(generation, cluster, now), cluster, now)
     desired = DesiredState(cluster, generation)
     state = apply.observe(session, desired)

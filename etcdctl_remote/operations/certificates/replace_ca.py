@@ -74,7 +74,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     now = datetime.now(UTC)
     _refuse_bad_ca_only(cluster, stored, task.which)
     _refuse_unfinished_if_fresh(stored, task)
-    if rotation.expired(stored.authorities, now):
+    if rotation.expired_ports(stored.authorities, now):
         return expired_ca.replace_expired_ca(session, consent, stored)
     refuse_lacking(cluster, stored)
 

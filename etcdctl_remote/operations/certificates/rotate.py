@@ -54,7 +54,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     refuse_unknown(due.only or (), cluster)
     session.require_a_host()
     stored = require_certificates(session)
-    if rotation.expired(stored.authorities, now):
+    if rotation.expired_ports(stored.authorities, now):
         return expired_ca.replace_expired_ca(session, consent, stored)
     desired = DesiredState(cluster, session.certs.prepare_leaves(due))
     state = apply.observe(session, desired)

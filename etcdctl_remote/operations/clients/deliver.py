@@ -153,7 +153,9 @@ def departed(session: Session) -> tuple[str, ...]:
         return ()
     if generation is None:
         return ()
-    return tuple(client_certificates.departed(session.cluster, generation, register, datetime.now(UTC)))
+    return tuple(
+        client_certificates.departure_notes(session.cluster, generation, register, datetime.now(UTC))
+    )
 
 
 def _access_title(desired: DesiredClients) -> str:

@@ -84,7 +84,7 @@ def issue(
         store.tidy(cluster, [credential])
 
 
-def departed(
+def departure_notes(
     cluster: ClusterSpec, generation: Generation, register: Iterable[Issued], now: datetime
 ) -> Iterator[str]:
     """Report the clients that have left the inventory, and whose certificates members still accept."""

@@ -138,8 +138,8 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
     store.save(store.prepare(cluster, NOW))
     before = load_generation(store)
     late = NOW + timedelta(days=101)
-    assert rotation.expired(before.authorities, late - timedelta(days=2)) == frozenset()
-    assert rotation.expired(before.authorities, late) == rotation.BOTH
+    assert rotation.expired_ports(before.authorities, late - timedelta(days=2)) == frozenset()
+    assert rotation.expired_ports(before.authorities, late) == rotation.BOTH
     store.save(renew_leaves(rotation.replace_at_once(before, cluster, late), cluster, late))
     after = load_generation(store)
     assert not trusts(after, before)
@@ -149,7 +149,7 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
     assert rotation.next_ca_state(after).rotation is None
     assert after.token == before.token
     assert len(after.leaves) == 9
-    assert rotation.expired(after.authorities, late) == frozenset()
+    assert rotation.expired_ports(after.authorities, late) == frozenset()
 
 
 def expiring_rotation(
@@ -176,7 +176,7 @@ def test_replacing_expired_cas_reuses_the_ca_of_a_started_rotation(
     after = load_generation(store)
     new_ca = {"client": before.rotation.other.client, "peer": before.rotation.other.peer}[which]
     assert new_ca in (after.authorities.client, after.authorities.peer)
-    assert rotation.expired(after.authorities, late) == frozenset()
+    assert rotation.expired_ports(after.authorities, late) == frozenset()
     assert trusts(after, after)
     assert not trusts(after, before)
 
@@ -192,7 +192,7 @@ def test_valid_ca_is_kept_when_the_other_ca_has_expired(
         )
     before = load_generation(store)
     other: Which = "peer" if which == "client" else "client"
-    assert rotation.expired(before.authorities, late) == {other}
+    assert rotation.expired_ports(before.authorities, late) == {other}
     after = rotation.replace_at_once(before, cluster, late)
     assert (after.authorities.client == before.authorities.client) is (which == "client")
     assert (after.authorities.peer == before.authorities.peer) is (which == "peer")
