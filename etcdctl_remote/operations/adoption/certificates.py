@@ -26,7 +26,7 @@ from ...remote.host import Host
 from ...values.secret import Secret
 from ..certificates import from_hosts
 from ..certificates.init import Imports, read_imports
-from ..certificates.restore import signing_key_file, staged, swap_in
+from ..certificates.restore import signing_key_file, staging_store, swap_in
 from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd, read_files
 
@@ -156,7 +156,7 @@ def save(session: Session, generation: Generation) -> None:
     if current and current.token == generation.token:
         session.certs.save(generation)
         return
-    with staged(store) as new:
+    with staging_store(store) as new:
         write(StoreArchive(session.cluster.name, signing_key_file(store.root)), new.root)
         new.save(generation)
         swap_in(store, new.root, datetime.now(UTC))

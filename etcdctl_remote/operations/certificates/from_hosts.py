@@ -34,7 +34,7 @@ from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
 from ...remote.sudo_log import DETECT_RECORDING, parse_recording
-from .restore import signing_key_file, staged, swap_in
+from .restore import signing_key_file, staging_store, swap_in
 
 UNKNOWN_CERTIFICATES = (
     "certificates that only the newer store knew stay valid, and a revocation by name misses them. Run `deploy` now; "
@@ -64,9 +64,9 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
     stored = _signing_store(session, token)
     if stored and not session.access.behind:
         return _restore_shared_secrets(session, replace(state, hosts=hosts))
-    files, unread = _read(session, hosts)
+    files, unread = _read_hosts(session, hosts)
     generation = from_nodes.rebuild_generation(cluster, token, files)
-    with staged(store) as restored:
+    with staging_store(store) as restored:
         if stored and (with_ca_keys := from_nodes.with_keys_of(stored, generation)):
             generation = with_ca_keys
             _update_copy(session, restored, generation, now)
@@ -121,7 +121,7 @@ def _restore_shared_secrets(session: Session, state: ClusterState) -> RecoveredS
 def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generation:
     """Rebuild the certificates in memory, from all of these hosts."""
     token = _require_one_token(session, hosts)
-    files, unread = _read(session, hosts)
+    files, unread = _read_hosts(session, hosts)
     if unread:
         raise Failed(
             "the certificates cannot be read from every host", "fix that, then run the task again", unread
@@ -163,7 +163,9 @@ def _signing_store(session: Session, token: str) -> Generation | None:
     return None
 
 
-def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
+def _read_hosts(
+    session: Session, hosts: Mapping[str, HostState]
+) -> tuple[Mapping[str, Files], Mapping[str, str]]:
     """Return each host's files, and the reason for each host that gave none. Raise if no host gave any."""
 
     def read_files(host: Host) -> Files:

@@ -45,14 +45,14 @@ def restore(
     archive = replace(archive, tree={**signing_key_file(store.root), **archive.tree})
     if store.root.exists() and tree(store.root) == archive.tree:
         return ""
-    with staged(store) as restored:
+    with staging_store(store) as restored:
         write(archive, restored.root)
         _refuse_unfit(cluster, restored, source, moving=moving)
         return swap_in(store, restored.root, now)
 
 
 @contextmanager
-def staged(store: Store) -> Iterator[Store]:
+def staging_store(store: Store) -> Iterator[Store]:
     """Provide an empty store next to this one, to be filled and swapped in. Leftovers are removed."""
     partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
     with explain_write_errors("the certificates", store.root, DISK_HINT):

@@ -41,7 +41,7 @@ from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
 from ...plan.step import Plan
-from ..certificates.restore import staged, swap_in
+from ..certificates.restore import staging_store, swap_in
 from .store_check import read_records, token_of
 
 
@@ -191,7 +191,7 @@ def _unvouched_refusal(session: Session, records: Records) -> Refused:
 def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bool = False) -> str:
     store = session.certs.store()
     fetched = _fetch(session, copy)
-    with staged(store) as newer:
+    with staging_store(store) as newer:
         if not replacing and not _is_needed(session, records, copy):
             return "another run was faster"
         requests = _files(store.root, requests=True)

@@ -196,7 +196,7 @@ def test_host_without_certificates_is_skipped_and_reported(
     session = deployment.session()
     state = deployment.world.observe()
     session.fleet.hosts = {name: HostWithFiles(name, node_files) for name, node_files in files.items()}
-    read_files, left_out = from_hosts._read(session, state.hosts)
+    read_files, left_out = from_hosts._read_hosts(session, state.hosts)
     assert (list(read_files), list(left_out)) == (["n1", "n3"], ["n2"])
     lose_and_rebuild_store(deployment, *read_files)
     (note,) = [
@@ -210,7 +210,7 @@ def test_host_without_certificates_is_skipped_and_reported(
     assert "`remove-node --name n2`" in caught.value.hint
     session.fleet.hosts = {"n2": HostWithFiles("n2", files["n2"])}
     with pytest.raises(Failed, match="n2"):
-        from_hosts._read(session, {"n2": state.hosts["n2"]})
+        from_hosts._read_hosts(session, {"n2": state.hosts["n2"]})
 
 
 def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: DeploymentFactory) -> None:
