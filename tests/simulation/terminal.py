@@ -269,7 +269,7 @@ def _connect_checks(terminal: Terminal, patch) -> None:
     patch(Observer, "member_setup", lambda *_: None)
     patch(log_events, "read", lambda *_: log_events.parse(""))
     patch(canary, "disturbs", lambda plan: False)
-    patch(git_secrets, "_tracked", lambda folder: [])
+    patch(git_secrets, "_tracked_secrets", lambda folder: [])
 
 
 def _answer_questions(terminal: Terminal, patch) -> None:

@@ -42,7 +42,7 @@ def guard(cluster: ClusterSpec, ui: UserInterface) -> None:
     """Add the .gitignore that the folders of an older release lack. Warn if git tracks secret files already."""
     for folder in _folders(cluster):
         gitignore.ignore(folder.path, folder.patterns)
-        if files := _tracked(folder):
+        if files := _tracked_secrets(folder):
             patterns = folder.patterns if folder.patterns == gitignore.EVERYTHING else folder.secrets
             untrack = shlex.join(
                 ["git", "-C", str(folder.path), "rm", "-qf", "--cached", "--ignore-unmatch", *patterns]
@@ -91,7 +91,7 @@ def _application_folders(root: Path) -> Iterator[SecretFolder]:
             yield SecretFolder(Path(folder), ("*.key",), keys, f"run {revoke}, then issue new certificates")
 
 
-def _tracked(folder: SecretFolder) -> list[str]:
+def _tracked_secrets(folder: SecretFolder) -> list[str]:
     with suppress(OSError, subprocess.TimeoutExpired):
         place = folder.path.resolve(strict=True)
         if any((above / ".git").exists() for above in (place, *place.parents)):
