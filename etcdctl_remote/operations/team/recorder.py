@@ -64,7 +64,7 @@ class Recorder:
         if (state := self._record.store) and state.digests == self._first_parts:
             self._remember(state.stamp)
 
-    def guarded(self) -> Session:
+    def recording_session(self) -> Session:
         """Return the session that records its changes."""
         guards = replace(
             self._session.guards, record_change=self.before_steps, before_new_ca=self.before_new_ca

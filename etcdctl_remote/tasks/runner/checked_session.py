@@ -96,7 +96,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
 
             full_policy = with_ending(session, policy, note_at_login(session))
             recorder = Recorder(session, full_policy, session.journal)
-            yield recorder.guarded()
+            yield recorder.recording_session()
             recorder.finish()
         else:
             yield session

@@ -72,7 +72,7 @@ class OperatorFolder:
         """Yield a session whose change is recorded on the hosts."""
         session = self.session(policy, hosts)
         recorder = Recorder(session, policy, Journal(beside(session.cluster.source)))
-        yield recorder.guarded()
+        yield recorder.recording_session()
         recorder.finish()
 
     def renew(self, policy=RENEW, hosts=NODES):
