@@ -98,7 +98,7 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
     from ..console.run.progress import progress
     from ..console.run.transfer_progress import transfer_progress
     from ..operations.backups.fetch import fetch_plain_file, is_plain_file
-    from ..operations.backups.fetch_from_host import HostCopy, at_hand
+    from ..operations.backups.fetch_from_host import HostCopy, local_snapshot
     from .runner.open_session import open_session
 
     if is_plain_file(source):
@@ -112,7 +112,7 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
         progress(out) as listen,
         open_session(path, read_policy("usage", "command"), ui=user_interface(out, listen)) as session,
     ):
-        return at_hand(session, chosen)
+        return local_snapshot(session, chosen)
 
 
 def _take_snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:

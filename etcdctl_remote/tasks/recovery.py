@@ -102,7 +102,7 @@ def restore(
 
 
 def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
-    from ..operations.backups.fetch_from_host import at_hand
+    from ..operations.backups.fetch_from_host import local_snapshot
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
 
@@ -110,7 +110,9 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
         chosen = _choose_and_accept(flags, source, folder, foreign=foreign)
 
         def restore_cluster(session: Session, consent: Consent) -> Plan:
-            return operation(session, consent, at_hand(session, chosen, dry_run=consent.dry_run), folder)
+            return operation(
+                session, consent, local_snapshot(session, chosen, dry_run=consent.dry_run), folder
+            )
 
         policy = rebuild_policy("restore", outdated=outdated, backup=chosen.record)
         policy = replace(policy, unshared=unshared)
@@ -147,7 +149,7 @@ def _restore_keys(
     overwrite: bool,
 ) -> None:
     """Restore some keys. `source` names a backup, or is a revision in the cluster's own history."""
-    from ..operations.backups.fetch_from_host import at_hand
+    from ..operations.backups.fetch_from_host import local_snapshot
     from ..operations.recovery.key_source import KeyRequest
     from ..operations.recovery.restore_keys import describe_success, restore_keys
 
@@ -159,7 +161,11 @@ def _restore_keys(
             chosen = choose_backup(flags.inventory, screen(flags.output), source, folder, foreign=foreign)
 
         def put_back(session: Session, consent: Consent) -> Plan:
-            origin = chosen if isinstance(chosen, int) else at_hand(session, chosen, dry_run=consent.dry_run)
+            origin = (
+                chosen
+                if isinstance(chosen, int)
+                else local_snapshot(session, chosen, dry_run=consent.dry_run)
+            )
             return restore_keys(session, consent, KeyRequest(keys, origin, overwrite))
 
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.backups.fetch_from_host import HostCopy, at_hand
+from etcdctl_remote.operations.backups.fetch_from_host import HostCopy, local_snapshot
 from etcdctl_remote.remote.fleet import Fleet
 
 from .fake_hosts import LocalHost, ReplaySession, cluster_spec
@@ -28,4 +28,4 @@ def session_with_files(root, **changes):
 def fetch(root, name, **changes):
     """Fetch the backup `n1:NAME`. `changes` are applied to the inventory."""
     copy = HostCopy("n1", name, Path(tempfile.mkdtemp(dir=root)))
-    return at_hand(session_with_files(root, **changes), copy)
+    return local_snapshot(session_with_files(root, **changes), copy)

@@ -26,7 +26,7 @@ from ...local.installed import page
 
 NOTHING_WAS_CHANGED = "nothing was changed"
 BEHIND_MARKER = "was deleted, but is still stored behind a delete marker"
-SHOWN = 5
+MAX_SHOWN = 5
 """How many skipped backups are listed. A store can hold any number of them."""
 
 
@@ -269,7 +269,7 @@ def _skipped_notes(catalog: Catalog, newest: str) -> Iterator[str]:
 
 
 def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore]) -> Refused:
-    untried = dict(sorted(catalog.untried.items())[-SHOWN:])
+    untried = dict(sorted(catalog.untried.items())[-MAX_SHOWN:])
     fixes = list(dict.fromkeys(problem.hint for problem in catalog.silent.values() if problem.hint))
     if untried or not fixes:
         fixes.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
@@ -296,7 +296,7 @@ def _unproven_newest(catalog: Catalog) -> Refused:
     else:
         why = "no backup location has any backup that was signed on this computer"
         fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {catalog.newest}`"
-    untried = sorted(catalog.newer(catalog.newest_proven or catalog.newest).items())[-SHOWN:]
+    untried = sorted(catalog.newer(catalog.newest_proven or catalog.newest).items())[-MAX_SHOWN:]
     return Refused(
         f"the origin of {catalog.newest} is not verified, and {why}; {NOTHING_WAS_CHANGED}",
         fix,
@@ -338,10 +338,10 @@ def _dated_in_future(catalog: Catalog) -> Refused:
 def newest_lines(lines: Iterable[str]) -> list[str]:
     """Keep only the lines about the newest backups, and count the rest."""
     ordered = sorted(lines)
-    hidden = len(ordered) - SHOWN
+    hidden = len(ordered) - MAX_SHOWN
     if hidden <= 0:
         return ordered
-    return [f"{hidden} more: `backup.list` shows them all", *ordered[-SHOWN:]]
+    return [f"{hidden} more: `backup.list` shows them all", *ordered[-MAX_SHOWN:]]
 
 
 def _inspect_copy(store: BackupStore, sizes: Mapping[str, int], name: str, provenance: Provenance) -> Copy:

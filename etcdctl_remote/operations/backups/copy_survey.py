@@ -33,7 +33,7 @@ from .backup_copies import bridge_gap, list_backups
 from .damaged_members import examine_files
 from .host_copies import read_moved_folders
 from .newer_data import outvoted_members, remember_outvoted
-from .newer_records import NewerMembers, remembered, undecided
+from .newer_records import NewerMembers, newer_records, undecided_nodes
 from .surviving_logs import Survivor, read_logs
 
 
@@ -55,7 +55,7 @@ class CopySurvey:
         copies = [*map(self._member, with_remains(self.state)), *self._backups]
         copies += list(self._moved_aside(copies))
         ranking = rank(copies, self._last_id())
-        if ranking.best or not undecided(self.newer):
+        if ranking.best or not undecided_nodes(self.newer):
             return ranking
         # The logs do not decide, so the records say which members have lost the history.
         behind = self.state.hosts.keys() - self.newer.keys()
@@ -69,7 +69,9 @@ class CopySurvey:
         Stopped members that are still behind may never have served, so their logs decide as usual.
         """
         outvoted = outvoted_members(self.session.cluster, self.state, self.logs)
-        others_served = self.state.has_quorum or any(name not in outvoted for name in undecided(self.newer))
+        others_served = self.state.has_quorum or any(
+            name not in outvoted for name in undecided_nodes(self.newer)
+        )
         return self.state.hosts.keys() - self.newer.keys() if others_served else set()
 
     @cached_property
@@ -79,7 +81,7 @@ class CopySurvey:
         The backups of a member that is ahead stay in the old history.
         """
         backups = list_backups(self.session, self.state)
-        ahead = set(undecided(self.newer))
+        ahead = set(undecided_nodes(self.newer))
         if not (self.anew and ahead):
             return backups
         seen_at = int(min(self.newer[name].at for name in ahead).timestamp())
@@ -168,7 +170,7 @@ def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterStat
     if not (shows_loss(session.cluster, state) or _logs_show_loss(session.cluster, state, logs)):
         return state, None
     with work_folder() as folder:
-        ranking = CopySurvey(session, state, logs, folder, remembered(session.cluster, state)).ranking
+        ranking = CopySurvey(session, state, logs, folder, newer_records(session.cluster, state)).ranking
     if not start_is_enough(session.cluster, state, ranking):
         state = replace(state, rebuild_advice=advise_rebuild(ranking))
         remember_outvoted(session, state, logs)

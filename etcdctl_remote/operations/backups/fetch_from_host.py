@@ -84,7 +84,7 @@ def _is_local_file(cluster: ClusterSpec, text: str) -> bool:
     return any(os.path.isfile(folder / text) for folder in (Path(), *stores))  # noqa: PTH113 (it never raises)
 
 
-def at_hand(session: Session, chosen: ChosenBackup, *, dry_run: bool = False) -> FetchedBackup:
+def local_snapshot(session: Session, chosen: ChosenBackup, *, dry_run: bool = False) -> FetchedBackup:
     """Return the backup as a snapshot on this computer."""
     return _fetch(session, chosen, dry_run=dry_run) if isinstance(chosen, HostCopy) else chosen
 

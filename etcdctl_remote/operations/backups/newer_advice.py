@@ -22,7 +22,7 @@ from ...observed.state import ClusterState, quorum
 from ...plan.steps.snapshot import fetch_file
 from ...values.codes import Coded
 from .copy_survey import CopySurvey
-from .newer_records import NewerMembers, undecided
+from .newer_records import NewerMembers, undecided_nodes
 from .surviving_logs import read_logs
 
 CODE = "newer-data"
@@ -63,7 +63,7 @@ class DataChoice:
 
     @property
     def ahead(self) -> list[str]:
-        return undecided(self.records)
+        return undecided_nodes(self.records)
 
     @cached_property
     def ranking(self) -> CopyRanking:

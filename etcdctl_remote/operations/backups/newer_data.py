@@ -23,7 +23,7 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.journal_entries import Baseline, DataDecision, NewerMember
 from ..patroni import old_keys
 from .baselines import local_baselines, observed_fall, stored_fall_since
-from .newer_records import NewerMembers, remembered, undecided
+from .newer_records import NewerMembers, newer_records, undecided_nodes
 from .sightings import record_sighting
 from .surviving_logs import Survivor, read_logs, same_cluster
 
@@ -35,9 +35,9 @@ def newer_members(
     session: Session, state: ClusterState, nodes: Collection[str] | None = None
 ) -> NewerMembers:
     """Return those `nodes` (default: all) that are or were seen with acknowledged writes which the others lack."""
-    if undecided(remembered(session.cluster, state)):
+    if undecided_nodes(newer_records(session.cluster, state)):
         follow_acceptance(session, state, local_baselines(session.cluster))
-    records = remembered(session.cluster, state)
+    records = newer_records(session.cluster, state)
     nodes = {*state.hosts, *records} if nodes is None else nodes
     recorded = {name: record for name, record in records.items() if name in nodes}
     down = {
@@ -71,7 +71,7 @@ def outvoted_members(cluster: ClusterSpec, state: ClusterState, logs: Mapping[st
 
 def remember_outvoted(session: Session, state: ClusterState, logs: Mapping[str, Survivor]) -> None:
     """Record the outvoted members of a cluster that is down: systemd may start the others at any time."""
-    records = remembered(session.cluster, state)
+    records = newer_records(session.cluster, state)
     for name in outvoted_members(session.cluster, state, logs):
         if name not in records:
             _remember(session, _record_of(session, state, logs[name]))
@@ -90,7 +90,7 @@ def follow_acceptance(session: Session, state: ClusterState, baselines: Sequence
     """Record that the operator has accepted the serving data in another folder, if the backups show that."""
     if not state.has_quorum or not state.endpoints or observed_fall(baselines, state):
         return
-    for record in remembered(session.cluster, state).values():
+    for record in newer_records(session.cluster, state).values():
         if record.decision is DataDecision.OPEN and stored_fall_since(session.cluster, record.at):
             _remember(session, replace(record, decision=DataDecision.GIVEN_UP))
 

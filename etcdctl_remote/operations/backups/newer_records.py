@@ -32,12 +32,12 @@ def read_records(cluster: ClusterSpec) -> NewerMembers:
     return {name: record for name, record in records.items() if record.decision is not DataDecision.AGREES}
 
 
-def remembered(cluster: ClusterSpec, state: ClusterState) -> NewerMembers:
+def newer_records(cluster: ClusterSpec, state: ClusterState) -> NewerMembers:
     """Return the records whose data may still be on its host, even if the inventory no longer names that host."""
     return {name: record for name, record in read_records(cluster).items() if _still_applies(record, state)}
 
 
-def undecided(records: NewerMembers) -> list[str]:
+def undecided_nodes(records: NewerMembers) -> list[str]:
     return sorted(name for name, record in records.items() if record.decision is DataDecision.OPEN)
 
 

@@ -61,7 +61,7 @@ from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
 from .newer_advice import describe_newer
 from .newer_data import accept_serving_data, follow_acceptance, newer_members
-from .newer_records import NewerMembers, remembered, undecided
+from .newer_records import NewerMembers, newer_records, undecided_nodes
 from .publish import SavedBackup, SnapshotFile, publish
 from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
 from .without_quorum import save_from_remains
@@ -126,7 +126,7 @@ def _find_newer(session: Session, state: ClusterState, baselines: Sequence[Basel
         return newer_members(session, state)
     except Problem as problem:
         session.ui.warn(f"a member that is down may have newer data, but cannot be read: {problem.what}")
-        return remembered(session.cluster, state)
+        return newer_records(session.cluster, state)
 
 
 def _find_loss(
@@ -135,7 +135,7 @@ def _find_loss(
     """Return the revision from which the cluster has fallen, or 0, and why the backup then does not count."""
     fell_from = 0
     problems = []
-    if ahead := undecided(newer):
+    if ahead := undecided_nodes(newer):
         fell_from = max(1, *(newer[name].revision for name in ahead))
         loss = describe_newer(state, ahead)
         message = (

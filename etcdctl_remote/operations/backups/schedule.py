@@ -231,11 +231,11 @@ def _left_out_notes(names: tuple[str, ...], state: ClusterState) -> Iterator[str
 
 def is_late(reports: Mapping[str, OnNode], desired: Schedule, at: datetime) -> bool:
     """Whether no node has a backup that is recent enough."""
-    latest = newest(reports)
+    latest = newest_backup_time(reports)
     return latest is None or at - latest > LATE_AFTER_INTERVALS * desired.every
 
 
-def newest(reports: Mapping[str, OnNode]) -> datetime | None:
+def newest_backup_time(reports: Mapping[str, OnNode]) -> datetime | None:
     return max((backup.taken_at for node in reports.values() for backup in node.backups), default=None)
 
 
@@ -277,7 +277,7 @@ class ScheduleReport:
 
     @property
     def newest(self) -> datetime | None:
-        return newest(self.reports)
+        return newest_backup_time(self.reports)
 
     @property
     def late(self) -> bool:

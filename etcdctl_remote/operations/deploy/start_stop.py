@@ -37,7 +37,7 @@ from ...plan.step import LossNote, Plan, Stage
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded, code_of
 from ..backups.copy_survey import rank_if_in_doubt
-from ..backups.newer_records import remembered
+from ..backups.newer_records import newer_records
 from .empty_members import advise_empty, describe_empty, empty_beside_restored
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .never_ran import never_ran
@@ -78,7 +78,7 @@ def _hold_back(session: Session, state: ClusterState, started: set[str]) -> dict
 
     If no other member is left, the task is refused: here for an empty member, and by `NewerDataPart` for newer data.
     """
-    newer = started & remembered(session.cluster, state).keys()
+    newer = started & newer_records(session.cluster, state).keys()
     empty = empty_beside_restored(session, state, started - newer)
     if started == {*newer, *empty}:
         refuse_empty(session, state, empty)

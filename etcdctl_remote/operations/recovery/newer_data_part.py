@@ -20,7 +20,7 @@ from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, observed_fall
 from ..backups.newer_data import newer_members
-from ..backups.newer_records import NewerMembers, undecided
+from ..backups.newer_records import NewerMembers, undecided_nodes
 
 
 @dataclass(eq=False)
@@ -52,7 +52,7 @@ class NewerDataPart(Part):
         from ..backups.newer_advice import DataChoice, describe_given_up  # noqa: PLC0415 (see the module's docstring)
         from .other_sides import describe_own_writes  # noqa: PLC0415
 
-        if undecided(records):
+        if undecided_nodes(records):
             raise DataChoice(self.session, state, records).refusal()
         if started := sorted(records.keys() - discarded):
             fix = advise_replacement(self.session.cluster, state, started[0])

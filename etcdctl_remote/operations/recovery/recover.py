@@ -38,7 +38,7 @@ from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
 from ..backups.newer_advice import DataChoice
 from ..backups.newer_data import newer_members
-from ..backups.newer_records import undecided
+from ..backups.newer_records import undecided_nodes
 from ..backups.surviving_logs import Survivor, read_logs, require_log
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
@@ -106,7 +106,7 @@ def _survey_copies(session: Session, state: ClusterState, folder: Path, node: st
     """Refuse a cluster with a quorum, unless the operator names a member with data that this quorum has lost."""
     newer = newer_members(session, state)
     if node not in newer:
-        if state.has_quorum and undecided(newer):
+        if state.has_quorum and undecided_nodes(newer):
             raise DataChoice(session, state, newer).refusal()
         refuse_quorum(session.cluster, state, node)
     return CopySurvey(session, state, read_logs(session, state), folder, newer)

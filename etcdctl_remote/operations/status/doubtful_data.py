@@ -15,7 +15,7 @@ from ...values.codes import Coded
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_advice import DataChoice, describe_given_up, describe_newer
 from ..backups.newer_data import newer_members
-from ..backups.newer_records import NewerMembers, undecided
+from ..backups.newer_records import NewerMembers, undecided_nodes
 from ..deploy.empty_members import advise_empty, describe_empty, empty_beside_restored
 
 
@@ -44,7 +44,7 @@ def _replacements(
 def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]:
     """Say for `health` which members have, or had, writes that the others lack."""
     records = newer_members(session, state)
-    ahead = undecided(records)
+    ahead = undecided_nodes(records)
     faults = {
         name: describe_newer(state, ahead) if name in ahead else describe_given_up(name) for name in records
     }

@@ -15,7 +15,7 @@ from ...observed.health import HealthAnswer
 from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..backups.newer_records import remembered
+from ..backups.newer_records import newer_records
 from ..compare.revisions import observed_gap
 from .former_addresses import address_faults
 from .write_trial import write_faults
@@ -51,7 +51,7 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
         skipping = {fault.node for fault in no_writes if fault.skips_entries}
         faults |= {name: gap.advice for name in gap.minority if name not in skipping}
     all_serve = state.serving.keys() == state.hosts.keys()
-    if state.has_quorum and (not all_serve or remembered(session.cluster, state)):
+    if state.has_quorum and (not all_serve or newer_records(session.cluster, state)):
         from .doubtful_data import newer_data_faults  # noqa: PLC0415 (a healthy cluster needs none of this)
 
         faults |= newer_data_faults(session, state)

@@ -33,7 +33,7 @@ from ...pki.profiles import Kind
 from ...plan import fault_tolerance
 from ...values.codes import Coded
 from ..backups.baselines import Fall, local_baselines, observed_fall, remember_fall
-from ..backups.newer_records import remembered
+from ..backups.newer_records import newer_records
 from ..compare.revisions import RevisionGap, observed_gap
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
@@ -273,7 +273,7 @@ def _about_writes(
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
     all_serve = state.serving.keys() == state.hosts.keys()
-    if all_serve and not (revision_fell or remembered(session.cluster, state)):
+    if all_serve and not (revision_fell or newer_records(session.cluster, state)):
         return DataDoubt(state)
     from .doubtful_data import judge_data  # noqa: PLC0415 (a healthy cluster needs none of this)
 

@@ -20,7 +20,7 @@ from etcdctl_remote.backups.on_nodes import OnNode, parse, read_node_schedule
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.operations.backups.schedule import ScheduleReport, newest, show
+from etcdctl_remote.operations.backups.schedule import ScheduleReport, newest_backup_time, show
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 
@@ -96,7 +96,7 @@ SECTIONS = st.sampled_from(["schedule", "timer", "next", "result", "said", "back
 def test_garbage_response_is_sanitised_and_hides_no_backup(sections: dict[str, str]) -> None:
     on_node = parse_answer(answer(manifest(), **sections))
     assert not re.search("[\x00-\x1f\x7f-\x9f]", on_node.last_line + on_node.result)
-    assert newest({"n1": on_node, "n2": parse_answer(answer(manifest()))}) == NOW
+    assert newest_backup_time({"n1": on_node, "n2": parse_answer(answer(manifest()))}) == NOW
 
 
 def test_script_of_another_release_is_read_but_marked_outdated() -> None:

@@ -15,7 +15,7 @@ from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec
 from etcdctl_remote.errors import Damaged, Refused
-from etcdctl_remote.operations.backups.copies import SHOWN
+from etcdctl_remote.operations.backups.copies import MAX_SHOWN
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
@@ -176,7 +176,8 @@ def test_long_list_of_skipped_backups_is_shortened(
 ) -> None:
     put_signed_backup(stores[0], manifest(), signer)
     forged = [
-        put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)
+        put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False))
+        for hours in range(1, MAX_SHOWN + 4)
     ]
     summary, *messages = fetch_backup(cluster, *stores).notes
     assert summary == "3 more: `backup.list` shows them all"

@@ -10,7 +10,7 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.timer_folder import read_timer_folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Damaged, Failed, Refused, Unreachable, UsageError
-from etcdctl_remote.operations.backups.fetch_from_host import at_hand, parse_host_copy
+from etcdctl_remote.operations.backups.fetch_from_host import local_snapshot, parse_host_copy
 from etcdctl_remote.operations.recovery.backup_checks import describe_danger
 from etcdctl_remote.operations.recovery.restore import accept
 from tests.shells import runs
@@ -96,7 +96,7 @@ def test_a_file_that_became_a_link_after_the_listing_is_not_followed(tmp_path, t
 def test_an_unreachable_host_says_why(tmp_path):
     session = fake_session(unreachable={"n1": Unreachable("n1: no route")})
     with pytest.raises(Unreachable, match="n1: no route; nothing was changed"):
-        at_hand(session, parse_source("n1:a.db", tmp_path))
+        local_snapshot(session, parse_source("n1:a.db", tmp_path))
 
 
 def test_a_computer_without_certificates_makes_no_new_ca_while_a_location_has_them(tmp_path):

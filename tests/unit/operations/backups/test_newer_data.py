@@ -14,7 +14,7 @@ import pytest
 
 from etcdctl_remote.errors import ConnectionLost, Failed, Refused
 from etcdctl_remote.operations.backups import newer_data, surviving_logs
-from etcdctl_remote.operations.backups.newer_records import remembered
+from etcdctl_remote.operations.backups.newer_records import newer_records
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.plan.journal_entries import Baseline, NewerMember, beside
 from etcdctl_remote.values.codes import code_of
@@ -297,7 +297,7 @@ def test_a_record_applies_only_to_the_data_that_was_seen(rescuer, other):
     session.journal(
         replace(NewerMember("n3", *rescuer.world.ids("n3"), "1-1", 9, datetime.now(UTC)), **other)
     )
-    assert list(remembered(session.cluster, state)) == ([] if other else ["n3"])
+    assert list(newer_records(session.cluster, state)) == ([] if other else ["n3"])
 
 
 def test_a_damaged_record_is_skipped(rescuer):
@@ -305,4 +305,4 @@ def test_a_damaged_record_is_skipped(rescuer):
     session = rescuer.session()
     journal = beside(session.cluster.source)
     journal.write_text(journal.read_text().replace('"member_id": "', '"member_id": "?'))
-    assert remembered(session.cluster, session.observe()) == {}
+    assert newer_records(session.cluster, session.observe()) == {}
