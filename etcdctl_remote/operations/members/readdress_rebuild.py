@@ -30,7 +30,7 @@ from ..backups.damaged_members import SalvageRequest
 from ..backups.surviving_logs import read_logs
 from ..deploy.deploy import deploy
 from ..recovery import other_members, resume, revisions
-from ..recovery.from_survivor import SNAPSHOT, Choice, execute, plan
+from ..recovery.from_survivor import SNAPSHOT, Choice, copy_and_switch, plan
 from ..recovery.lost_quorum import refuse_quorum
 from ..recovery.rebuild import Rebuild
 from ..recovery.release import refuse_newer_data
@@ -75,7 +75,12 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     _loss_of_writes, *other_dangers = task_plan.dangers
     task_plan = replace(task_plan, dangers=(recreated, *other_dangers))
     confirm_and_execute(
-        session, consent, task_plan, state, lambda ready: execute(ready, task_plan, job, choice), canary=False
+        session,
+        consent,
+        task_plan,
+        state,
+        lambda ready: copy_and_switch(ready, task_plan, job, choice),
+        canary=False,
     )
     return task_plan
 

@@ -97,7 +97,7 @@ def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     )
 
 
-def execute(session: ConfirmedSession, recovery: Plan, job: Rebuild, choice: Choice) -> None:
+def copy_and_switch(session: ConfirmedSession, recovery: Plan, job: Rebuild, choice: Choice) -> None:
     """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
     refuse_full(job.snapshot.parent, choice.best.size)
     job = job.with_certificates()

@@ -44,7 +44,7 @@ from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import other_members, resume, revisions
 from .from_damaged import recover_salvaged, salvage_for_rebuild
-from .from_survivor import SNAPSHOT, Choice, execute, log_notes, loss_note, plan
+from .from_survivor import SNAPSHOT, Choice, copy_and_switch, log_notes, loss_note, plan
 from .lost_quorum import refuse_quorum, refuse_startable
 from .other_sides import find_sides
 from .rebuild import Rebuild
@@ -96,7 +96,7 @@ def recover(
     recovery = plan(job, choice, loss_note(state, size, choice)).then(copies)
 
     def rebuild_cluster(ready: ConfirmedSession) -> None:
-        execute(ready, recovery, job, choice)
+        copy_and_switch(ready, recovery, job, choice)
 
     confirm_and_execute(session, consent, recovery, state, rebuild_cluster, canary=False)
     return recovery

@@ -104,7 +104,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         consent,
         restore_plan,
         state,
-        lambda ready: _execute(ready, restore_plan, job, content),
+        lambda ready: _prepare_and_switch(ready, restore_plan, job, content),
         canary=False,
     )
     return restore_plan
@@ -148,7 +148,9 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
     )
 
 
-def _execute(session: ConfirmedSession, restore_plan: Plan, job: Rebuild, content: Content | None) -> None:
+def _prepare_and_switch(
+    session: ConfirmedSession, restore_plan: Plan, job: Rebuild, content: Content | None
+) -> None:
     job = job.with_certificates()
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(restore_plan, stages=_before_stop(job)))
