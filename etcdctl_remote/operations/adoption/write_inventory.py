@@ -22,7 +22,7 @@ from ...observed.state import ClusterState
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...values.codes import Coded
-from ..deploy.init import anchored, refuse_existing, write_new
+from ..deploy.init import refuse_existing, with_absolute_paths, write_new
 from . import installation_checks
 from .describe import Data, merged, own_entry
 from .inventory_yaml import HEAD, inventory_text, parse_described, ssh_section
@@ -123,7 +123,7 @@ def _look_at(named_hosts: ClusterSpec, request: LookRequest, ui: UserInterface) 
         installation_checks.refuse(named_hosts, fleet, surveyed, obstacles)
     targets = request.targets or {node.name: SshTarget.of(node) for node in named_hosts.nodes}
     described = merged({targets[host]: etcd for host, etcd in running.items()})
-    text = inventory_text(request.name, described, anchored(request.login, path))
+    text = inventory_text(request.name, described, with_absolute_paths(request.login, path))
     members = {own_entry(member_etcd).name: member_etcd for member_etcd in running.values()}
     cluster = parse_described(text, path)
     return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)

@@ -42,7 +42,7 @@ from ...values import untrusted
 from ...values.quantities import join_words
 from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
-from ..deploy.init import anchored, refuse_existing, write_new
+from ..deploy.init import refuse_existing, with_absolute_paths, write_new
 from . import first_start, peer_settings
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
@@ -131,7 +131,7 @@ def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, surv
     sections = {
         "cluster_id": survey.cluster_id and f"{survey.cluster_id:x}",
         "version": str(survey.version),
-        "ssh": ssh_section(anchored(request.login, path)),
+        "ssh": ssh_section(with_absolute_paths(request.login, path)),
         "nodes": nodes,
         **_ports(_with_settings(members), _peer_urls(members, survey.state)),
         "attach": _without_empty(endpoint=choice.endpoint, root_password=password, members=remembered),

@@ -16,7 +16,7 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: 
     """Write the inventory and return its path."""
     target = Path(path or "inventory.yaml").expanduser()
     reader.refuse_ansible(target, "init", cluster)
-    text = new_inventory(cluster, nodes, version or None, anchored(login, target))
+    text = new_inventory(cluster, nodes, version or None, with_absolute_paths(login, target))
     try:
         reader.parse(text, target)
     except UsageError as error:
@@ -27,7 +27,7 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: 
     return target
 
 
-def anchored(login: SshFlags, target: Path) -> SshFlags:
+def with_absolute_paths(login: SshFlags, target: Path) -> SshFlags:
     """Make the SSH paths absolute if the inventory is in another folder, because its paths are relative to that folder."""
 
     def path(text: str) -> str:
