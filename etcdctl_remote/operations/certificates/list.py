@@ -18,7 +18,7 @@ from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
 from ...pki.rotation import unfinished_ca_notes
 from ..clients import certificate_rows
-from ..clients.deliver import departed
+from ..clients.deliver import departed_notes
 
 
 def certs(session: Session, within: timedelta | None = None) -> CertReport:
@@ -53,7 +53,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
         cluster.name,
         taken=survey.now,
         rows=(*judge(survey), *certificate_rows.rows(session, survey)),
-        notes=(*_notes(session, generation, store_problem, register_problem), *departed(session)),
+        notes=(*_notes(session, generation, store_problem, register_problem), *departed_notes(session)),
         unreachable=unreachable,
         damaged=store_problem or register_problem,
         leaf_days=0 if pki.external else pki.leaf_days,

@@ -144,7 +144,7 @@ def deliver(session: ConfirmedSession, update: ClientUpdate) -> dict[Place, str]
     return behind
 
 
-def departed(session: Session) -> tuple[str, ...]:
+def departed_notes(session: Session) -> tuple[str, ...]:
     """Report the clients that have left the inventory. A damaged register is ignored here: `certs` reports it."""
     try:
         generation = session.certs.load()

@@ -14,7 +14,7 @@ from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
-from .deliver import STEPS, deliver, departed, forecast, survey
+from .deliver import STEPS, deliver, departed_notes, forecast, survey
 from .planner import LacksUser
 from .state import Place, is_absent, observe_directories
 
@@ -48,7 +48,7 @@ class ClientsPart(Part):
             clients_plan = Plan("", notes=(why,), incomplete=True)
         if plan and session.cluster.clients:
             clients_plan = clients_plan.with_notes([AFTERWARDS])
-        return clients_plan.with_notes(departed(session))
+        return clients_plan.with_notes(departed_notes(session))
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
