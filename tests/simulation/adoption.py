@@ -14,7 +14,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.foreign import Foreign
 from etcdctl_remote.operations.adoption import installation_checks, read_hosts
-from etcdctl_remote.operations.adoption.describe import merged
+from etcdctl_remote.operations.adoption.describe import merge_members
 from etcdctl_remote.operations.adoption.inventory_yaml import inventory_text
 from etcdctl_remote.plan.steps.adoption import (
     BeginRecord,
@@ -139,6 +139,6 @@ def adoptable_site(folder, monkeypatch) -> Terminal:
     )
     monkeypatch.setattr(installation_checks, "_host_obstacles", lambda *_: ())
     monkeypatch.setattr(adoption, "_take_backup", lambda session: None)
-    description = merged({SshTarget(f"10.0.0.{name[1:]}"): world.running_etcd(name) for name in names})
+    description = merge_members({SshTarget(f"10.0.0.{name[1:]}"): world.running_etcd(name) for name in names})
     (terminal.folder / "inventory.yaml").write_text(inventory_text("demo", description, SshFlags()))
     return terminal

@@ -201,7 +201,7 @@ def differences(inventories: Mapping[str, Data]) -> Iterator[str]:
             yield f"the hosts differ in `{key}`: {listed}"
 
 
-def merged(members: Mapping[SshTarget, RunningEtcd]) -> Data:
+def merge_members(members: Mapping[SshTarget, RunningEtcd]) -> Data:
     """Merge the members, given by SSH host, into one inventory. The caller has checked that they have no `differences`."""
     inventories = {host: describe(etcd) for host, etcd in members.items()}
     common = next(iter(inventories.values()))

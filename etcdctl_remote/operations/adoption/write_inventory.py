@@ -24,7 +24,7 @@ from ...remote.fleet import Fleet
 from ...values.codes import Coded
 from ..deploy.init import refuse_existing, with_absolute_paths, write_new
 from . import installation_checks
-from .describe import Data, merged, own_entry
+from .describe import Data, merge_members, own_entry
 from .inventory_yaml import HEAD, inventory_text, parse_described, ssh_section
 from .notes import dangers, findings
 from .read_hosts import RunningMembers, survey
@@ -122,7 +122,7 @@ def _look_at(named_hosts: ClusterSpec, request: LookRequest, ui: UserInterface) 
         obstacles = (*installation_checks.health_obstacles(state), *unnamed)
         installation_checks.refuse(named_hosts, fleet, surveyed, obstacles)
     targets = request.targets or {node.name: SshTarget.of(node) for node in named_hosts.nodes}
-    described = merged({targets[host]: etcd for host, etcd in running.items()})
+    described = merge_members({targets[host]: etcd for host, etcd in running.items()})
     text = inventory_text(request.name, described, with_absolute_paths(request.login, path))
     members = {own_entry(member_etcd).name: member_etcd for member_etcd in running.values()}
     cluster = parse_described(text, path)

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.ssh_target import SshTarget
 from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.adoption.describe import merged
+from etcdctl_remote.operations.adoption.describe import merge_members
 from etcdctl_remote.operations.adoption.inventory_yaml import inventory_text, parse_described
 from etcdctl_remote.operations.adoption.running_etcd import read_process, require_one_running
 
@@ -63,5 +63,5 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
 
 
 def cluster_of(*members):
-    data = merged({SshTarget(f"10.0.0.{number}"): member for number, member in enumerate(members, 1)})
+    data = merge_members({SshTarget(f"10.0.0.{number}"): member for number, member in enumerate(members, 1)})
     return parse_described(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))
