@@ -41,7 +41,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     """Add the named nodes; without names, all nodes of the inventory that are not voters yet."""
     new_hosts.refuse_unreachable(session, named)
     desired, state = new_hosts.observe_for_join(session, named)
-    names = named or missing(desired, state)
+    names = named or missing_nodes(desired, state)
 
     membership.refuse_no_quorum(desired.cluster, state)
     refuse_misplaced(desired.cluster, state)
@@ -94,7 +94,7 @@ def _cancel_leaving(session: Session, state: ClusterState, names: Sequence[str])
     )
 
 
-def missing(desired: DesiredState, state: ClusterState) -> list[str]:
+def missing_nodes(desired: DesiredState, state: ClusterState) -> list[str]:
     """Name the reachable nodes that are not members, are learners, or were added and never started."""
     return [
         node.name

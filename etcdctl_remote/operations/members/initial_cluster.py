@@ -20,7 +20,7 @@ from ...plan.step import Stage, Step
 _FLAG = re.compile(r"^(  --initial-cluster=|  \"--initial-cluster=).*?( \\)?$", re.M)
 
 
-def value(cluster: ClusterSpec, members: Sequence[Member]) -> str:
+def format_members(cluster: ClusterSpec, members: Sequence[Member]) -> str:
     """Return the flag's value for these members, sorted as a deploy sorts it.
 
     etcd would merge two members of the same name, so those are named by their ids. That is harmless: etcd matches
@@ -44,7 +44,7 @@ def update_stage(
     No member is restarted: etcd ignores the flag as long as it has its data.
     """
     nodes = nodes_by_id(cluster, state)
-    flag_value = value(cluster, members)
+    flag_value = format_members(cluster, members)
     staying = {nodes[member.id].name for member in members if member.id in nodes}
     hosts = {name: host for name, host in state.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []

@@ -30,7 +30,7 @@ from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd, WriteFiles
 from ...values.quantities import size
 from . import initial_cluster
-from .promote import promoting
+from .promote import promote_stages
 
 LEARNER_READY_SHARE = 0.9
 """Share of the leader's log that etcd wants a learner to have (`readyPercentThreshold`)."""
@@ -78,7 +78,7 @@ class Joiner:
 
     def spec(self) -> HostSpec:
         """Return the desired state of its host before the first start, which has no marker and no identity file yet."""
-        member_list = initial_cluster.value(self.desired.cluster, self.members_after)
+        member_list = initial_cluster.format_members(self.desired.cluster, self.members_after)
         joining = replace(self.desired.membership(self.node), initial_cluster=member_list)
         return self.desired.spec_as(self.node, self.host, joining)
 
@@ -96,7 +96,7 @@ def join(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
         yield from _record_ids(joiner)
     yield catch_up_stage(StartEtcd(name), _listed_gate(joiner))
     if member is None or member.learner:
-        yield from promoting(state, name, joiner.url)
+        yield from promote_stages(state, name, joiner.url)
 
 
 def catch_up_stage(start: StartEtcd, gate: Gate) -> Stage:

@@ -48,7 +48,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
         member = member_of(cluster, state, node)
         if member and member.learner:
             _refuse_unstarted(state, node.name, member)
-            stages += promoting(state, node.name, member.peer_urls[0])
+            stages += promote_stages(state, node.name, member.peer_urls[0])
         elif name and member is None:
             raise UsageError(
                 f"{name} is not a member; nothing was changed", f"add it with `add-node --name {name}`"
@@ -87,7 +87,7 @@ def _refuse_unstarted(state: ClusterState, name: str, member: Member) -> None:
         )
 
 
-def promoting(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
+def promote_stages(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
     """Ask a voter to promote a learner. Done once a majority lists it as a voter, and it is healthy."""
     voter, _ = membership.choose_voter(state, but=[name])
     yield Stage(

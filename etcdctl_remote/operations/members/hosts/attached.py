@@ -54,7 +54,7 @@ from ....values.quantities import size
 from ...recovery.newer_data_part import NewerDataPart
 from .. import leave
 from ..join import catch_up_stage, why_not_addable
-from ..promote import promoting
+from ..promote import promote_stages
 from ..replaced_member import Replacement
 from .interface import MemberHosts
 
@@ -180,7 +180,7 @@ class AttachedHost(MemberHosts):
         api_server_is_stopped = self.surroundings.get("api_server") == API_SERVER.stopped_manifest
         if self._stops_api_server(state, change) or api_server_is_stopped:
             yield Stage(f"Start the API server on {node}", (StartApiServer(node),))
-        yield from promoting(state, node, urls[0])
+        yield from promote_stages(state, node, urls[0])
 
     def dangers(self, state: ClusterState, change: Replacement) -> Iterator[Coded]:
         host = state.hosts[self.node]

@@ -322,7 +322,7 @@ def test_promote_refuses_a_learner_that_never_started(
     world.enlist(url, learner=True)
     with pytest.raises(Refused, match="n2 was added and never started"):
         promote.plan(desired.cluster, world.observe(), "n2")
-    plan = Plan("promote", tuple(promote.promoting(world.observe(), "n2", url)))
+    plan = Plan("promote", tuple(promote.promote_stages(world.observe(), "n2", url)))
     with pytest.raises(Refused):
         run(plan, world)
     disable_gates(monkeypatch)

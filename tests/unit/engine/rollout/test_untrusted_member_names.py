@@ -70,7 +70,7 @@ def serving_state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> C
 @given(untrusted_input.TEXT, URLS)
 def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: list[str]) -> None:
     members = member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
-    flag_value = initial_cluster.value(CLUSTER, members)
+    flag_value = initial_cluster.format_members(CLUSTER, members)
     before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, flag_value)))
     assert [line for line in after if line[1] != "ExecStart"] == [
         line for line in before if line[1] != "ExecStart"
@@ -109,7 +109,7 @@ def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls:
 def test_duplicate_member_name_is_replaced_by_the_id_in_initial_cluster() -> None:
     """etcd merges two entries with the same name into one member, so a joining member would not start."""
     members = member_list({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
-    assert "bad=https://10.9.9.9:2380" in initial_cluster.value(CLUSTER, members).split(",")
+    assert "bad=https://10.9.9.9:2380" in initial_cluster.format_members(CLUSTER, members).split(",")
 
 
 def test_member_id_wins_over_another_members_identical_name() -> None:

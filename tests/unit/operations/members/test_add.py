@@ -14,7 +14,7 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.operations.members import arguments
-from etcdctl_remote.operations.members.add import missing, plan, with_unreachable
+from etcdctl_remote.operations.members.add import missing_nodes, plan, with_unreachable
 from etcdctl_remote.operations.members.join import CatchUp
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
@@ -27,14 +27,14 @@ from tests.unit.operations.members.replacement_plans import plan_replacement
 def add_missing_nodes(desired: DesiredState, world: MembershipWorld) -> None:
     """Add all nodes that are not members yet, as one run of `add-node` does."""
     state = world.observe()
-    refuse_unfit_hosts(desired, state, missing(desired, state))
-    run(plan(desired, state, missing(desired, state)), world)
+    refuse_unfit_hosts(desired, state, missing_nodes(desired, state))
+    run(plan(desired, state, missing_nodes(desired, state)), world)
 
 
 def assert_converged(desired: DesiredState, world: MembershipWorld) -> None:
     """Assert that all nodes are voters with all data, and that neither `add-node` nor `deploy` has anything to do."""
     state = world.observe()
-    assert not plan(desired, state, missing(desired, state))
+    assert not plan(desired, state, missing_nodes(desired, state))
     assert not planner.plan(desired, state)
     assert len(world.voters()) == len(desired.cluster.nodes) == len(world.roster)
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
@@ -56,7 +56,7 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
 @pytest.mark.parametrize(("start", "end"), [(1, 3), (3, 5)])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
     desired, world = growing_cluster(tmp_path, start, end)
-    total = plan(desired, world.observe(), missing(desired, world.observe())).changes
+    total = plan(desired, world.observe(), missing_nodes(desired, world.observe())).changes
     for cut in range(total):
         world = membership_world(desired_cluster(tmp_path, start), [desired])
         world.budget = cut
@@ -278,7 +278,7 @@ def test_unreachable_new_node_is_reported_as_left_out(tmp_path: Path) -> None:
     state = world.observe()
     gone = {"n3": "n3: timed out", "n5": "n5: no route to host"}
     lost = replace(state, hosts={n: h for n, h in state.hosts.items() if n not in gone}, unreachable=gone)
-    addition = with_unreachable(plan(desired, lost, missing(desired, lost)), desired.cluster, lost)
+    addition = with_unreachable(plan(desired, lost, missing_nodes(desired, lost)), desired.cluster, lost)
     assert (addition.left_out, addition.incomplete) == (("n5",), True)
     assert "n5 is left out: n5: no route to host" in addition.notes
 

@@ -14,7 +14,7 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.member.matching import member_of
-from etcdctl_remote.operations.members.add import missing
+from etcdctl_remote.operations.members.add import missing_nodes
 from etcdctl_remote.operations.members.leave import listed_as
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.operations.members.target import find
@@ -70,7 +70,7 @@ def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path:
 def test_adding_a_host_rebuilt_at_a_new_address_is_refused(tmp_path: Path) -> None:
     desired, world = cluster_with_rebuilt_host(tmp_path)
     state = world.observe()
-    assert missing(desired, state) == []
+    assert missing_nodes(desired, state) == []
     with pytest.raises(Refused, match="n5 is member") as caught:
         refuse_unfit_nodes(desired, state, ["n5"])
     assert "replace-node --name n5" in (caught.value.hint or "")
