@@ -56,7 +56,7 @@ def plan(change: ReleaseChange, state: ClusterState, running: Version) -> Plan:
     return Plan(f"checkpoint {cluster.name} on {running.line}", stages)
 
 
-def execute(session: ConfirmedSession, checkpoint: Plan) -> None:
+def write_snapshots(session: ConfirmedSession, checkpoint: Plan) -> None:
     """Run a checkpoint. If it fails, cancel the downgrade that it started.
 
     A run that was interrupted or has lost its lock does not cancel the downgrade. The next run begins by cancelling it.

@@ -66,7 +66,7 @@ def put_back(
     host = state.hosts.get(way_back.node)
     if host is None or host.halting or host.health.serves_reads:
         raise problem
-    if not _tried(host, way_back.new, change.spec(way_back.new, state, way_back.node)):
+    if not _was_started(host, way_back.new, change.spec(way_back.new, state, way_back.node)):
         raise problem
     refuse_partitioned(session, state)
     if why := _why_too_late(state, way_back):
@@ -231,7 +231,7 @@ def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
     return f"`logs --node {node}` shows why. Fix the host and run `start`, or {alternative}. Then {RERUN}"
 
 
-def _tried(host: HostState, new: Version, spec: HostSpec) -> bool:
+def _was_started(host: HostState, new: Version, spec: HostSpec) -> bool:
     """Whether a start with the new version was tried on this host: that version runs, or no process is left."""
     ended = host.unit.program is None or host.unit.digest is None
     return ended or f"/v{new}/" in (host.unit.program or "") or not stale(spec, host.unit)

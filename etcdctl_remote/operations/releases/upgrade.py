@@ -236,7 +236,7 @@ def _prepare_minor_version(
         session.execute(_rewrite_members(state))
     if checkpoint.check_if_needed(release, running):
         state = observe_serving(session, change, release)
-        checkpoint.execute(session, checkpoint.plan(change, state, max(running)))
+        checkpoint.write_snapshots(session, checkpoint.plan(change, state, max(running)))
 
 
 def _enters_3_6(release: Version, running: Collection[Version]) -> bool:

@@ -40,7 +40,7 @@ def test_rollback_takes_only_the_confirmed_risks(
     two_members.world.stop("n1")
     executed: list[Plan] = []
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
-    monkeypatch.setattr(put_back, "_tried", lambda *args: True)
+    monkeypatch.setattr(put_back, "_was_started", lambda *args: True)
     monkeypatch.setattr(SimulatedSession, "execute", lambda self, plan: executed.append(plan))
     release_change = ReleaseChange(two_members.cluster, two_members.held, agreed=(Risk.SPARE,))
     version = Version(3, 6, 14)

@@ -182,7 +182,7 @@ def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
             raise problem
 
     with pytest.raises(kind) as caught:
-        checkpoint.execute(Broken(), Plan("checkpoint", (Stage("Begin", ()), Stage("End", ()))))  # type: ignore[arg-type]
+        checkpoint.write_snapshots(Broken(), Plan("checkpoint", (Stage("Begin", ()), Stage("End", ()))))  # type: ignore[arg-type]
     assert len(ran) == tries
     assert ("could not be cancelled" in caught.value.message) == (tries == 2)
 
