@@ -102,9 +102,13 @@ class ClusterWorld:
     def _electable(self) -> list[str]:
         """List the members that are connected to a majority."""
         self._link()
-        return [m.name for m in self.members() if len(self._met(m.name)) >= quorum(len(self.machines))]
+        return [
+            m.name
+            for m in self.members()
+            if len(self._connected_members(m.name)) >= quorum(len(self.machines))
+        ]
 
-    def _met(self, name: str) -> list[Machine]:
+    def _connected_members(self, name: str) -> list[Machine]:
         """List a member and the peers that it is connected to."""
         return [m for m in self.members() if m.name == name or frozenset((name, m.name)) in self.links]
 
@@ -125,7 +129,7 @@ class ClusterWorld:
         candidates = self._electable()
         if self.leader not in candidates:
             self.leader = candidates[0] if candidates else None
-        serving = self._met(self.leader) if self.leader else []
+        serving = self._connected_members(self.leader) if self.leader else []
         for machine in serving:
             self.led = machine.ready = True
             machine.log = list(self.acknowledged)
@@ -303,7 +307,7 @@ class ClusterWorld:
     def _wire(self, machine: Machine, ids: Mapping[str, int]) -> Wire:
         address = machine.peer.removeprefix("https://").rpartition(":")[0]
         client = self.dial(address, 2379, machine.file("etcdctl.crt"))
-        links = frozenset(ids[m.name] for m in self._met(machine.name)) - {ids[machine.name]}
+        links = frozenset(ids[m.name] for m in self._connected_members(machine.name)) - {ids[machine.name]}
         return Wire(
             client, self.dial(address, 2380, machine.file("peer.crt")), links if client.accepted else None
         )
@@ -312,7 +316,7 @@ class ClusterWorld:
         token = machine.token or machine.flag("initial-cluster-token")
         ids = {m.name: member_id([m.peer], token) for m in self.machines.values()}
         answers = machine.running and machine.ready and machine.answers(self.clock)
-        led = self.leader is not None and machine in self._met(self.leader)
+        led = self.leader is not None and machine in self._connected_members(self.leader)
         return HostState(
             node=machine.name,
             installed=machine.installed() if machine.unit else None,

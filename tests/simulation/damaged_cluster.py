@@ -86,7 +86,7 @@ class WithFiles:
     bases: dict[str, Base] = field(default_factory=dict)
 
     def data_of(self, name, place=DATA):
-        token, log = self.lying(name, place)
+        token, log = self.data_at(name, place)
         cluster, member = self.ids(name, token)
         founders = tuple(self.ids(other, token)[1] for other in self.machines)
         base = self.bases.get(name, Base()) if place == DATA else Base()
@@ -116,7 +116,7 @@ class WithFiles:
         for name, log in logs.items():
             self.machines[name].log = log
         super().settle()
-        for machine in self._met(self.leader) if self.leader else ():
+        for machine in self._connected_members(self.leader) if self.leader else ():
             name = machine.name
             self.unled.discard(name)
             base = self.bases.get(name, Base())
@@ -128,7 +128,11 @@ class WithFiles:
 
     def served(self):
         """Return the keys of each member that serves."""
-        return {machine.name: machine.log for machine in self._met(self.leader)} if self.has_quorum() else {}
+        return (
+            {machine.name: machine.log for machine in self._connected_members(self.leader)}
+            if self.has_quorum()
+            else {}
+        )
 
     def replace_member(self, name):
         self.lost.pop(name, None)

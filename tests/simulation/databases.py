@@ -90,7 +90,7 @@ class DatabaseWorld(ClusterWorld):
                 super()._do(step)
 
     def _defragment(self, name: str) -> None:
-        others = len(self._met(self.leader or "")) - 1
+        others = len(self._connected_members(self.leader or "")) - 1
         self.lowest_alive = min(others, others if self.lowest_alive is None else self.lowest_alive)
         if self.leader == name:
             self.leading.append(name)

@@ -67,7 +67,7 @@ class Rescuer(Operator):
         session = replace(base_session, fleet=Fleet(hosts), unreachable=unreachable, journal=journal)
         return _session_limited_to(hosts, session)
 
-    def befall(self, *fates):
+    def apply_fates(self, *fates):
         """Stop all members, and apply one `Fate` to each, in the order of the nodes."""
         world = self.world
         world.stop_all()
@@ -117,12 +117,12 @@ class Rescuer(Operator):
         request = save.BackupRequest(drill=False, accept=accept)
         return save.backup(session, [store], Path(mkdtemp(dir=self.folder)), request)
 
-    def advised(self):
+    def advised_command(self):
         """Return the first task that `status` advises; empty if there is none. A lost host never returns."""
         advice = "\n".join(self.status().advice)
         if "If a host is permanently lost" in advice:
             self._give_up_hosts()
-            return self.advised()
+            return self.advised_command()
         if advice.startswith("the members serve different data"):
             advice = advise(compare(self.session(), self.session().observe()))
             if (command := _COMMAND.findall(advice)[0]).startswith("recover"):

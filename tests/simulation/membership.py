@@ -82,9 +82,9 @@ class MembershipWorld(ClusterWorld):
     def voters(self) -> list[MemberEntry]:
         return [entry for entry in self.roster.values() if not entry.learner]
 
-    def well(self) -> int:
+    def serving_voters(self) -> int:
         """Return the number of voters that serve."""
-        return sum(self.votes(m.name) for m in self._met(self.leader)) if self.leader else 0
+        return sum(self.votes(m.name) for m in self._connected_members(self.leader)) if self.leader else 0
 
     def listing(self) -> tuple[Member, ...]:
         members = (
@@ -117,12 +117,13 @@ class MembershipWorld(ClusterWorld):
         return [
             m.name
             for m in self.members()
-            if self.votes(m.name) and sum(self.votes(other.name) for other in self._met(m.name)) >= majority
+            if self.votes(m.name)
+            and sum(self.votes(other.name) for other in self._connected_members(m.name)) >= majority
         ]
 
     def settle(self) -> None:
         super().settle()
-        for machine in self._met(self.leader) if self.leader and self.roster else ():
+        for machine in self._connected_members(self.leader) if self.leader and self.roster else ():
             if entry := self.entry(machine.name):
                 entry.started = True
                 entry.name = machine.name
@@ -203,7 +204,9 @@ class MembershipWorld(ClusterWorld):
     def enlist(self, url: str, *, learner: bool) -> MemberEntry:
         """Add a member to the list, under etcd's conditions."""
         voters = len(self.voters())
-        assert self.well() >= (quorum(voters + 1) if voters > 1 else 1), "etcdserver: unhealthy cluster"
+        assert self.serving_voters() >= (quorum(voters + 1) if voters > 1 else 1), (
+            "etcdserver: unhealthy cluster"
+        )
         assert not any(entry.learner for entry in self.roster.values()), "too many learner members"
         own_entry = MemberEntry(next(self.numbers), "", url, learner=learner, started=False)
         self.roster[own_entry.id] = own_entry
@@ -262,7 +265,7 @@ class MembershipWorld(ClusterWorld):
         if host.wire and host.wire.links is not None:
             linked_ids = {
                 peer_entry.id
-                for m in self._met(machine.name)
+                for m in self._connected_members(machine.name)
                 if (peer_entry := self.entry(m.name)) and peer_entry is not own_entry
             }
             host = replace(host, wire=replace(host.wire, links=frozenset(linked_ids)))

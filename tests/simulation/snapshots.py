@@ -56,7 +56,7 @@ class SnapshotWorld(ClusterWorld):
         survivors = {}
         for name, host in state.hosts.items():
             if host.data is Data.MEMBER and host.installed:
-                token, log = self.lying(name, host.installed.data)
+                token, log = self.data_at(name, host.installed.data)
                 term = self.terms.get(token, RESTORED) if token else 2
                 tail = Tail(
                     term,
@@ -78,7 +78,9 @@ class SnapshotWorld(ClusterWorld):
     def settle(self) -> None:
         candidates = self._electable()
         if candidates and self.leader not in candidates:
-            self.acknowledged = max((each.log or [] for each in self._met(candidates[0])), key=len)
+            self.acknowledged = max(
+                (each.log or [] for each in self._connected_members(candidates[0])), key=len
+            )
         super().settle()
         if self.leader:
             self.terms.setdefault(self.machines[self.leader].token, 2)
@@ -87,7 +89,7 @@ class SnapshotWorld(ClusterWorld):
         machine = self.machines[step.host]
         match step:
             case SnapshotFromData(into=into, data=data):
-                token, log = self.lying(step.host, data)
+                token, log = self.data_at(step.host, data)
                 assert log is not None
                 self.snapshots[into] = list(log)
                 self.raised[into] = self.raised.get(token, 0)
@@ -132,7 +134,7 @@ class SnapshotWorld(ClusterWorld):
         if MARKER in machine.paths:
             machine.paths[f"{DATA}/{ASIDE}.{key[1]}/{BESIDE}"] = machine.paths[IDENTITY]
 
-    def lying(self, name: str, place: str) -> TokenAndLog:
+    def data_at(self, name: str, place: str) -> TokenAndLog:
         """Return the data at a path, which is the data directory or a folder that was moved aside."""
         machine = self.machines[name]
         stamp = place.partition(f"/{ASIDE}.")[2]

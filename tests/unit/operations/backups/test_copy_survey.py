@@ -26,13 +26,13 @@ def rescuer(tmp_path, monkeypatch):
 def test_status_reads_nothing_of_a_healthy_cluster_and_only_the_logs_of_a_stopped_one(rescuer):
     rescuer.back_up(3)
     assert (rescuer.status().copies, rescuer.world.sent) == (None, [])
-    rescuer.befall(STALE, CURRENT, CURRENT)
+    rescuer.apply_fates(STALE, CURRENT, CURRENT)
     assert (rescuer.status().copies, rescuer.world.sent) == (None, ["log"] * 3)
 
 
 def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member(rescuer):
     backup = rescuer.back_up(6)
-    rescuer.befall(STALE, EMPTIED, EMPTIED)
+    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
     with pytest.raises(Refused, match="is newer than the data of every member"):
         rescuer.recover()
     assert f"is newer: to use it, run `restore --from {backup}`" in str(rescuer.recover("n1").notes)
@@ -41,7 +41,7 @@ def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member
 def test_recover_does_not_prefer_a_member_that_it_cannot_examine_to_a_later_backup(rescuer, monkeypatch):
     monkeypatch.setattr(packed, "SPARE", 1 << 60)  # no disk has room for the download
     backup = rescuer.back_up(6)
-    rescuer.befall(STALE, EMPTIED, EMPTIED)
+    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
     with pytest.raises(Refused, match="the revision of n1 is unknown") as caught:
         rescuer.recover()
     assert f"`restore --from {backup}`" in caught.value.hint
@@ -49,7 +49,7 @@ def test_recover_does_not_prefer_a_member_that_it_cannot_examine_to_a_later_back
 
 def test_recover_does_not_choose_between_a_member_and_a_later_backup_of_another_cluster_id(rescuer):
     backup = rescuer.back_up(6, cluster_id=7)
-    rescuer.befall(STALE, EMPTIED, EMPTIED)
+    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
     with pytest.raises(Refused, match="may be older than a backup of another history") as caught:
         rescuer.recover()
     assert f"`restore --from {backup}`" in caught.value.hint
@@ -60,16 +60,16 @@ def test_recover_does_not_choose_between_a_member_and_a_later_backup_of_another_
 def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(rescuer, stored, best, sent):
     rescuer.back_up(stored)
     rescuer.world.kept["n2", "1"] = "", list(WRITES[:6])
-    rescuer.befall(EMPTIED, EMPTIED, EMPTIED)
-    assert rescuer.advised().startswith(f"restore --from {best}")
+    rescuer.apply_fates(EMPTIED, EMPTIED, EMPTIED)
+    assert rescuer.advised_command().startswith(f"restore --from {best}")
     assert rescuer.world.sent == sent
 
 
 def test_a_newer_backup_without_a_quorum_is_advised_by_name(rescuer):
     rescuer.back_up(5)
     backup = rescuer.back_up(7, agreement=WITHOUT_QUORUM)
-    rescuer.befall(STALE, EMPTIED, EMPTIED)
-    assert rescuer.advised() == f"restore --from {backup}"
+    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
+    assert rescuer.advised_command() == f"restore --from {backup}"
     with pytest.raises(Refused, match="is newer than the data of every member"):
         rescuer.recover()
 
@@ -89,25 +89,25 @@ def test_a_newer_backup_without_a_quorum_is_advised_by_name(rescuer):
 )
 def test_a_backup_without_a_quorum_is_not_advised_if_it_has_another_flaw(rescuer, flaw):
     rescuer.back_up(7, **{"agreement": WITHOUT_QUORUM} | flaw)
-    rescuer.befall(STALE, EMPTIED, EMPTIED)
-    assert rescuer.advised() == "recover"
+    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
+    assert rescuer.advised_command() == "recover"
 
 
 def test_a_backup_without_a_quorum_is_advised_if_members_later_serve_older_data(rescuer, tmp_path):
-    rescuer.befall(STALE, STALE, CURRENT)
+    rescuer.apply_fates(STALE, STALE, CURRENT)
     session = rescuer.session()
     request = SalvageRequest("backup", "n3")
     without_quorum.save_from_remains(session, session.observe(), tmp_path / "b", request, with_log=False)
     backup = rescuer.back_up(len(WRITES), agreement=WITHOUT_QUORUM)
-    rescuer.befall(*[Fate.ROLLED_BACK] * 3)
-    assert rescuer.advised() == f"restore --from {backup}"
+    rescuer.apply_fates(*[Fate.ROLLED_BACK] * 3)
+    assert rescuer.advised_command() == f"restore --from {backup}"
 
 
 def test_a_later_backup_of_a_stale_member_does_not_outrank_a_backup_with_newer_data(rescuer):
     rescuer.back_up(6)
     rescuer.back_up(7, agreement=WITHOUT_QUORUM, content=Content(revision=5, compacted=0, keys=4, hash=0))
-    rescuer.befall(STALE, EMPTIED, EMPTIED)
-    assert rescuer.advised() == "restore --from latest"
+    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
+    assert rescuer.advised_command() == "restore --from latest"
 
 
 @pytest.mark.parametrize(("node", "source", "downloads"), [("", "n2", 3), ("n3", "n3", 1)])
@@ -115,7 +115,7 @@ def test_a_backup_without_a_quorum_salvages_the_best_member_or_reads_only_the_na
     rescuer, node, source, downloads, monkeypatch
 ):
     monkeypatch.setattr(without_quorum.snapshot, "read", lambda path: None)
-    rescuer.befall(STALE, DAMAGED, STALE_DAMAGED)
+    rescuer.apply_fates(STALE, DAMAGED, STALE_DAMAGED)
     session = rescuer.session()
     request = SalvageRequest("backup", node)
     with work_folder() as folder:

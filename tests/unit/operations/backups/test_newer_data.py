@@ -29,7 +29,7 @@ both_installations = pytest.mark.parametrize("rescuer", ["ours", "attached"], in
 @pytest.fixture
 def rescuer(request, tmp_path, monkeypatch):
     rescuer = new_rescuer(getattr(request, "param", "ours"), tmp_path, monkeypatch)
-    rescuer.befall(Fate.ROLLED_BACK, Fate.ROLLED_BACK, Fate.CURRENT)
+    rescuer.apply_fates(Fate.ROLLED_BACK, Fate.ROLLED_BACK, Fate.CURRENT)
     return rescuer
 
 
@@ -99,11 +99,11 @@ def test_a_higher_revision_is_remembered_where_the_log_proves_nothing(rescuer, h
 
 @pytest.mark.parametrize("later", [[], LATER], ids=["idle", "busy"])
 def test_a_member_that_was_only_stopped_is_started(rescuer, later):
-    rescuer.befall(*[Fate.CURRENT] * 3)
+    rescuer.apply_fates(*[Fate.CURRENT] * 3)
     for name in ("n1", "n2"):
         rescuer.world.start(name)
     write(rescuer, later)
-    assert rescuer.advised() == "start"
+    assert rescuer.advised_command() == "start"
     rescuer.start()
     assert rescuer.world.holds() == [[*WRITES, *later]] * 3
 
@@ -134,16 +134,16 @@ def test_a_plain_backup_keeps_the_advice_and_recover_warns_of_lost_writes(rescue
     rescuer.status()
     write(rescuer)
     assert not rescuer.save_backup().manifest.counts
-    assert rescuer.advised() == "recover --node n3"
+    assert rescuer.advised_command() == "recover --node n3"
     assert "loses the writes that only n1 or n2 took" in rescuer.recover("n3").dangers[0]
-    assert (rescuer.world.holds(), rescuer.advised()) == ([list(WRITES)] * 3, "")
+    assert (rescuer.world.holds(), rescuer.advised_command()) == ([list(WRITES)] * 3, "")
 
 
 def test_a_timers_backup_of_the_serving_data_is_not_taken_for_the_newer_history(rescuer):
     rescuer.status()
     write(rescuer)
     rescuer.back_up(len(SERVING), "n1", taken_at=datetime.now(UTC).replace(microsecond=0))
-    assert rescuer.advised() == "recover --node n3"
+    assert rescuer.advised_command() == "recover --node n3"
 
 
 @pytest.mark.parametrize("source", ["n1", "n3"])
@@ -164,26 +164,26 @@ def test_after_an_accepted_backup_the_member_is_replaced_with_a_danger_and_never
     write(rescuer)
     assert (
         commands_in(expect_refusal(rescuer, "start").hint)
-        == [rescuer.advised()]
+        == [rescuer.advised_command()]
         == ["replace-node --name n3"]
     )
     (danger,) = rescuer.obey("replace-node --name n3").dangers
     assert "only n3 has: its database has 3 keys that n1 lacks" in danger
-    assert (rescuer.world.holds(), rescuer.advised()) == ([SERVING] * 3, "")
+    assert (rescuer.world.holds(), rescuer.advised_command()) == ([SERVING] * 3, "")
 
 
 def test_an_accepted_backup_recorded_by_0_6_0_without_a_member_still_counts(rescuer):
     journal = rescuer.session().journal
     journal.start("backup", "demo", {"accept": True})
     journal(Baseline(rescuer.world.ids("n1")[0], 1, "", accepted=True))
-    assert rescuer.advised() == "replace-node --name n3"
+    assert rescuer.advised_command() == "replace-node --name n3"
 
 
 def test_a_stopped_cluster_starts_without_the_member(rescuer):
     rescuer.status()
     write(rescuer)
     rescuer.world.stop_all()
-    assert (rescuer.status().advice[0].code, rescuer.advised()) == ("newer-data", "start")
+    assert (rescuer.status().advice[0].code, rescuer.advised_command()) == ("newer-data", "start")
     assert rescuer.start().left_out == ("n3",)
     assert rescuer.world.holds() == [SERVING, SERVING, list(WRITES)]
 
@@ -213,7 +213,7 @@ def test_a_member_that_systemd_has_started_is_unhealthy_even_at_the_same_revisio
     write(rescuer, LATER[: len(WRITES) - STALE_WRITES])
     rescuer.world.start("n3")
     assert [code_of(each.error) for each in rescuer.health().endpoints] == [None, None, "newer-data"]
-    assert (rescuer.status().state, rescuer.advised()) == ("degraded", "recover --node n3")
+    assert (rescuer.status().state, rescuer.advised_command()) == ("degraded", "recover --node n3")
 
 
 def test_an_accepted_backup_ends_the_record_of_a_member_that_agrees_again(rescuer):
@@ -244,7 +244,7 @@ def test_a_backup_accepted_in_another_folder_counts_in_this_folder(rescuer):
     rescuer.save_backup()
     with in_another_folder(rescuer):
         rescuer.save_backup(accept=True)
-    assert rescuer.advised() == "replace-node --name n3"
+    assert rescuer.advised_command() == "replace-node --name n3"
     assert rescuer.save_backup().manifest.counts
 
 
@@ -265,10 +265,10 @@ def test_a_backup_is_stored_although_the_newer_member_cannot_be_read(rescuer, mo
 
 def test_members_that_were_all_rolled_back_do_not_outrank_the_backup_by_new_writes(rescuer):
     backup = rescuer.back_up(6)
-    rescuer.befall(*[Fate.ROLLED_BACK] * 3)
+    rescuer.apply_fates(*[Fate.ROLLED_BACK] * 3)
     rescuer.status()
     write(rescuer)
-    assert rescuer.advised() == f"restore --from {backup}"
+    assert rescuer.advised_command() == f"restore --from {backup}"
 
 
 def test_the_warning_stays_while_the_host_is_unreachable(rescuer):

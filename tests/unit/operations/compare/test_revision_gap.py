@@ -69,7 +69,7 @@ def test_a_failed_read_proves_nothing(answer):
 @pytest.fixture
 def with_empty_n3(tmp_path, monkeypatch):
     rescuer = new_rescuer("ours", tmp_path, monkeypatch)
-    rescuer.befall(*[Fate.RESTORED_BY_HAND] * 3)
+    rescuer.apply_fates(*[Fate.RESTORED_BY_HAND] * 3)
     rescuer.world.bases["n3"] = Base()
     rescuer.world.machines["n3"].log = []
     return rescuer

@@ -16,7 +16,7 @@ REFUSAL = r"n3 has none of the cluster's data.*\n.*`replace-node --name n3`"
 
 def two_restored(installation, folder, monkeypatch):
     rescuer = new_rescuer(installation, folder, monkeypatch)
-    rescuer.befall(Fate.RESTORED_BY_HAND, Fate.RESTORED_BY_HAND, Fate.EMPTIED)
+    rescuer.apply_fates(Fate.RESTORED_BY_HAND, Fate.RESTORED_BY_HAND, Fate.EMPTIED)
     return rescuer
 
 
@@ -33,7 +33,7 @@ def test_a_crashing_attached_member_is_refused(task, has_log, tmp_path, monkeypa
         leave_failed_first_start(rescuer.world)
     with pytest.raises(Refused, match=REFUSAL):
         getattr(rescuer, task)()
-    assert rescuer.advised() == "replace-node --name n3"
+    assert rescuer.advised_command() == "replace-node --name n3"
 
 
 def test_deploy_refuses_a_host_that_has_lost_its_marker_too(tmp_path, monkeypatch):
@@ -42,7 +42,7 @@ def test_deploy_refuses_a_host_that_has_lost_its_marker_too(tmp_path, monkeypatc
     del rescuer.world.machines["n3"].paths[MARKER]
     with pytest.raises(Refused, match=REFUSAL):
         deploy.deploy(rescuer.session(), unattended_consent([], dry_run=True))
-    assert rescuer.advised() == "replace-node --name n3"
+    assert rescuer.advised_command() == "replace-node --name n3"
 
 
 def test_the_restored_members_start_without_it(tmp_path, monkeypatch):
@@ -50,5 +50,5 @@ def test_the_restored_members_start_without_it(tmp_path, monkeypatch):
     rescuer.world.stop_all()
     leave_failed_first_start(rescuer.world)
     assert rescuer.start().left_out == ("n3",)
-    rescuer.obey(rescuer.advised())
+    rescuer.obey(rescuer.advised_command())
     assert rescuer.world.holds() == [list(WRITES[:STALE_WRITES])] * 3

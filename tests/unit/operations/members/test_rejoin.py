@@ -109,7 +109,7 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
 def assert_rejoined(before, after):
     old = before.machines["n1"]
     new = after.machines["n1"]
-    assert after.well() == len(after.roster) == 3
+    assert after.serving_voters() == len(after.roster) == 3
     assert before.who["n1"] not in after.roster
     assert new.paths.keys() - {Layout.OWN} == old.paths.keys()
     assert new.unit == old.unit
@@ -223,4 +223,4 @@ def test_a_learner_with_a_wal_dir_and_its_data_is_started_and_promoted(desired, 
     world.roster[world.who["n1"]].learner = True
     rejoin(desired, world)
     assert not world.roster[world.who["n1"]].learner
-    assert world.well() == 3
+    assert world.serving_voters() == 3

@@ -44,7 +44,7 @@ def survivor(node: str, index: int, term: int = 2) -> Survivor:
 
 def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
     """Return the last index and term of a log. A restored log starts anew, with one entry for each member."""
-    token, log = world.lying(name, place)
+    token, log = world.data_at(name, place)
     return (len(world.machines), 1) if token else (8 + len(log or ()), 2)
 
 

@@ -141,7 +141,7 @@ def cause_disaster(disaster, folder, monkeypatch):
         rescuer.back_up(disaster.stored, agreement=WITHOUT_QUORUM if disaster.unconfirmed else None)
     if disaster.timed:
         rescuer.back_up(disaster.timed, disaster.timer_host)
-    rescuer.befall(*disaster.fates)
+    rescuer.apply_fates(*disaster.fates)
     if disaster.stopped:
         rescuer.world.stop_all()
     return rescuer
@@ -182,7 +182,7 @@ def rescue(disaster, folder, monkeypatch):
         rescuer.status()
         write_and_check_health(rescuer, disaster.writes, written)
         rescuer.world.stop_all()
-    while command := rescuer.advised():
+    while command := rescuer.advised_command():
         assert command not in plans, "the advice leads in a circle"
         if not disaster.newest and command == "restore --from latest":
             return plans  # no copy is known, so only a backup from elsewhere can help
@@ -213,7 +213,7 @@ def test_a_known_disaster_takes_no_more_tasks_than_it_needs(disaster, tmp_path, 
 
 def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, monkeypatch):
     rescuer = new_rescuer("ours", tmp_path, monkeypatch)
-    rescuer.befall(STALE, STALE, CURRENT)
+    rescuer.apply_fates(STALE, STALE, CURRENT)
     with pytest.raises(Refused, match=r"n3 has writes that a majority lacks.*\n.*`recover`"):
         rescuer.obey("start")
     assert not rescuer.world.members()
@@ -233,7 +233,7 @@ def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, 
 def test_a_move_to_new_addresses_gives_up_no_better_copy(fates, refusal, tmp_path, monkeypatch):
     rescuer = new_rescuer("ours", tmp_path, monkeypatch)
     rescuer.back_up(NEWER)
-    rescuer.befall(*fates)
+    rescuer.apply_fates(*fates)
     with pytest.raises(Refused, match=refusal):
         readdress_rebuild(rescuer.session(), unattended_consent([], confirm="demo"), tmp_path)
 

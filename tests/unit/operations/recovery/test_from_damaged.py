@@ -16,7 +16,7 @@ from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 def simulated_salvage(session, state, folder, request, evidence):
     path = folder / "salvaged.db"
     path.touch()
-    session.world.snapshots[path] = [*session.world.lying("n1", state.installed["n1"].data)[1], "salvaged"]
+    session.world.snapshots[path] = [*session.world.data_at("n1", state.installed["n1"].data)[1], "salvaged"]
     proof = DrillResult(Content(3, 0, 3, 0), (), auth=False, where="laptop", seconds=0)
     result = Salvaged(path, Outcome.EVERYTHING, proof, (), had_all_writes=True)
     return SalvagedMember("n1", 1, 1, session.cluster.version, result)

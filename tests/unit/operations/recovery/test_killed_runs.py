@@ -41,7 +41,7 @@ def lose_data(world, *names):
 
 def boot_between_the_renames(operator):
     operator.kill_before("Start", Operator.restore)
-    operator.world.restored["n1"] = operator.world.lying("n1", "")
+    operator.world.restored["n1"] = operator.world.data_at("n1", "")
     lose_data(operator.world, "n1")
     operator.world.start("n1")
 

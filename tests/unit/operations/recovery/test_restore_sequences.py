@@ -45,7 +45,7 @@ class TimedWorld(SnapshotWorld):
 
     def settle(self) -> None:
         super().settle()
-        for machine in self._met(self.leader) if self.leader else ():
+        for machine in self._connected_members(self.leader) if self.leader else ():
             self.led_at[machine.name, machine.token] = self.at
 
     def logs(self) -> dict[str, Survivor]:

@@ -37,7 +37,7 @@ class RebuildWorld(AttachedSiteWorld, AttachedWorld):
         """Give each log the cluster ID that its member answers with."""
         logs = {}
         for name, log in super().logs(state).items():
-            token, _ = self.lying(name, state.hosts[name].installed.data)
+            token, _ = self.data_at(name, state.hosts[name].installed.data)
             logs[name] = replace(log, tail=replace(log.tail, cluster=self.marker(name, token).cluster_id))
         return logs
 

@@ -63,7 +63,7 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
         """Give each log the cluster ID that its member answers with, and that its backups have."""
         logs = {}
         for name, log in super().logs(state).items():
-            token, _ = self.lying(name, state.hosts[name].installed.data)
+            token, _ = self.data_at(name, state.hosts[name].installed.data)
             token = token or self.machines[name].flag("initial-cluster-token")
             logs[name] = replace(log, tail=replace(log.tail, cluster=self.cluster_id(token)))
         return logs
