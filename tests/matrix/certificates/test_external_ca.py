@@ -20,17 +20,17 @@ pytestmark = pytest.mark.cluster
 
 
 @pytest.fixture
-def authority(tmp_path: Path) -> openssl.Made:
+def authority(tmp_path: Path) -> openssl.CaFiles:
     """Return an intermediate CA below a root, outside the inventory's folder."""
-    return openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", kind="rsa")
+    return openssl.intermediate(openssl.root(tmp_path, "root"), tmp_path, "signer", kind="rsa")
 
 
 @pytest.fixture
-def peer_authority(tmp_path: Path) -> openssl.Made:
+def peer_authority(tmp_path: Path) -> openssl.CaFiles:
     return openssl.root(tmp_path, "peer-root")
 
 
-def external_pki(authority: openssl.Made, peer_authority: openssl.Made, extra_keys: str = "") -> str:
+def external_pki(authority: openssl.CaFiles, peer_authority: openssl.CaFiles, extra_keys: str = "") -> str:
     root = authority.certificate.with_name("root.crt")
     return f"{{external: {{trust: {root}, peer_trust: {peer_authority.certificate}{extra_keys}}}}}"
 
@@ -46,7 +46,7 @@ def issuers(lab: Lab) -> list[str]:
 
 @pytest.mark.preinstalled
 def test_cluster_runs_on_certificates_signed_by_an_external_command(
-    lab1: Lab, authority: openssl.Made, peer_authority: openssl.Made, tmp_path: Path
+    lab1: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles, tmp_path: Path
 ) -> None:
     lab = lab1
     commands = [openssl.command(ca, tmp_path)[0] for ca in (authority, peer_authority)]
@@ -96,7 +96,7 @@ def http_status_for_app(node: LabNode, folder: Path) -> int:
     return status
 
 
-def revoke_with_external_crl(lab: Lab, authority: openssl.Made, folder: Path) -> None:
+def revoke_with_external_crl(lab: Lab, authority: openssl.CaFiles, folder: Path) -> None:
     """Revoke with a CRL from the issuing intermediate CA. Without that CRL, the task changes nothing."""
     refused = drive.run(lab, "certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
     assert refused.code == 4, refused
@@ -108,7 +108,7 @@ def revoke_with_external_crl(lab: Lab, authority: openssl.Made, folder: Path) ->
     drive.assert_converged(lab)
 
 
-def sign_pending_requests(lab: Lab, authority: openssl.Made, peer_authority: openssl.Made) -> None:
+def sign_pending_requests(lab: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles) -> None:
     """Sign the pending requests, as the CA's operator would."""
     for csr in (lab.state / "certs" / lab.name / "requests").glob("*.csr"):
         signer = peer_authority if csr.stem.endswith("-peer") else authority
@@ -117,7 +117,7 @@ def sign_pending_requests(lab: Lab, authority: openssl.Made, peer_authority: ope
 
 
 def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
-    lab1: Lab, authority: openssl.Made, peer_authority: openssl.Made, programs: Release
+    lab1: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles, programs: Release
 ) -> None:
     lab = lab1
     drive.edit(lab, pki=external_pki(authority, peer_authority))
@@ -148,7 +148,7 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     switch_to_own_cas_and_back(lab, authority, peer_authority)
 
 
-def switch_to_own_cas_and_back(lab: Lab, authority: openssl.Made, peer_authority: openssl.Made) -> None:
+def switch_to_own_cas_and_back(lab: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles) -> None:
     """Replace the external CAs with our own, and back. The way back pauses for their signatures, and then continues."""
     external_issuers = issuers(lab)
     drive.edit(lab, pki="{}")
@@ -173,7 +173,7 @@ def switch_to_own_cas_and_back(lab: Lab, authority: openssl.Made, peer_authority
 
 
 def issue_application_certificate(
-    lab: Lab, authority: openssl.Made, peer_authority: openssl.Made, programs: Path
+    lab: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles, programs: Path
 ) -> None:
     """Issue an application's certificate: the request waits in the folder, and once it is signed, members accept it."""
     out = lab.state / "app"

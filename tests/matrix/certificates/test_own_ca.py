@@ -31,7 +31,7 @@ def passphrase_env(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
     return monkeypatch
 
 
-def encrypt_key(ca: openssl.Made) -> Path:
+def encrypt_key(ca: openssl.CaFiles) -> Path:
     """Encrypt a CA's key as openssl does."""
     locked = ca.key.with_suffix(".locked")
     words = ("pkcs8", "-topk8", "-in", ca.key, "-passout", "env:IMPORT_PHRASE", "-out", locked)
@@ -45,7 +45,7 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
 ) -> None:
     client_ca = openssl.root(tmp_path, "their-ca")
     root = openssl.root(tmp_path, "their-root", kind="rsa")
-    peer_ca = openssl.below(root, tmp_path, "their-peers", kind="rsa")
+    peer_ca = openssl.intermediate(root, tmp_path, "their-peers", kind="rsa")
     import_and_deploy(lab3, client_ca, peer_ca, passphrase_env)
     for node in lab3.nodes:
         authorities.verify(node, 2379, client_ca.certificate, tmp_path)
@@ -61,7 +61,7 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
 
 
 def import_and_deploy(
-    lab: Lab, client_ca: openssl.Made, peer_ca: openssl.Made, passphrase_env: pytest.MonkeyPatch
+    lab: Lab, client_ca: openssl.CaFiles, peer_ca: openssl.CaFiles, passphrase_env: pytest.MonkeyPatch
 ) -> None:
     """Import the CAs, and deploy twice. The second deploy signs nothing, so it needs no passphrase."""
     drive.edit(lab, pki=PKI, ports=PORTS)

@@ -213,7 +213,7 @@ def scripted_store(keys: None) -> Iterator[Bucket]:
 def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ca = openssl.root(tmp_path, "ca")
     names = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth\n"
-    leaf = openssl.below(ca, tmp_path, "minio", extensions=names)
+    leaf = openssl.intermediate(ca, tmp_path, "minio", extensions=names)
     with serve_over_tls(leaf.certificate, leaf.key) as bucket:
         with pytest.raises(Unreachable, match="its certificate is not accepted: UnknownIssuer") as caught:
             bucket.remove("one")

@@ -38,18 +38,18 @@ def store(cluster: ClusterSpec) -> Store:
 
 
 @pytest.fixture
-def ca(tmp_path: Path) -> openssl.Made:
+def ca(tmp_path: Path) -> openssl.CaFiles:
     """An intermediate under a root."""
-    return openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", kind="rsa")
+    return openssl.intermediate(openssl.root(tmp_path, "root"), tmp_path, "signer", kind="rsa")
 
 
 @pytest.fixture
-def peer_ca(tmp_path: Path) -> openssl.Made:
+def peer_ca(tmp_path: Path) -> openssl.CaFiles:
     return openssl.root(tmp_path, "peer-root")
 
 
 @pytest.fixture
-def folder_cluster(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made) -> ClusterSpec:
+def folder_cluster(cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles) -> ClusterSpec:
     """Return a cluster with two external CAs, which get their requests through a folder."""
     root = ca.certificate.with_name("root.crt")
     place = cluster.source.parent / "certs/demo/requests"
@@ -58,7 +58,7 @@ def folder_cluster(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 
 @pytest.fixture
 def command_cluster(
-    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+    cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> ClusterSpec:
     """Return a cluster with two external CAs, which sign through commands."""
     return with_sign_commands(

@@ -18,7 +18,11 @@ from . import handshakes, openssl
 
 
 def with_sign_commands(
-    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, command: list[str], peer_command: list[str]
+    cluster: ClusterSpec,
+    ca: openssl.CaFiles,
+    peer_ca: openssl.CaFiles,
+    command: list[str],
+    peer_command: list[str],
 ) -> ClusterSpec:
     root = ca.certificate.with_name("root.crt")
     spec = ExternalSpec(root, peer_ca.certificate, None, tuple(command), tuple(peer_command))
@@ -67,7 +71,9 @@ def assert_mutual_trust(generation: Generation, cluster: ClusterSpec, tmp_path: 
     assert not list(Store.beside(cluster).root.glob("ca/*/*.key*"))
 
 
-def sign_requests(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, pattern: str = "*") -> None:
+def sign_requests(
+    cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, pattern: str = "*"
+) -> None:
     """Sign the pending requests in the folder, as the CA's operator would."""
     external = cluster.pki.external
     assert external

@@ -24,7 +24,7 @@ def openssl(*words: object, stdin: bytes = b"") -> bytes:
 
 
 @dataclass(frozen=True)
-class Made:
+class CaFiles:
     """A CA on the disk: its certificate, its key, and the file of its whole chain."""
 
     certificate: Path
@@ -53,7 +53,7 @@ def key(path: Path, kind: str = "ec") -> Path:
 
 def root(
     folder: Path, name: str, *, kind: str = "ec", extensions: str = CA, options: tuple[str, ...] = ()
-) -> Made:
+) -> CaFiles:
     """Make a self-signed CA; the certificate has openssl's text in front of it, as easy-rsa leaves it."""
     key_file = key(folder / f"{name}.key", kind)
     certificate = folder / f"{name}.crt"
@@ -64,12 +64,12 @@ def root(
         "-days", "3650", "-text", *options,
     )  # fmt: skip
     certificate.write_bytes(pem)
-    return Made(certificate, key_file, certificate)
+    return CaFiles(certificate, key_file, certificate)
 
 
-def below(
-    issuer: Made, folder: Path, name: str, *, kind: str = "ec", extensions: str = CA, days: int = 1825
-) -> Made:
+def intermediate(
+    issuer: CaFiles, folder: Path, name: str, *, kind: str = "ec", extensions: str = CA, days: int = 1825
+) -> CaFiles:
     """Make an intermediate CA, and a chain file that starts with its certificate."""
     key_file = key(folder / f"{name}.key", kind)
     csr = openssl("req", "-new", "-key", key_file, "-subj", f"/O=Example/CN={name}")
@@ -77,10 +77,10 @@ def below(
     chain = folder / f"{name}-chain.crt"
     certificate.write_bytes(sign(issuer, csr, folder, extensions, days=days))
     chain.write_bytes(certificate.read_bytes() + issuer.chain.read_bytes())
-    return Made(certificate, key_file, chain)
+    return CaFiles(certificate, key_file, chain)
 
 
-def sign(ca: Made, csr: bytes, folder: Path, extensions: str = "", *, days: int = 365) -> bytes:
+def sign(ca: CaFiles, csr: bytes, folder: Path, extensions: str = "", *, days: int = 365) -> bytes:
     """Sign a request; its own extensions are copied unless others are given."""
     config = folder / "sign.cnf"
     config.write_text(extensions)
@@ -90,7 +90,7 @@ def sign(ca: Made, csr: bytes, folder: Path, extensions: str = "", *, days: int 
     )
 
 
-def command(ca: Made, folder: Path, *, with_chain: bool = True) -> list[str]:
+def command(ca: CaFiles, folder: Path, *, with_chain: bool = True) -> list[str]:
     """Write a signing script around `openssl x509 -req`. With `with_chain`, it prints the chain after the leaf."""
     script = folder / f"sign-with-{ca.certificate.stem}"
     print_chain = f"cat {ca.chain}" if with_chain else ":"
@@ -121,7 +121,7 @@ authorityKeyIdentifier = keyid
 """
 
 
-def revoke(ca: Made, certificate: Path, folder: Path) -> Path:
+def revoke(ca: CaFiles, certificate: Path, folder: Path) -> Path:
     """Revoke a certificate with the CA's key, and return the path of the CRL in PEM."""
     config = folder / "crl.cnf"
     crl = folder / "their.crl"

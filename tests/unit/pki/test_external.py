@@ -48,10 +48,10 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
 
 
 def test_leaves_are_renewed_once_their_intermediate_has_expired(
-    cluster: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
+    cluster: ClusterSpec, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     """Such a leaf is rejected whatever its own dates say. Renewing earlier would not help: a new leaf fails as early."""
-    signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=2)
+    signer = openssl.intermediate(openssl.root(tmp_path, "root"), tmp_path, "signer", days=2)
     commands = (openssl.command(signer, tmp_path), openssl.command(peer_ca, tmp_path))
     spec = with_sign_commands(cluster, signer, peer_ca, *commands)
     store = Store.beside(spec)
@@ -93,7 +93,7 @@ def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_pa
 
 
 def test_failed_signing_command_is_reported_and_nothing_is_saved(
-    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+    cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     peer = ["sh", "-c", "echo 'the vault is sealed' >&2; exit 3"]
     broken = with_sign_commands(cluster, ca, peer_ca, ["./none"], peer)
@@ -106,7 +106,7 @@ def test_failed_signing_command_is_reported_and_nothing_is_saved(
 
 
 def test_signing_stops_at_the_first_command_that_times_out(
-    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
+    cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("etcdctl_remote.pki.external.TIMEOUT", 0.1)
     problem = deploy_error(with_sign_commands(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
@@ -115,7 +115,7 @@ def test_signing_stops_at_the_first_command_that_times_out(
 
 
 def test_wrong_certificate_from_the_command_is_refused(
-    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+    cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     own = openssl.key(tmp_path / "own.key")
     csr = openssl.openssl("req", "-new", "-key", own, "-subj", "/CN=root", "-addext", "subjectAltName=DNS:n1")
@@ -148,7 +148,7 @@ def test_wrong_certificate_from_the_command_is_refused(
 
 
 def test_non_root_and_unreadable_trust_files_are_refused(
-    folder_cluster: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     spec = folder_cluster.pki.external
     assert spec
@@ -160,7 +160,7 @@ def test_non_root_and_unreadable_trust_files_are_refused(
 
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
 def test_a_trust_file_may_be_der_or_pkcs7(
-    folder_cluster: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     spec = folder_cluster.pki.external
     assert spec
@@ -191,7 +191,7 @@ def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
 
 
 def test_an_external_ca_is_replaced_in_three_states(
-    command_cluster: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
+    command_cluster: ClusterSpec, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     before = deploy(command_cluster)
     other = openssl.root(tmp_path, "other")

@@ -22,7 +22,7 @@ from .stores import contents
 
 
 def test_first_run_writes_requests_and_second_run_takes_the_certificates(
-    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     planned_generation(folder_cluster)
     root = Store.beside(folder_cluster).root
@@ -59,7 +59,7 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
 
 
 def test_signed_requests_are_kept_beside_their_certificates(
-    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
     deploy_error(folder_cluster, Refused)
     root = Store.beside(folder_cluster).root
@@ -70,7 +70,7 @@ def test_signed_requests_are_kept_beside_their_certificates(
 
 
 def test_used_certificate_is_not_reused_after_a_killed_run(
-    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
     """The run was killed after it saved the certificate, and before it removed the request. The next renewal asks again."""
     deploy_error(folder_cluster, Refused)
@@ -87,7 +87,7 @@ def test_used_certificate_is_not_reused_after_a_killed_run(
 
 
 def test_changed_names_need_new_requests(
-    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
     deploy_error(folder_cluster, Refused)
     sign_requests(folder_cluster, ca, peer_ca)
@@ -100,7 +100,7 @@ def test_changed_names_need_new_requests(
 
 
 def test_all_wrong_certificates_are_reported_together(
-    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
     deploy_error(folder_cluster, Refused)
     sign_requests(folder_cluster, peer_ca, ca)
@@ -115,7 +115,7 @@ def test_all_wrong_certificates_are_reported_together(
 
 
 def test_a_missing_intermediate_is_appended(
-    folder_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
+    folder_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     deploy_error(folder_cluster, Refused)
     requests = Store.beside(folder_cluster).root / "requests"
@@ -143,7 +143,7 @@ def test_private_keys_are_only_in_the_pending_folder(folder_cluster: ClusterSpec
 
 
 def test_application_certificate_is_signed_by_the_external_ca(
-    folder_cluster: ClusterSpec, command_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, command_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
     options = IssueOptions("app", "", "client", "", 30)
     now = datetime.now(UTC)
@@ -160,7 +160,7 @@ def test_application_certificate_is_signed_by_the_external_ca(
 
 
 def test_used_application_certificate_is_not_reused_after_a_killed_run(
-    folder_cluster: ClusterSpec, command_cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+    folder_cluster: ClusterSpec, command_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
     """The run was killed after it registered the certificate, and before it removed the request. The next one asks again."""
     options = IssueOptions("app")

@@ -52,7 +52,7 @@ def keyed_csr() -> KeyedCsr:
     return KeyedCsr.make(PROFILE)
 
 
-def request_trusting(*roots: openssl.Made) -> Request:
+def request_trusting(*roots: openssl.CaFiles) -> Request:
     """A request of a cluster that trusts these roots."""
     trusted = Authority(b"".join(root.certificate.read_bytes() for root in roots), None, outside=True)
     return Request("app", "application", PROFILE, trusted)
@@ -64,7 +64,7 @@ def test_every_certificate_format_gives_the_same_pem_chain(
     form: str, keyed_csr: KeyedCsr, tmp_path: Path
 ) -> None:
     root = openssl.root(tmp_path, "root")
-    signer = openssl.below(root, tmp_path, "signer")
+    signer = openssl.intermediate(root, tmp_path, "signer")
     leaf = openssl.sign(signer, keyed_csr.csr, tmp_path)
     sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
     certificates = formats.parse_certificates(sent)
@@ -74,8 +74,8 @@ def test_every_certificate_format_gives_the_same_pem_chain(
 
 def test_a_missing_intermediate_is_named(keyed_csr: KeyedCsr, tmp_path: Path) -> None:
     root = openssl.root(tmp_path, "root")
-    middle = openssl.below(root, tmp_path, "middle")
-    signer = openssl.below(middle, tmp_path, "signer")
+    middle = openssl.intermediate(root, tmp_path, "middle")
+    signer = openssl.intermediate(middle, tmp_path, "signer")
     leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))
     above = {credential: chain.load(credential.certificate.read_bytes()) for credential in (signer, middle)}
     now = datetime.now(UTC)
@@ -99,7 +99,7 @@ def test_chain_follows_the_first_of_two_cross_signed_intermediates(
     """If two roots have signed one intermediate, the certificate from the trusted root must come first."""
     old = openssl.root(tmp_path, "old")
     new = openssl.root(tmp_path, "new")
-    signer = openssl.below(old, tmp_path, "signer")
+    signer = openssl.intermediate(old, tmp_path, "signer")
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/O=Example/CN=signer")
     other = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
     leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))

@@ -106,8 +106,8 @@ def test_ca_keys_in_every_format_are_imported(form: str, shared: ClusterSpec, tm
 
 def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp_path: Path) -> None:
     root = openssl.root(tmp_path, "root", kind="rsa")
-    middle = openssl.below(root, tmp_path, "middle")
-    signer = openssl.below(
+    middle = openssl.intermediate(root, tmp_path, "middle")
+    signer = openssl.intermediate(
         middle, tmp_path, "signer", kind="ec384", extensions=openssl.CA.replace("TRUE", "TRUE,pathlen:0")
     )
     mixed = tmp_path / "mixed.crt"
@@ -183,7 +183,7 @@ def test_deploy_uses_the_cas_created_by_init(cluster: ClusterSpec) -> None:
 
 def test_a_ca_that_expires_soon_is_imported_with_a_warning(shared: ClusterSpec, tmp_path: Path) -> None:
     root = openssl.root(tmp_path, "root")
-    signer = openssl.below(root, tmp_path, "signer", days=30)
+    signer = openssl.intermediate(root, tmp_path, "signer", days=30)
     result = init(shared, f"{signer.chain},{signer.key}")
     assert "valid only until then, not for 365 days" in result.warnings[0]
     assert (
@@ -235,7 +235,7 @@ def test_all_problems_of_both_cas_are_reported_together(cluster: ClusterSpec, tm
 
 def test_chains_are_checked(shared: ClusterSpec, tmp_path: Path) -> None:
     root = openssl.root(tmp_path, "root", extensions=openssl.CA.replace("TRUE", "TRUE,pathlen:0"))
-    signer = openssl.below(root, tmp_path, "signer")
+    signer = openssl.intermediate(root, tmp_path, "signer")
     stranger = openssl.root(tmp_path, "stranger")
     assert "chain ends at 'signer'" in import_error(shared, f"{signer.certificate},{signer.key}")
     assert "'root' allows 0 CAs below it, but the chain has 1" in import_error(
@@ -249,7 +249,7 @@ def test_chains_are_checked(shared: ClusterSpec, tmp_path: Path) -> None:
 def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_path: Path) -> None:
     """A root is trusted as such, so its own signature does not matter."""
     root = openssl.root(tmp_path, "root", kind="rsa", options=("-sha1",))
-    signer = openssl.below(root, tmp_path, "signer")
+    signer = openssl.intermediate(root, tmp_path, "signer")
     init(shared, f"{root.certificate},{root.key}", dry_run=True)
     weak = tmp_path / "weak.crt"
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/CN=weak")
@@ -273,7 +273,7 @@ def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_pat
 
 
 def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:
-    signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=-1)
+    signer = openssl.intermediate(openssl.root(tmp_path, "root"), tmp_path, "signer", days=-1)
     message = import_error(shared, f"{signer.chain},{signer.key}")
     assert "'signer' expired on" in message
     assert "'root'" not in message

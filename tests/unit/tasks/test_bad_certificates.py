@@ -36,7 +36,7 @@ def prepared_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     good = openssl.root(folder, "good")
     openssl.key(folder / "other.key")
     openssl.root(folder, "leaf", extensions="basicConstraints=CA:FALSE\nkeyUsage=digitalSignature\n")
-    openssl.below(good, folder, "ended", days=-1)
+    openssl.intermediate(good, folder, "ended", days=-1)
     openssl.openssl(
         "pkcs8", "-topk8", "-in", good.key, "-passout", "pass:right", "-out", folder / "locked.key"
     )

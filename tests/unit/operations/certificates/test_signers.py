@@ -64,12 +64,14 @@ def sealed(plain: ClusterSpec) -> ClusterSpec:
 
 
 @pytest.fixture
-def ca(tmp_path: Path) -> openssl.Made:
+def ca(tmp_path: Path) -> openssl.CaFiles:
     """An intermediate under a root."""
-    return openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer")
+    return openssl.intermediate(openssl.root(tmp_path, "root"), tmp_path, "signer")
 
 
-def with_external_ca(spec: ClusterSpec, ca: openssl.Made, *, command: list[str] | None = None) -> ClusterSpec:
+def with_external_ca(
+    spec: ClusterSpec, ca: openssl.CaFiles, *, command: list[str] | None = None
+) -> ClusterSpec:
     """Return the cluster with an external CA, which signs through a command or a folder."""
     root = ca.certificate.with_name("root.crt")
     folder = spec.source.parent / "requests"
@@ -84,14 +86,14 @@ def create_store(spec: ClusterSpec, keys: Keyring | None = None) -> ClusterSpec:
     return spec
 
 
-def sign_requests(spec: ClusterSpec, ca: openssl.Made) -> None:
+def sign_requests(spec: ClusterSpec, ca: openssl.CaFiles) -> None:
     """Sign the pending requests, as the CA's operator would."""
     for csr in (spec.source.parent / "requests").glob("*.csr"):
         leaf = openssl.sign(ca, csr.read_bytes(), ca.key.parent)
         csr.with_suffix(".crt").write_bytes(leaf + ca.chain.read_bytes())
 
 
-def create_store_by_folder(spec: ClusterSpec, ca: openssl.Made) -> ClusterSpec:
+def create_store_by_folder(spec: ClusterSpec, ca: openssl.CaFiles) -> ClusterSpec:
     """Return a cluster whose node certificates have been signed through a folder."""
     with pytest.raises(Refused):
         create_store(spec)
@@ -209,7 +211,7 @@ def test_revoking_opens_the_key_once_and_planning_does_not_open_it(sealed: Clust
 
 
 def test_certificate_files_include_the_intermediate_ca(
-    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     spec = replace(plain, pki=PkiSpec(peer_ca="same"))
     certs_init(spec, Store.beside(spec), Imports(f"{ca.chain},{ca.key}"), dry_run=False)
@@ -229,7 +231,7 @@ def test_certificate_files_include_the_intermediate_ca(
 
 @pytest.mark.parametrize("outside", [False, True])
 def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
-    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path, *, outside: bool
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path, *, outside: bool
 ) -> None:
     if outside:
         spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
@@ -248,7 +250,7 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
 
 
 def test_external_command_signs_an_application_certificate(
-    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     issuance = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
@@ -264,7 +266,7 @@ def test_external_command_signs_an_application_certificate(
     assert [entry.name for entry in read_register(store_root(spec))] == ["app", "operator"]
 
 
-def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
+def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path) -> None:
     spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     before = contents(store_root(spec))
     log = (tmp_path / "log").read_text()
@@ -281,7 +283,7 @@ def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Mad
 
 
 def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
-    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     spec = create_store_by_folder(with_external_ca(plain, ca), ca)
     folder = tmp_path / "requests"
@@ -305,7 +307,7 @@ def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
 
 
 def test_externally_signed_certificate_is_imported_only_once(
-    plain: ClusterSpec, ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
+    plain: ClusterSpec, ca: openssl.CaFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This also holds if a run was killed after it registered the certificate, and before it removed the request."""
     spec = create_store_by_folder(with_external_ca(plain, ca), ca)
@@ -321,7 +323,7 @@ def test_externally_signed_certificate_is_imported_only_once(
 
 
 def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
-    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     spec = create_store_by_folder(with_external_ca(plain, ca), ca)
     with pytest.raises(Refused):
@@ -341,7 +343,7 @@ def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
 
 
 def test_revoke_with_an_external_ca_and_no_list_is_refused_early(
-    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     (script,) = openssl.command(ca, tmp_path)
     text = f"""
@@ -359,7 +361,7 @@ pki: {{peer_ca: same, external: {{trust: {ca.certificate.with_name("root.crt")},
 
 
 def test_only_the_issuing_cas_revocation_list_is_accepted(
-    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     issued = issue_certificate(spec, out=str(tmp_path / "app")).certificate
@@ -372,7 +374,7 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
     assert revocations.serials == {issued.leaf.serial}
     assert revocations.files.keys() == {"ca.crl", "peer-ca.crl"}
     (other := tmp_path / "other").mkdir()
-    impostor = openssl.below(openssl.root(other, "root"), other, "signer")
+    impostor = openssl.intermediate(openssl.root(other, "root"), other, "signer")
     options = RevokeOptions("app", crl=str(openssl.revoke(impostor, tmp_path / "app/app.crt", other)))
     with pytest.raises(UsageError, match="was not signed by 'root'"):
         build_revocations(generation, find_targets(store_root(spec), generation, options, now), options, now)
