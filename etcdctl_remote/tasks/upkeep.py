@@ -49,7 +49,7 @@ def defrag(
             f"--free {free}: must be at most 100 per cent", "give a lower value; the default is 45"
         )
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), *node)
-    defragment = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
+    defragment = functools.partial(operation, thresholds=Thresholds(free, size), budget=budget, nodes=node)
     journal_flags = {"node": node, "free": free, "size": size, "budget": budget}
     on_success = "every member has caught up"
     run_and_report(upkeep_policy("defrag"), defragment, flags, on_success, journal_flags=journal_flags)
@@ -80,7 +80,7 @@ def compact(context: Context, flags: ChangeFlags, revision: int = 0, older_than:
             "give --revision N or --older-than 24h",
         )
     age = parse_duration(older_than, "--older-than") if older_than else None
-    drop_history = functools.partial(operation, wanted=CompactRequest(revision, age))
+    drop_history = functools.partial(operation, request=CompactRequest(revision, age))
     journal_flags = {"revision": revision, "older_than": older_than}
     on_success = "the old history is discarded. Next: `defrag` frees the disk space"
     run_and_report(upkeep_policy("compact"), drop_history, flags, on_success, journal_flags=journal_flags)

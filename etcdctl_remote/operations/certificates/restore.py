@@ -1,6 +1,6 @@
 """Restore the certificate store from a backup, and move the existing store aside. Contacts no host.
 
-Every task that replaces the store does so with `staged` and `swap_in`.
+Every task that replaces the store does so with `staging_store` and `swap_in`.
 """
 
 from __future__ import annotations

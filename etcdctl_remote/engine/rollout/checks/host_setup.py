@@ -86,7 +86,7 @@ def digest_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]
 
 
 def guard_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Return `unguarded`, with the signature that all checks in `SETUP` have."""
+    """Return `unguarded_starts`, with the signature that all checks in `SETUP` have."""
     return unguarded_starts(state)
 
 

@@ -15,7 +15,9 @@ from tests.unit.operations.members.removal_plans import leaving_member
 
 def with_ending(operation, session, consent, *arguments) -> Plan:
     """Run a member change, and then the part that deletes its note."""
-    return ChangeRun(session, consent, [MemberNotesPart()]).run_in_order(lambda *args: operation(*args, *arguments))
+    return ChangeRun(session, consent, [MemberNotesPart()]).run_in_order(
+        lambda *args: operation(*args, *arguments)
+    )
 
 
 def plan_replacement(desired: DesiredState, state: ClusterState, name: str, by: str) -> Plan:
